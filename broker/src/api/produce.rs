@@ -124,6 +124,11 @@ pub struct ProduceRun {
 }
 
 impl ProduceRun {
+    /// An empty run, whose new producers count for the principal of `connection`.
+    pub(crate) fn of_connection(connection: Arc<ConnectionInfo>) -> ProduceRun {
+        ProduceRun { rejections: Rejections::of_connection(connection), ..ProduceRun::default() }
+    }
+
     /// Requests in the run.
     pub fn len(&self) -> usize {
         self.requests.len()

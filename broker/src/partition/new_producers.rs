@@ -1,9 +1,15 @@
 //! The broker's state for batches of producers that their log does not know: which batches it has postponed, and how many
 //! more producers fit into memory. `api/produce/first_batch.rs` decides with it.
+//!
+//! When active producers fill seven eighths of the limit, two reserves of a sixteenth each remain: one for logs with few
+//! producers, and one for principals with few. Logs do not store principals, so a principal's number is an estimate: its
+//! admissions to each topic, scaled down to the producers that are still active there.
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
+use jackdaw_broker_core::budget::Largest;
+use jackdaw_security::Principal;
 use parking_lot::Mutex;
 
 /// How many postponed batches a broker remembers at least.
@@ -33,45 +39,101 @@ impl<V, const N: usize> RecentMap<V, N> {
     }
 }
 
+/// How many more producers may be admitted.
+#[derive(Clone, Copy)]
+pub(crate) struct Capacity {
+    /// For any principal and log.
+    pub(crate) free: usize,
+    /// Including the reserve for principals. A principal may hold as many producers as remain of it.
+    pub(crate) with_reserve: usize,
+    /// A log with fewer producers always admits one.
+    pub(crate) reserved_per_log: usize,
+}
+
+impl Default for Capacity {
+    fn default() -> Capacity {
+        Capacity { free: usize::MAX, with_reserve: usize::MAX, reserved_per_log: 0 }
+    }
+}
+
+impl Capacity {
+    fn consume(&mut self, producers: usize) {
+        self.free = self.free.saturating_sub(producers);
+        self.with_reserve = self.with_reserve.saturating_sub(producers);
+    }
+}
+
+/// The estimated producers of one principal.
+#[derive(Default)]
+struct Held {
+    total: usize,
+    by_topic: HashMap<Arc<str>, usize>,
+}
+
+#[derive(Default)]
+struct Admissions {
+    /// Since startup.
+    count: usize,
+    capacity: Capacity,
+    by_principal: HashMap<Principal, Held>,
+}
+
+#[derive(Default)]
 pub(crate) struct NewProducers {
     /// The hashes of postponed batches, to recognize a retry on another connection.
     pub(crate) postponed: Mutex<RecentMap<(), POSTPONED_BATCHES>>,
-    /// How many producers have been admitted to logs since startup.
-    admitted: AtomicUsize,
-    /// The value of `admitted` at which the memory is full.
-    full_at: AtomicUsize,
-    /// A log with fewer producers admits one even then, so that a flood on one topic does not stop the others.
-    reserved_per_log: AtomicUsize,
-}
-
-impl Default for NewProducers {
-    fn default() -> NewProducers {
-        NewProducers {
-            postponed: Mutex::default(),
-            admitted: AtomicUsize::new(0),
-            full_at: AtomicUsize::new(usize::MAX),
-            reserved_per_log: AtomicUsize::new(0),
-        }
-    }
+    admissions: Mutex<Admissions>,
 }
 
 impl NewProducers {
-    /// Counts one more producer for a log that has `in_log`. Returns false if there is no memory for it.
-    pub(crate) fn admit(&self, in_log: usize) -> bool {
-        let fits = self.admitted() < self.full_at.load(Ordering::Relaxed)
-            || in_log < self.reserved_per_log.load(Ordering::Relaxed);
-        self.admitted.fetch_add(usize::from(fits), Ordering::Relaxed);
-        fits
+    /// Counts one more producer for a log of `topic` that has `in_log`. Returns false if there is no memory for it.
+    pub(crate) fn admit(&self, principal: Option<&Principal>, topic: &Arc<str>, in_log: usize) -> bool {
+        let Admissions { count, capacity, by_principal } = &mut *self.admissions.lock();
+        let held = || principal.and_then(|principal| by_principal.get(principal)).map_or(0, |held| held.total);
+        if capacity.free == 0 && in_log >= capacity.reserved_per_log && held() >= capacity.with_reserve {
+            return false;
+        }
+        *count += 1;
+        capacity.consume(1);
+        if let Some(principal) = principal {
+            let held = by_principal.entry(principal.clone()).or_default();
+            held.total += 1;
+            *held.by_topic.entry(topic.clone()).or_default() += 1;
+        }
+        true
     }
 
+    /// How many producers have been admitted to logs since startup.
     pub(crate) fn admitted(&self) -> usize {
-        self.admitted.load(Ordering::Relaxed)
+        self.admissions.lock().count
     }
 
-    /// Admits producers until [`NewProducers::admitted`] reaches `full_at`, and then only to logs with fewer than
-    /// `reserved_per_log`.
-    pub(crate) fn set_capacity(&self, full_at: usize, reserved_per_log: usize) {
-        self.reserved_per_log.store(reserved_per_log, Ordering::Relaxed);
-        self.full_at.store(full_at, Ordering::Relaxed);
+    /// Applies a scan that began at this value of [`NewProducers::admitted`], and found the `active` producers of each topic.
+    pub(crate) fn update(&self, admitted: usize, scanned: Capacity, active: &HashMap<&str, usize>) {
+        let Admissions { count, capacity, by_principal } = &mut *self.admissions.lock();
+        *capacity = scanned;
+        capacity.consume(*count - admitted);
+        let mut counted: HashMap<Arc<str>, usize> = HashMap::new();
+        for (topic, producers) in by_principal.values().flat_map(|held| &held.by_topic) {
+            *counted.entry(topic.clone()).or_default() += producers;
+        }
+        by_principal.retain(|_, held| {
+            held.by_topic.retain(|topic, producers| {
+                let (active, counted) = (active.get(&**topic).copied().unwrap_or(0), counted[topic]);
+                *producers = producers.saturating_mul(active.min(counted)) / counted;
+                *producers > 0
+            });
+            held.total = held.by_topic.values().sum();
+            held.total > 0
+        });
+    }
+
+    /// The principals with the most producers.
+    pub(crate) fn largest(&self) -> Largest {
+        let mut largest = Largest::default();
+        for (principal, held) in &self.admissions.lock().by_principal {
+            largest.offer(&principal.to_string(), held.total);
+        }
+        largest
     }
 }

@@ -135,6 +135,7 @@ pub(crate) async fn run(
     });
     let mut connection = Connection {
         stream,
+        run: ProduceRun::of_connection(info.clone()),
         info,
         is_known: vitals.is_known,
         vitals,
@@ -149,7 +150,6 @@ pub(crate) async fn run(
         share_bytes: 0,
         backlog: 0,
         held_back: false,
-        run: ProduceRun::default(),
         postponed: None,
         entry,
         pause: None,

@@ -23,7 +23,7 @@ use jackdaw_protocol::records::Header;
 use jackdaw_storage::AppendError;
 use parking_lot::Mutex;
 
-use super::{Context, Failure, TOPIC_ID_SINCE, errors};
+use super::{ConnectionInfo, Context, Failure, TOPIC_ID_SINCE, errors};
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::new_producers::RecentMap;
@@ -109,9 +109,15 @@ pub(super) struct Rejections {
     has_unnamed: bool,
     /// Shared by the runs of the connection, which append one after the other.
     earlier: Option<Arc<Mutex<Earlier>>>,
+    /// New producers count for its principal.
+    connection: Option<Arc<ConnectionInfo>>,
 }
 
 impl Rejections {
+    pub(super) fn of_connection(connection: Arc<ConnectionInfo>) -> Rejections {
+        Rejections { connection: Some(connection), ..Rejections::default() }
+    }
+
     /// Records a batch that was rejected before it reached a log.
     #[cold]
     pub(super) fn add_unadmitted(
@@ -156,7 +162,8 @@ impl Rejections {
 
     /// The rejections for the connection's next run, which may begin before this one ends.
     pub(super) fn for_next_run(&mut self) -> Rejections {
-        Rejections { earlier: Some(self.earlier.get_or_insert_default().clone()), ..Rejections::default() }
+        let earlier = Some(self.earlier.get_or_insert_default().clone());
+        Rejections { earlier, connection: self.connection.clone(), ..Rejections::default() }
     }
 
     /// Passes this run's rejections on, after its last append.
@@ -192,9 +199,10 @@ impl Rejections {
     ) -> impl Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync + 'a {
         move |header, producers_in_log, follows_rejection| {
             let batch @ Sequenced { producer_id, epoch, sequence, .. } = Sequenced::of(header);
+            let principal = self.connection.as_deref().map(ConnectionInfo::principal);
             let last_sequence = if (follows_rejection && sequence != 0) || self.may_overtake(broker, partition, batch) {
                 POSTPONED
-            } else if !broker.new_producers.admit(producers_in_log) {
+            } else if !broker.new_producers.admit(principal, partition.topic(), producers_in_log) {
                 NO_MEMORY
             } else {
                 return Ok(());

@@ -3,15 +3,17 @@
 //!
 //! Idle producers are evicted, the oldest first. An active one may still retry a batch, which would then be written twice, so
 //! leaders reject new producers instead. Followers and mirrors must accept every batch: if their logs exceed the limit, they
-//! lose active producers too.
+//! lose active producers too, in the topics that have the most.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use jackdaw_broker_core::budget::LogThrottle;
+use jackdaw_broker_core::budget::{Largest, LogThrottle};
 use jackdaw_broker_core::limits;
 use jackdaw_storage::Log;
 
 use crate::broker::Broker;
+use crate::partition::new_producers::Capacity;
 use crate::tasks::disk_round;
 
 /// One producer in one partition, with the spare capacity of its hash map.
@@ -66,9 +68,13 @@ fn scan(broker: &Broker, limit: usize, is_starting: bool) -> Scan {
     let (led, copied): (Vec<&Log>, Vec<&Log>) =
         logs.iter().map(|log| &**log).partition(|log| accepts_writes(broker, log));
     let usage = enforce(&led, &copied, limit, broker.clock.now_ms(), is_starting);
-    broker.new_producers.set_capacity(admitted + usage.free, limit / 8 / led.len().max(1));
-    report(&usage, broker.clock.coarse_ms());
-    Scan { limit, is_starting, entries: usage.entries, added, half_full_at: admitted + usage.free / 2 }
+    let mut by_topic: HashMap<&str, usize> = HashMap::new();
+    for (log, active) in led.iter().zip(&usage.led_active).filter(|(_, active)| **active > 0) {
+        *by_topic.entry(log.topic()).or_default() += active;
+    }
+    broker.new_producers.update(admitted, usage.capacity, &by_topic);
+    report(broker, &usage, &by_topic);
+    Scan { limit, is_starting, entries: usage.entries, added, half_full_at: admitted + usage.capacity.free / 2 }
 }
 
 fn accepts_writes(broker: &Broker, log: &Log) -> bool {
@@ -77,38 +83,66 @@ fn accepts_writes(broker: &Broker, log: &Log) -> bool {
 }
 
 /// The result of [`enforce`], in producers.
-#[derive(Debug, PartialEq, Eq)]
 struct Usage {
     entries: usize,
-    /// How many more may be admitted.
-    free: usize,
+    /// The active producers of each led log.
+    led_active: Vec<usize>,
+    capacity: Capacity,
     evicted_idle: usize,
     evicted_active: usize,
 }
 
 /// Evicts producers until the logs that clients write to, and those that are copied from other brokers, have at most `limit`.
 fn enforce(led: &[&Log], copied: &[&Log], limit: usize, now_ms: i64, is_starting: bool) -> Usage {
-    // Evicting below the limit keeps scans rare, and leaves an eighth for logs with few producers.
+    // Evicting below the limit keeps scans rare, and leaves an eighth for logs and principals with few producers.
     let (target, idle_ms) = (limit - limit / 8, if is_starting { i64::MIN } else { now_ms - ACTIVE_MS });
     let (mut times_ms, all) = (Vec::new(), [led, copied].concat());
-    let [(led_entries, led_active), (copied_entries, copied_active)] = [led, copied].map(|logs| {
-        let (entries, times) = last_writes(logs, now_ms);
+    let mut entries = 0;
+    let mut count_active = |log: &Log| {
+        let (in_log, times) = last_writes(&[log], now_ms);
         let before = times_ms.len();
         times_ms.extend(times.into_iter().filter(|ms| *ms <= idle_ms));
-        (entries, entries - (times_ms.len() - before))
-    });
-    let entries = led_entries + copied_entries;
+        entries += in_log;
+        in_log - (times_ms.len() - before)
+    };
+    let led_active: Vec<usize> = led.iter().map(|log| count_active(log)).collect();
+    let copied_active: usize = copied.iter().map(|log| count_active(log)).sum();
     let evicted_idle = evict_oldest(&all, times_ms, entries.saturating_sub(target), now_ms);
     let mut left = entries - evicted_idle;
     // The led logs alone exceed the limit only after elections, by transaction markers, or if it was lowered.
     for logs in [copied, led] {
         if left > limit {
-            left -= evict_oldest(logs, last_writes(logs, now_ms).1, left - limit, now_ms);
+            left -= evict_from_largest_topics(logs, left - limit, now_ms);
         }
     }
     // All producers look active to a follower that catches up, so copied logs cannot take the last quarter.
-    let free = target.saturating_sub(led_active + copied_active.min(target - target / 4));
-    Usage { entries: left, free, evicted_idle, evicted_active: entries - evicted_idle - left }
+    let copied_active = copied_active.min(target - target / 4);
+    let reserved_per_log = limit / 16 / led.len().max(1);
+    let unreserved: usize = led_active.iter().map(|active| active.saturating_sub(reserved_per_log)).sum();
+    let capacity = Capacity {
+        free: target.saturating_sub(led_active.iter().sum::<usize>() + copied_active),
+        with_reserve: (limit - limit / 16).saturating_sub(unreserved + copied_active),
+        reserved_per_log,
+    };
+    Usage { entries: left, led_active, capacity, evicted_idle, evicted_active: entries - evicted_idle - left }
+}
+
+/// Evicts `most` producers so that the largest topics keep equally many, and returns their number. A flood's own producers
+/// are the newest, so evicting by age alone would take those of all other topics.
+fn evict_from_largest_topics(logs: &[&Log], most: usize, now_ms: i64) -> usize {
+    let mut logs = logs.to_vec();
+    logs.sort_unstable_by(|a, b| a.topic().cmp(b.topic()));
+    let mut topics: Vec<_> =
+        logs.chunk_by(|a, b| a.topic() == b.topic()).map(|logs| (logs, last_writes(logs, now_ms).1)).collect();
+    topics.sort_unstable_by_key(|(_, times_ms)| times_ms.len());
+    let mut to_keep = topics.iter().map(|(_, times_ms)| times_ms.len()).sum::<usize>().saturating_sub(most);
+    let (count, mut evicted) = (topics.len(), 0);
+    for (index, (logs, times_ms)) in topics.into_iter().enumerate() {
+        let excess = times_ms.len().saturating_sub(to_keep / (count - index));
+        to_keep -= times_ms.len() - excess;
+        evicted += evict_oldest(logs, times_ms, excess, now_ms);
+    }
+    evicted
 }
 
 /// The number of producers, and when each one without an open transaction last wrote.
@@ -129,7 +163,8 @@ fn evict_oldest(logs: &[&Log], mut times_ms: Vec<i64>, most: usize, now_ms: i64)
     evicted
 }
 
-fn report(usage: &Usage, now_ms: u64) {
+fn report(broker: &Broker, usage: &Usage, by_topic: &HashMap<&str, usize>) {
+    let now_ms = broker.clock.coarse_ms();
     if usage.evicted_idle > 0 && EVICTED_IDLE.is_due(now_ms) {
         tracing::warn!(
             evicted = usage.evicted_idle,
@@ -143,11 +178,15 @@ fn report(usage: &Usage, now_ms: u64) {
              reuse producers, or raise producer.state.max.bytes"
         );
     }
-    if usage.free == 0 && FULL.is_due(now_ms) {
+    if usage.capacity.free == 0 && FULL.is_due(now_ms) {
+        let mut topics = Largest::default();
+        by_topic.iter().for_each(|(topic, active)| topics.offer(topic, *active));
         tracing::warn!(
             producers = usage.entries,
-            "rejecting new producers on partitions that have many, until others have been idle for five minutes: reuse \
-             producers, or raise producer.state.max.bytes"
+            principals = %broker.new_producers.largest(),
+            %topics,
+            "rejecting new producers of principals and partitions that have many, until others have been idle for five \
+             minutes: reuse producers, or raise producer.state.max.bytes"
         );
     }
 }

@@ -29,15 +29,15 @@ async fn idle_producers_are_evicted_first_and_active_ones_only_from_copied_logs(
     assert_eq!(enforce(&[led], &[copied], 80, now_ms, true).entries, 80, "none is idle just after startup");
     write(1, 10..15, 0);
     let usage = enforce(&[led], &[copied], 80, now_ms, false);
-    assert_eq!(usage, Usage { entries: 75, free: 0, evicted_idle: 10, evicted_active: 0 });
+    assert_eq!((usage.entries, usage.capacity.free, usage.evicted_idle, usage.evicted_active), (75, 0, 10, 0));
 
     write(1, 15..100, 0);
     let usage = enforce(&[led], &[copied], 80, now_ms, false);
-    assert_eq!(usage, Usage { entries: 80, free: 0, evicted_idle: 0, evicted_active: 80 });
+    assert_eq!((usage.entries, usage.capacity.free, usage.evicted_idle, usage.evicted_active), (80, 0, 0, 80));
     assert!((10..70).all(|id| led.knows_producer(id)));
 
     write(1, 100..200, 0);
-    assert_eq!(enforce(&[led], &[copied], 80, now_ms + 1, false).free, 17, "copied logs leave a quarter");
+    assert_eq!(enforce(&[led], &[copied], 80, now_ms + 1, false).capacity.free, 17, "copied logs leave a quarter");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -51,10 +51,22 @@ async fn a_scan_does_not_wait_for_a_hung_append() {
     let (log, mut results): (&Log, _) = (&log, Vec::new());
     // The gate runs under the append lock.
     let gate = |_: &jackdaw_protocol::records::Header<'_>, _, _| {
-        assert_eq!(enforce(&[log], &[], 80, now_ms, false).free, 70);
+        assert_eq!(enforce(&[log], &[], 80, now_ms, false).capacity.free, 70);
         Ok(())
     };
     let append = jackdaw_storage::Append { batch: &batch, leader_epoch: 100, origin: Origin::Client };
     log.append_gated(&[append], jackdaw_storage::TxnCheck::None, Some(&gate), now_ms, &mut results);
     assert!(results[0].is_ok());
+}
+
+#[test]
+fn a_principal_regains_the_reserve_when_its_producers_become_idle() {
+    let producers = crate::partition::new_producers::NewProducers::default();
+    let admit = || producers.admit(Some(&jackdaw_security::Principal::anonymous()), &"t".into(), 1);
+    assert!((0..100).all(|_| admit()));
+    let full = Capacity { free: 0, with_reserve: 10, reserved_per_log: 0 };
+    producers.update(100, full, &[("t", 100)].into());
+    assert!(!admit());
+    producers.update(100, full, &[("t", 2), ("other", 98)].into());
+    assert_eq!((0..10).filter(|_| admit()).count(), 4);
 }
