@@ -94,6 +94,7 @@ fn reject(failure: Failure, max_wait: Duration, ctx: &Context<'_>) -> Reply<Shar
     if !is_limit {
         return Reply::Now(response);
     }
+    ctx.broker.share_leader.log_limit(ctx.broker.clock.coarse_ms());
     // Clients retry at once, so the response takes the request's wait time.
     let (broker, deadline) = (ctx.broker.clone(), sleep(max_wait));
     Reply::later(async move {
@@ -323,7 +324,11 @@ impl Fetch {
                 let partition = share_session::led_partition(broker, id)?;
                 let epoch = partition.leader_epoch();
                 let start = |led| partition_task::start(broker.clone(), led, partition);
-                let attached = broker.share_leader.attach(self.member.share_key(id), epoch, inbox, start);
+                let (principal, key) = (self.connection.share_holder(broker), self.member.share_key(id));
+                let attached = broker.share_leader.attach(principal.as_deref(), key, epoch, inbox, start);
+                if matches!(attached, Err(ShareError::TooManyPartitions)) {
+                    broker.share_leader.log_limit(broker.clock.coarse_ms());
+                }
                 *attachment = Some(attached.map_err(share_session::failure)?);
             }
             match attachment.as_ref().map(|attached| attached.led.visit(inbox, wanted, &mut admit)) {
@@ -407,15 +412,15 @@ fn update_session(
     forgotten: Vec<PartitionId>,
 ) -> Result<u64, Failure> {
     let mut state = member.session.lock();
-    let (number, before) = (state.begin_fetch(), state.partition_count());
+    let (number, before) = (state.begin_fetch(), state.retained_count());
     if epoch == FINAL_EPOCH {
         state.close();
         return Ok(number);
     }
     state.update(added, forgotten, epoch == INITIAL_EPOCH);
-    let count = state.partition_count();
+    let count = state.retained_count();
     if count != before {
-        let fits = if count > before { check_session_size(broker, count) } else { Ok(()) };
+        let fits = if count > before { check_session_size(broker, state.partition_count()) } else { Ok(()) };
         let mut sessions = broker.share_leader.sessions.lock();
         let resized = fits.and_then(|()| sessions.resize(&member.key, count).map_err(share_session::session_failure));
         if let Err(failure) = resized {

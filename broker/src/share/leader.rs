@@ -40,6 +40,7 @@ pub(crate) mod turns;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use jackdaw_broker_core::budget::{Claim, LogThrottle, Shares};
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::features::{DEAD_LETTERS_LEVEL, SHARE_VERSION};
 use jackdaw_broker_core::metadata::image::Image;
@@ -54,11 +55,27 @@ use turns::Inbox;
 
 /// The share partitions that one broker keeps in memory.
 pub(crate) const MAX_SHARE_PARTITIONS: usize = 100_000;
+/// A share partition can have its own copy of the group id, so it counts once more for each multiple of this length.
+const GROUP_ID_BYTES: usize = 1024;
+
+fn weight(key: &ShareKey) -> usize {
+    1 + key.group.len() / GROUP_ID_BYTES
+}
+
+#[derive(Default)]
+struct Partitions {
+    /// Each counts for the principal that loaded it.
+    by_key: HashMap<ShareKey, (Arc<LedPartition>, Option<Claim>)>,
+    /// The sum of their weights.
+    used: usize,
+}
 
 #[derive(Default)]
 pub(crate) struct ShareLeader {
     pub(crate) sessions: Mutex<Sessions<Arc<Session>>>,
-    partitions: Mutex<HashMap<ShareKey, Arc<LedPartition>>>,
+    partitions: Mutex<Partitions>,
+    shares: Arc<Shares>,
+    limit_log: LogThrottle,
 }
 
 /// The current settings of a share group.
@@ -75,28 +92,33 @@ pub(crate) fn settings(config: &Config, image: &Image, group: &str) -> Settings 
 
 impl ShareLeader {
     pub(crate) fn partition(&self, key: &ShareKey) -> Option<Arc<LedPartition>> {
-        self.partitions.lock().get(key).cloned()
+        self.partitions.lock().by_key.get(key).map(|(led, _)| led.clone())
     }
 
     /// Attaches a session to the share partition of this leader epoch. If there is none, it is created and passed to `start`.
     pub(crate) fn attach(
         &self,
+        principal: Option<&str>,
         key: ShareKey,
         leader_epoch: i32,
         inbox: &Arc<Inbox>,
         start: impl FnOnce(Arc<LedPartition>),
     ) -> Result<Attachment, ShareError> {
         let mut partitions = self.partitions.lock();
-        match partitions.get(&key) {
+        let (needed, used) = (weight(&key), partitions.used);
+        let is_in_share = |name: &str| self.shares.allows(name, needed, used, MAX_SHARE_PARTITIONS);
+        match partitions.by_key.get(&key).map(|(led, _)| led) {
             Some(led) if led.leader_epoch > leader_epoch => return Err(ShareError::Unloaded),
             Some(led) if led.leader_epoch == leader_epoch && !led.is_closed() => return Ok(led.attach(inbox)),
             Some(led) => led.close(None),
-            None if partitions.len() >= MAX_SHARE_PARTITIONS => return Err(ShareError::TooManyPartitions),
-            None => {}
+            None if used + needed <= MAX_SHARE_PARTITIONS && principal.is_none_or(is_in_share) => {
+                partitions.used += needed
+            }
+            None => return Err(ShareError::TooManyPartitions),
         }
         let led = Arc::new(LedPartition::new(key.clone(), leader_epoch));
         let attachment = led.attach(inbox);
-        partitions.insert(key, led.clone());
+        partitions.by_key.insert(key, (led.clone(), principal.map(|name| self.shares.claim(name, needed))));
         drop(partitions);
         start(led);
         Ok(attachment)
@@ -112,8 +134,22 @@ impl ShareLeader {
     /// Removes a closed share partition, unless it has been replaced.
     pub(crate) fn remove(&self, led: &Arc<LedPartition>) {
         let mut partitions = self.partitions.lock();
-        if partitions.get(&led.key).is_some_and(|current| Arc::ptr_eq(current, led)) {
-            partitions.remove(&led.key);
+        if partitions.by_key.get(&led.key).is_some_and(|(current, _)| Arc::ptr_eq(current, led)) {
+            partitions.by_key.remove(&led.key);
+            partitions.used -= weight(&led.key);
+        }
+    }
+
+    /// Logs which principals fill the limits, at most once a minute. It takes the lock of the sessions.
+    pub(crate) fn log_limit(&self, now_ms: u64) {
+        if self.limit_log.is_due(now_ms) {
+            let holders = self.sessions.lock().holders();
+            tracing::warn!(
+                %holders,
+                share_partitions = %self.shares.largest(),
+                "rejected a ShareFetch at a limit of sessions or partitions: close share consumers, add brokers, or raise \
+                 group.share.max.share.sessions"
+            );
         }
     }
 
@@ -123,3 +159,6 @@ impl ShareLeader {
         sessions.iter().for_each(|session| session.lock().close());
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,12 +1,13 @@
 //! The share sessions of one broker: one for each member that fetches from it.
 //!
 //! ShareFetch and ShareAcknowledge count one epoch. A session belongs to the connection of its latest request, and ends
-//! with it. Sessions hold locks, so a full cache evicts none.
+//! with it. Sessions hold locks, so a full cache evicts none; each principal has a share of it instead.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::partition::Owner;
+use crate::budget::{Claim, Shares};
 
 /// The epoch that opens a session, or replaces its partitions.
 pub const INITIAL_EPOCH: i32 = 0;
@@ -44,7 +45,9 @@ pub enum SessionError {
     #[error("This broker has {0} share sessions: close consumers, or raise group.share.max.share.sessions.")]
     TooManySessions(usize),
     /// The sessions have too many partitions.
-    #[error("The share sessions of this broker would exceed {MAX_PARTITIONS} partitions: fetch fewer.")]
+    #[error(
+        "The share sessions of this broker would exceed {MAX_PARTITIONS} partitions, or the principal's share: fetch fewer."
+    )]
     TooManyPartitions,
 }
 
@@ -53,7 +56,14 @@ struct Entry<S> {
     connection: u64,
     /// Those above [`RESERVED_PARTITIONS`].
     partitions: usize,
+    claims: Option<Claims>,
     state: S,
+}
+
+/// What a session counts for the principal that opened it.
+struct Claims {
+    session: Claim,
+    partitions: Claim,
 }
 
 /// The sessions, each with a state `S` that is cheap to clone.
@@ -62,11 +72,20 @@ pub struct Sessions<S> {
     by_connection: HashMap<u64, HashSet<SessionKey>>,
     partitions: usize,
     opened: u64,
+    session_shares: Arc<Shares>,
+    partition_shares: Arc<Shares>,
 }
 
 impl<S> Default for Sessions<S> {
     fn default() -> Self {
-        Sessions { entries: HashMap::new(), by_connection: HashMap::new(), partitions: 0, opened: 0 }
+        Sessions {
+            entries: HashMap::new(),
+            by_connection: HashMap::new(),
+            partitions: 0,
+            opened: 0,
+            session_shares: Arc::default(),
+            partition_shares: Arc::default(),
+        }
     }
 }
 
@@ -79,13 +98,33 @@ impl<S: Clone> Sessions<S> {
         max_sessions: usize,
         create: impl FnOnce(Owner) -> S,
     ) -> Result<S, SessionError> {
+        self.open_as(None, key, connection, max_sessions, create)
+    }
+
+    /// [`Sessions::open`] within the share of `principal`. Its first session may take the last slot.
+    #[doc(hidden)]
+    pub fn open_as(
+        &mut self,
+        principal: Option<&str>,
+        key: &SessionKey,
+        connection: u64,
+        max_sessions: usize,
+        create: impl FnOnce(Owner) -> S,
+    ) -> Result<S, SessionError> {
         if !self.entries.contains_key(key) {
-            if self.entries.len() >= max_sessions {
-                return Err(SessionError::TooManySessions(self.entries.len()));
+            let (shares, used) = (&self.session_shares, self.entries.len());
+            let is_over_share = |name: &str| !shares.allows(name, 1, used, max_sessions) && shares.held(name) > 0;
+            if used >= max_sessions || principal.is_some_and(is_over_share) {
+                return Err(SessionError::TooManySessions(used));
             }
+            let claims = principal.map(|name| Claims {
+                session: shares.claim(name, 1),
+                partitions: self.partition_shares.claim(name, 0),
+            });
             self.opened += 1;
             let state = create(Owner(self.opened));
-            self.entries.insert(key.clone(), Entry { next_epoch: INITIAL_EPOCH, connection, partitions: 0, state });
+            self.entries
+                .insert(key.clone(), Entry { next_epoch: INITIAL_EPOCH, connection, partitions: 0, claims, state });
             self.by_connection.entry(connection).or_default().insert(key.clone());
         }
         self.step(key, connection, INITIAL_EPOCH)
@@ -128,8 +167,21 @@ impl<S: Clone> Sessions<S> {
         if total > MAX_PARTITIONS {
             return Err(SessionError::TooManyPartitions);
         }
+        if let Some(claims) = &mut entry.claims {
+            let needed = partitions.saturating_sub(entry.partitions);
+            if !self.partition_shares.allows(claims.session.principal(), needed, self.partitions, MAX_PARTITIONS) {
+                return Err(SessionError::TooManyPartitions);
+            }
+            claims.partitions.set(partitions);
+        }
         (self.partitions, entry.partitions) = (total, partitions);
         Ok(())
+    }
+
+    /// Names the principals that hold the most, for a throttled log line.
+    #[doc(hidden)]
+    pub fn holders(&self) -> String {
+        format!("sessions: {}; partitions: {}", self.session_shares.largest(), self.partition_shares.largest())
     }
 
     /// Removes a session. The caller releases its locks.

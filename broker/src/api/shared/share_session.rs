@@ -63,7 +63,10 @@ impl Member {
         let config = broker.config();
         let mut sessions = broker.share_leader.sessions.lock();
         let session = match epoch {
-            INITIAL_EPOCH => sessions.open(&key, connection, config.share_groups.max_share_sessions, Session::new),
+            INITIAL_EPOCH => {
+                let (principal, limit) = (ctx.connection.share_holder(broker), config.share_groups.max_share_sessions);
+                sessions.open_as(principal.as_deref(), &key, connection, limit, Session::new)
+            }
             FINAL_EPOCH => sessions.close(&key),
             _ => sessions.resume(&key, connection, epoch),
         };
@@ -154,7 +157,9 @@ pub(crate) fn failure(error: ShareError) -> Failure {
         ShareError::Unloaded => NotLeaderOrFollower.into(),
         ShareError::TooManyPartitions => Failure::with(
             UnknownServerError,
-            format!("This broker leads {MAX_SHARE_PARTITIONS} share partitions, which is its limit: add brokers."),
+            format!(
+                "The principal has used its share of this broker's {MAX_SHARE_PARTITIONS} share partitions: add brokers."
+            ),
         ),
     }
 }

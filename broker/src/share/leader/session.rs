@@ -86,6 +86,11 @@ impl SessionState {
         self.slots.len()
     }
 
+    /// The partitions that use memory, including forgotten ones.
+    pub(crate) fn retained_count(&self) -> usize {
+        self.slots.len() + self.forgotten.len()
+    }
+
     /// Adds partitions, and then forgets others. A full request forgets all that it does not name.
     pub(crate) fn update(&mut self, added: &[PartitionId], mut forgotten: Vec<PartitionId>, is_full: bool) {
         if self.is_closed {
@@ -109,6 +114,10 @@ impl SessionState {
             }
         }
         self.pending.retain(|id| self.slots.contains_key(id));
+        // The limit counts partitions, so the capacity of forgotten ones must be released.
+        self.slots.shrink_to(2 * self.slots.len());
+        self.pending.shrink_to(2 * self.slots.len());
+        self.forgotten.shrink_to(2 * self.forgotten.len());
     }
 
     /// Makes the partitions that have notified this session pending, and returns how many are pending.

@@ -62,3 +62,16 @@ fn large_sessions_leave_the_reserved_partitions_of_the_others() {
     sessions.connection_closed(1);
     assert_eq!(sessions.resize(&key("b"), RESERVED_PARTITIONS + 1), Ok(()));
 }
+
+#[test]
+fn a_principal_leaves_partitions_for_others_and_can_shrink_above_its_share() {
+    let mut sessions = Sessions::default();
+    for name in ["a", "b"] {
+        sessions.open_as(Some(name), &key(name), 1, 2, |owner| owner).unwrap();
+    }
+    assert_eq!(sessions.resize(&key("a"), MAX_PARTITIONS), Err(SessionError::TooManyPartitions));
+    sessions.resize(&key("a"), 440_000).unwrap();
+    sessions.resize(&key("b"), 50_000).unwrap();
+    assert_eq!(sessions.resize(&key("a"), 440_001), Err(SessionError::TooManyPartitions));
+    assert_eq!(sessions.resize(&key("a"), 439_999), Ok(()));
+}
