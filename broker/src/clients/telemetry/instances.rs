@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use jackdaw_broker_core::budget::{Claim, Shares};
 use jackdaw_protocol::records::Codec;
 use uuid::Uuid;
 
@@ -10,7 +11,7 @@ use super::report::Report;
 
 /// As in Kafka. When the table is full, an instance is evicted.
 const MAX_INSTANCES: usize = 16_384;
-/// The most series of all instances together.
+/// The most series of all instances together. Each principal has a share of them.
 const MAX_SERIES: usize = 20_000;
 /// An instance expires after three intervals without a request, but not before this time. Its last report also stays
 /// this long after it disconnects, so that a scrape sees it.
@@ -64,7 +65,8 @@ enum Last {
 }
 
 struct Instance {
-    principal: Arc<str>,
+    /// Its principal, and the series of its report.
+    claim: Claim,
     connection: u64,
     subscription_id: i32,
     last: Last,
@@ -87,6 +89,7 @@ pub(super) struct Instances {
     by_connection: HashMap<u64, Uuid>,
     /// The series of all reports.
     series: usize,
+    shares: Arc<Shares>,
     next_expiry_ms: u64,
 }
 
@@ -150,13 +153,15 @@ impl Instances {
             self.remove(id);
         }
         if self.by_id.len() >= MAX_INSTANCES && !self.by_id.contains_key(&caller.instance) {
-            let least_useful = self.by_id.iter().min_by_key(|(_, other)| (other.report.is_some(), other.expires_ms));
+            let least_useful = self.by_id.iter().min_by_key(|(_, other)| {
+                (other.report.is_some(), other.claim.principal() != caller.principal, other.expires_ms)
+            });
             if let Some(id) = least_useful.map(|(id, _)| *id) {
                 self.remove(id);
             }
         }
         let instance = self.by_id.entry(caller.instance).or_insert_with(|| Instance {
-            principal: caller.principal.clone(),
+            claim: self.shares.claim(caller.principal, 0),
             connection: caller.connection,
             subscription_id: caller.subscription_id,
             last: Last::Nothing,
@@ -164,11 +169,12 @@ impl Instances {
             expires_ms: 0,
             report: None,
         });
-        if instance.principal != *caller.principal {
+        if instance.claim.principal() != caller.principal {
             return Err(TelemetryError::InvalidInstance);
         }
         if instance.subscription_id != caller.subscription_id {
             self.series -= instance.series();
+            instance.claim.set(0);
             (instance.subscription_id, instance.last, instance.report) = (caller.subscription_id, Last::Nothing, None);
         }
         instance.connection = caller.connection;
@@ -191,9 +197,11 @@ impl Instances {
     /// Replaces the report of an instance. If it does not fit, only the number of its series is kept.
     pub(super) fn store(&mut self, instance: Uuid, report: Report) {
         let Some(instance) = self.by_id.get_mut(&instance) else { return };
-        self.series -= instance.series();
-        let report = if self.series + report.series() > MAX_SERIES { report.into_omitted() } else { report };
-        self.series += report.series();
+        let needed = report.series().saturating_sub(instance.series());
+        let fits = self.shares.allows(instance.claim.principal(), needed, self.series, MAX_SERIES);
+        let report = if fits { report } else { report.into_omitted() };
+        self.series = self.series - instance.series() + report.series();
+        instance.claim.set(report.series());
         instance.report = Some(Arc::new(report));
     }
 

@@ -95,6 +95,6 @@ fn instances_and_series_are_bounded_and_those_with_a_report_are_evicted_last() {
             instances.store(caller.instance, report(1_000));
         }
     }
-    assert_eq!((instances.count(), instances.series), (MAX_INSTANCES, MAX_SERIES));
-    assert_eq!(instances.reports().iter().map(|report| report.omitted).sum::<usize>(), 5_000);
+    assert_eq!((instances.count(), instances.series), (MAX_INSTANCES, 17_000), "one principal gets eight ninths");
+    assert_eq!(instances.reports().iter().map(|report| report.omitted).sum::<usize>(), 8_000);
 }
