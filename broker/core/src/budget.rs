@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 #[doc(hidden)]
-pub use shares::{Claim, Largest, Shares};
+pub use shares::{Claim, Largest, SHARE_FACTOR, Shares};
 
 /// A principal or group with less than this fraction of a part is not the reason why the part is full.
 const SMALL_HOLDER_DIVISOR: usize = 64;

@@ -12,6 +12,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
+use super::shared::metadata_share::MetadataShare;
 use super::shared::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
 
@@ -28,12 +29,17 @@ impl Handler for CreatePartitionsRequest {
         let may_alter =
             |topic: &CreatePartitionsTopic| ctx.is_allowed(Operation::Alter, ResourceType::Topic, &topic.name);
         let (once, denied): (Vec<_>, Vec<_>) = once.into_iter().partition(may_alter);
-        let (internal, once): (Vec<_>, Vec<_>) = once.into_iter().partition(|topic| is_internal(&topic.name));
+        let (internal, mut once): (Vec<_>, Vec<_>) = once.into_iter().partition(|topic| is_internal(&topic.name));
+        let (mut share, mut results) = (MetadataShare::of(ctx), duplicates(twice));
+        once.retain(|topic| {
+            let Err(failure) = share.reserve_partitions(&topic.name, topic.count) else { return true };
+            results.push(result(topic.name.clone(), Some(failure)));
+            false
+        });
         let mut quota = MutationQuota::of(ctx, REFUSED_SINCE);
         let (once, over_quota) = quota.admit(once, |topics| added(ctx, topics));
         let commands: Vec<AddPartitions> = once.iter().map(command).collect();
         let outcomes = ctx.broker.blocking(|| ctx.broker.topics.add_partitions(&commands, self.validate_only));
-        let mut results = duplicates(twice);
         results.extend(denied.into_iter().map(|topic| result(topic.name, Some(errors::denied(ResourceType::Topic)))));
         results.extend(internal.into_iter().map(reject_internal));
         results.extend(over_quota.into_iter().map(|topic| result(topic.name, Some(MutationQuota::failure()))));

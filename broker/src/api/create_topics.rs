@@ -14,6 +14,7 @@ use jackdaw_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, Resp
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure, Release};
+use super::shared::metadata_share::MetadataShare;
 use super::shared::response_budget::Room;
 use super::shared::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
@@ -30,8 +31,14 @@ impl Handler for CreateTopicsRequest {
             *mentions.entry(topic.name.clone()).or_default() += 1;
         }
         let (once, twice): (Vec<_>, Vec<_>) = self.topics.into_iter().partition(|topic| mentions[&topic.name] == 1);
-        let (once, denied): (Vec<_>, Vec<_>) =
+        let (mut once, denied): (Vec<_>, Vec<_>) =
             once.into_iter().partition(|topic| ctx.is_allowed_here_or_everywhere(Operation::Create, &topic.name));
+        let (mut share, mut over_share) = (MetadataShare::of(ctx), Vec::new());
+        once.retain(|topic| {
+            let Err(failure) = share.reserve_topic(command(topic)) else { return true };
+            over_share.push(failed(topic.name.clone(), failure));
+            false
+        });
         let mut quota = MutationQuota::of(ctx, REFUSED_SINCE);
         let (once, over_quota) = quota.admit(once, |topics| {
             let commands: Vec<CreateTopic> = topics.iter().map(command).collect();
@@ -55,6 +62,7 @@ impl Handler for CreateTopicsRequest {
         let mut topics: Vec<_> = once.into_iter().zip(outcomes).map(answer).collect();
         topics.extend(denied.into_iter().map(|topic| failed(topic.name, errors::denied(ResourceType::Topic))));
         topics.extend(over_quota.into_iter().map(|topic| failed(topic.name, MutationQuota::failure())));
+        topics.extend(over_share);
         topics.extend(duplicates(twice));
         for topic in &mut topics {
             match ctx.api_version {

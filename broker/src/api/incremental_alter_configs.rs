@@ -8,6 +8,7 @@ use jackdaw_broker_core::config::alter::{self, AlterError, Change, Kind, Setting
 use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dynamic, group, topic};
 use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
 use jackdaw_broker_core::controller::tiered;
+use jackdaw_broker_core::metadata::growth::SharedLimit;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names;
 use jackdaw_broker_core::metadata::read_only;
@@ -22,6 +23,7 @@ use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 use uuid::Uuid;
 
 use super::errors::{self, Failure};
+use super::shared::metadata_share::MetadataShare;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
 use crate::tiering::disabling::Comparison;
@@ -225,11 +227,18 @@ fn alter_all(
 ) -> Vec<Result<(), Failure>> {
     let broker = ctx.broker;
     let twice = named_twice(resources);
+    let mut share = MetadataShare::of(ctx);
     let admit = |resource: &ResourceChanges| {
         if twice.contains(&(resource.resource_type, resource.name.as_str())) {
             return Err(Failure::with(ResponseError::InvalidRequest, "Each resource must appear at most once."));
         }
-        check(ctx, Operation::AlterConfigs, resource.resource_type, &resource.name)
+        check(ctx, Operation::AlterConfigs, resource.resource_type, &resource.name)?;
+        let (limit, kind) = match Resource::of(resource.resource_type) {
+            Some(Resource::Topic) => (SharedLimit::TopicConfigs, Kind::Topic),
+            Some(Resource::Group) => (SharedLimit::GroupConfigs, Kind::Group),
+            _ => return Ok(()),
+        };
+        share.reserve_configs(limit, &resource.name, |before| mode.apply(kind, before, &resource.changes).ok())
     };
     let mut results: Vec<_> = resources.iter().map(admit).collect();
     let is_a = |kind: Resource, resource: &ResourceChanges| Resource::of(resource.resource_type) == Some(kind);

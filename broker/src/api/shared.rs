@@ -11,6 +11,7 @@
 //! - `share_session`: sessions and acknowledgements of ShareFetch and ShareAcknowledge.
 //! - `misuse`, `telemetry`: what handlers pass to misuse detection and to client telemetry.
 //! - `admission`: bounds the requests that wait to change the metadata.
+//! - `metadata_share`: a principal's share of the limits on partitions and configs.
 //! - `topology`, `leader_hints`: brokers, partitions and leaders in responses.
 //! - `group`, `txn`, `token`: code common to the group, transaction and delegation token APIs.
 
@@ -25,6 +26,7 @@ pub(super) mod group_relay;
 pub(super) mod handler;
 pub(super) mod leader_hints;
 pub(crate) mod local_dispatch;
+pub(super) mod metadata_share;
 pub(super) mod misuse;
 pub(super) mod response_budget;
 pub(super) mod row;

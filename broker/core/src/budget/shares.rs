@@ -15,7 +15,8 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-const SHARE_FACTOR: usize = 8;
+/// A principal may hold this multiple of what remains free.
+pub const SHARE_FACTOR: usize = 8;
 const MINIMUM_DIVISOR: usize = 16;
 /// The number of names in a [`Largest`], and the bytes that it shows of each.
 const LISTED_NAMES: usize = 3;

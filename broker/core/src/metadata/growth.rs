@@ -97,6 +97,51 @@ impl EntryType {
     }
 }
 
+/// A limit that principals without cluster permissions can fill, with their own topics or groups.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SharedLimit {
+    /// `max.partitions.per.broker`, in partitions.
+    Partitions,
+    /// In bytes.
+    TopicConfigs,
+    /// In bytes.
+    GroupConfigs,
+}
+
+impl SharedLimit {
+    /// The amount in use, and the capacity.
+    pub fn usage(self, image: &Image, limits: &MemoryLimits) -> (usize, usize) {
+        match self {
+            Self::Partitions => {
+                (image.partition_count(), limits.partitions_per_broker.saturating_mul(image.brokers.len().max(1)))
+            }
+            Self::TopicConfigs => (EntryType::TopicConfig.total(image), limits.metadata_bytes_per_type),
+            Self::GroupConfigs => (EntryType::GroupConfig.total(image), limits.metadata_bytes_per_type),
+        }
+    }
+
+    /// The amount that the configs of the topic or group `name` use.
+    pub fn cost(self, name: &str, all: &Configs) -> usize {
+        match self {
+            Self::Partitions => 0,
+            Self::TopicConfigs => configs(all),
+            Self::GroupConfigs => resource(name, all),
+        }
+    }
+
+    /// The amount that the topics or groups with a matching name use. It visits all of them.
+    pub fn held(self, image: &Image, matches: &dyn Fn(&str) -> bool) -> usize {
+        let topics = image.topics().filter(|topic| matches(&topic.name));
+        let groups = image.group_configs.iter().filter(|(name, _)| matches(name));
+        match self {
+            Self::Partitions => topics.map(|topic| topic.partitions.len()).sum(),
+            Self::TopicConfigs => topics.map(|topic| configs(&topic.configs)).sum(),
+            Self::GroupConfigs => groups.map(|(name, all)| resource(name, all)).sum(),
+        }
+    }
+}
+
 /// Checks that applying `records` to `image` does not grow it above `limits`.
 ///
 /// # Errors
@@ -130,8 +175,8 @@ pub fn check(image: &Image, records: &[Record], limits: &MemoryLimits) -> Result
             return Err(OverLimit::Bytes { entries: entry_type.plural(), bytes, limit });
         }
     }
-    let partitions = image.partition_count() + new_partitions;
-    let limit = limits.partitions_per_broker.saturating_mul(image.brokers.len().max(1));
+    let (existing, limit) = SharedLimit::Partitions.usage(image, limits);
+    let partitions = existing + new_partitions;
     if new_partitions > 0 && partitions > limit { Err(OverLimit::Partitions { partitions, limit }) } else { Ok(()) }
 }
 

@@ -14,6 +14,7 @@ use uuid::Uuid;
 use crate::api::Context;
 use crate::api::shared::forward;
 use crate::api::shared::group::ensure_topic;
+use crate::api::shared::metadata_share::MetadataShare;
 use crate::api::shared::throttle::MutationQuota;
 use crate::api::shared::topology::OPERATIONS_NOT_ASKED;
 use crate::control_plane::auto_create;
@@ -164,6 +165,9 @@ fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Re
         }
         false
     });
+    // Checked on every broker, because another controller may get the request without the client's principal.
+    let mut share = MetadataShare::of(ctx);
+    topics.retain(|name| share.reserve_topic(CreateTopic::with_defaults(name)).is_ok());
     if !broker.channel.is_active() {
         topics.retain(|name| names::check(name).is_ok());
         auto_create::ask_with(broker, topics, |request| {
