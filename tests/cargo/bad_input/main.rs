@@ -10,6 +10,7 @@ mod group_shares;
 mod memory;
 mod message_sets;
 mod metadata_limits;
+mod principal_shares;
 mod slow_clients;
 mod state_limits;
 

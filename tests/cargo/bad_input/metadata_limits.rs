@@ -14,7 +14,7 @@ use crate::state_limits::{MIB, POLICY_VIOLATION, accepted_until, long_name, set,
 const LIMIT: &str = "metadata.max.bytes.per.type";
 const UNACCEPTABLE_CREDENTIAL: i16 = 93;
 
-fn with_authorizer() -> Options {
+pub(crate) fn with_authorizer() -> Options {
     let options =
         Options::new().set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     options.set("super.users", "User:ANONYMOUS")
@@ -113,7 +113,7 @@ fn requests_with_too_many_users_or_quotas_and_names_that_cannot_authenticate_are
     serves(&mut broker);
 }
 
-fn authenticate(broker: &Broker, user: &str) -> Client {
+pub(crate) fn authenticate(broker: &Broker, user: &str) -> Client {
     let log = broker.said();
     let ready = log.lines().find(|line| line.starts_with("ready: ")).unwrap();
     let address = ready.split("SASL_PLAINTEXT://").nth(1).unwrap().split([',', ' ']).next().unwrap();
