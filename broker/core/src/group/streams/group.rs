@@ -60,7 +60,7 @@ pub(crate) struct StreamsGroup {
 }
 
 impl StreamsGroup {
-    /// Derives what depends on the topology, which is set once.
+    /// Derives what depends on the topology, which is set once. A group keeps that only while it has members.
     pub(super) fn index_topology(&mut self, cx: &Context) {
         let Some(topology) = &self.topology else { return };
         self.topics.add(topology.topics());
@@ -76,9 +76,17 @@ impl StreamsGroup {
         self.fit_layout(cx);
     }
 
+    /// Releases what [`index_topology`](Self::index_topology) derived, except the partition counts that a description shows.
+    pub(super) fn unindex_if_empty(&mut self) {
+        if self.members.is_empty() {
+            (self.topics, self.readers) = (Topics::default(), HashMap::new());
+            self.layout = Layout { counts: std::mem::take(&mut self.layout.counts), ..Layout::default() };
+        }
+    }
+
     /// Follows the topics of the topology.
     pub(super) fn refresh(&mut self, cx: &Context) {
-        if self.topics.refresh(cx.image()) {
+        if !self.members.is_empty() && self.topics.refresh(cx.image()) {
             self.fit_layout(cx);
         }
     }
@@ -102,7 +110,9 @@ impl StreamsGroup {
         }
         let metadata = Change::put(Part::Metadata, &MetadataValue::new(epoch, hash, basis));
         let profile = member.as_ref().map(|(id, profile)| Change::put(Part::Member((*id).clone()), profile));
-        cx.write([metadata].into_iter().chain(profile))?;
+        let partitions = self.layout.task_count() + self.layout.stateful_count() * basis.standby_replicas;
+        let demand = modern::Demand { topics: self.topics.names().len(), partitions, share_partitions: 0 };
+        cx.write_subscription([metadata].into_iter().chain(profile), demand)?;
         (self.epochs.group, self.epochs.metadata_hash, self.basis) = (epoch, hash, basis);
         if let Some((id, profile)) = member {
             let old = self.members.get(id).and_then(|member| member.profile.endpoint.as_ref());
@@ -212,6 +222,7 @@ impl StreamsGroup {
             self.holders = HashMap::new();
             cx.cancel_timer(TimerKind::Join);
         }
+        self.unindex_if_empty();
     }
 }
 
@@ -288,6 +299,7 @@ impl Protocol for StreamsGroup {
     fn resume(&mut self, cx: &mut Context) {
         self.is_target_partial = self.epochs.is_assigning();
         self.index_topology(cx);
+        self.unindex_if_empty();
         for (id, member) in self.members.iter() {
             hold(&mut self.holders, id, &member.current);
             self.endpoints.move_member(id, None, member.profile.endpoint.as_ref());

@@ -214,7 +214,10 @@ impl StreamsGroup {
             self.adopt(topology, cx)?;
         }
         let was_empty = self.members.is_empty();
-        self.advance(changed_profile.map(|profile| (&id, profile)), cx)?;
+        if was_empty {
+            self.index_topology(cx);
+        }
+        self.advance(changed_profile.map(|profile| (&id, profile)), cx).inspect_err(|_| self.unindex_if_empty())?;
         if !is_known {
             cx.extend_session(&id);
         }
@@ -264,7 +267,6 @@ impl StreamsGroup {
             other => other,
         })?;
         self.topology = Some(topology);
-        self.index_topology(cx);
         Ok(())
     }
 

@@ -176,6 +176,11 @@ impl Layout {
         self.ranges.values().map(|range| range.count as usize).sum()
     }
 
+    /// The tasks that can have standbys.
+    pub(super) fn stateful_count(&self) -> usize {
+        self.ranges.values().filter(|range| range.is_stateful).map(|range| range.count as usize).sum()
+    }
+
     pub(super) fn has(&self, task: &Task) -> bool {
         self.ranges.get(&task.subtopology).is_some_and(|range| (0..range.count).contains(&task.partition))
     }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::budget::Budget;
 use crate::group::streams::endpoints::{EndpointList, Entry};
 use crate::group::streams::records::Endpoint;
 use crate::group::streams::topology::KeyValue;
@@ -96,4 +97,39 @@ fn a_heartbeat_that_cannot_write_still_extends_the_session() {
     }
     world.config.environment.has_min_isr = true;
     assert_eq!(send(&mut world, beat("a", 2)).member_epoch, 3);
+}
+
+#[test]
+fn a_group_without_members_holds_none_of_the_memory_for_members() {
+    let (mut world, budget) = (world(2), Budget::new("group.state.max.bytes", 1 << 20));
+    world.shard.attach(&budget);
+    send(&mut world, join("a"));
+    assert!(budget.usage().active > 0);
+    send(&mut world, beat("a", -1));
+    assert_eq!(budget.usage().active, 0);
+
+    world.config.environment.has_min_isr = false;
+    assert!(try_send(&mut world, join("a")).is_err());
+    assert_eq!(budget.usage().active, 0, "after a rejected join");
+    world.config.environment.has_min_isr = true;
+    world.reload();
+    world.shard.attach(&budget);
+    assert_eq!(budget.usage().active, 0, "after a failover");
+
+    assert_eq!(try_send(&mut world, beat("a", 2)), Err(GroupError::UnknownMemberId));
+    assert_eq!(describe(&world).topology.unwrap().subtopologies[0].changelog_topics[0].partitions, 2);
+    world.create_topic("in", 3);
+    world.create_topic("changelog", 3);
+    assert_eq!(send(&mut world, join("a")).assignment, Some(tasks(&[0, 1, 2], &[])));
+}
+
+#[test]
+fn the_topics_of_a_topology_are_charged_before_its_member_is_accepted() {
+    let (mut world, budget) = (world(1), Budget::new("group.state.max.bytes", 1 << 20));
+    world.shard.attach(&budget);
+    let sources = (0..800).map(|number| Arc::from(number.to_string())).collect();
+    let wide = topology(vec![Subtopology::default().with_source_topics(sources)]);
+    let error = try_send(&mut world, Heartbeat { topology: Some(wide), ..join("a") }).unwrap_err();
+    assert!(error.to_string().contains("group.state.max.bytes"), "{error}");
+    assert_eq!((budget.usage().active, world.log.len()), (0, 0));
 }
