@@ -1,14 +1,14 @@
 //! Bounds that no setting gives, with the relations between them. A bound that only one file needs may be in that file.
 //!
 //! The two lists below have the bounds of all the broker's memory, wherever they are defined. `docs/settings.md` has
-//! the defaults of the settings, and the errors.
+//! the defaults of the settings, their sum, and the errors.
 //!
 //! # Queues and buffers
 //!
 //! - **A frame**: `socket.request.max.bytes`; its memory is reserved in steps, as bytes arrive.
 //! - **Frames larger than a read buffer, all connections**: `queued.max.request.bytes`, else 512 MiB, and one frame
 //!   beyond it (`broker/src/net/request_budget.rs`). A connection that gets no budget is not read until some is free;
-//!   its responses are still sent.
+//!   its responses are still sent. A reserve of a sixteenth, of which one client gets a quarter, comes in addition.
 //! - **Read buffers**: 128 KiB, larger only for a larger frame; 4 MiB of idle ones for every two cores; an idle
 //!   connection holds none.
 //! - **Keys of all compactions**: `log.cleaner.dedupe.buffer.size`, 24 bytes a key, and 1/64 of it for the bits;
@@ -24,8 +24,9 @@
 //! - **One response**: an item that a request repeats is described once (`broker/src/api/shared/response_budget.rs`);
 //!   error messages: 1 MiB; lists and descriptions: `admin.response.max.bytes`. Metadata is bounded only by the topics
 //!   that exist, because clients take a missing topic for a deleted one.
-//! - **Unread responses above 1 MiB, all connections**: counted in `broker/src/net/unsent.rs`; a list that would take
-//!   them above twice `admin.response.max.bytes` is rejected, and a Metadata response waits.
+//! - **Unread responses, all connections**: three times `admin.response.max.bytes`; above it, the client that holds the
+//!   most loses connections (`broker/src/net/backlogs.rs`). Above twice the setting, a list is rejected, and a large
+//!   Metadata response waits (`broker/src/net/unsent.rs`).
 //! - **Cached topics of Metadata responses**: 64 MiB, allocated as clients request 32 partitions or more; the least
 //!   recently used encoding is evicted.
 //! - **A pause within a frame larger than a read buffer; a peer that does not read**: 60 s, then the connection is
@@ -55,13 +56,18 @@
 //!
 //! # State that clients create
 //!
+//! A principal can take only its share (`budget/shares.rs`) of groups, transactions, share sessions, share partitions and
+//! telemetry series, and of partitions and configs (`broker/src/api/shared/metadata_share.rs`). Producers have a reserve
+//! instead (`broker/src/partition/new_producers.rs`). Fetch sessions and quota meters have no shares, because a client
+//! works without its own.
+//!
 //! - **Groups and offsets; members with their metadata and assignments, offsets of open transactions**: three quarters;
 //!   one quarter of `group.state.max.bytes` (`broker/core/src/budget.rs`, `group/footprint.rs`). One commit writes at
 //!   most 32 MiB.
 //! - **Share partitions at the share coordinator**: the three quarters of `group.state.max.bytes` that offsets use.
 //!   Writes that keep at most 16 state batches are always accepted.
 //! - **Transactional ids; partitions of open transactions**: three quarters; one quarter of
-//!   `transaction.state.max.bytes`. New ids evict the oldest idle ones (`txn/shard/eviction.rs`).
+//!   `transaction.state.max.bytes`. New ids evict their principal's oldest idle ones (`txn/shard/eviction.rs`).
 //! - **Producers of all logs**: `producer.state.max.bytes`; idle ones are evicted once a second, and leaders reject new
 //!   ones while the rest fills it (`broker/src/tasks/producer_expiry/eviction.rs`).
 //! - **ACLs, SCRAM credentials, quotas, delegation tokens, client metrics subscriptions, mirrors, configs of topics,
@@ -71,8 +77,9 @@
 //!   249 bytes.
 //! - **Partitions that connections keep between fetches without a session**: another 500,000.
 //! - **Share sessions; share partitions on their leader**: `group.share.max.share.sessions`, with 500,000 partitions in
-//!   all; 100,000, each with at most one range for each offset of its window.
-//! - **Quota meters**: 10,000 for each quota, with 256 bytes of each name; further clients share one.
+//!   all; 100,000, each with at most one range for each offset of its window. Each KiB of its group id counts as one more.
+//! - **Quota meters**: 10,000 for each quota, with 256 bytes of each name; further clients of a user share one.
+//! - **Client telemetry**: 16,384 instances, and 20,000 series in all.
 //! - **Log directories requested for partitions that do not exist**: 10,000, with names of at most 249 bytes.
 
 use std::time::Duration;
