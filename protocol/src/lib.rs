@@ -17,7 +17,7 @@
 //! 9. [`login`]: the client side of SASL authentication, independent of the transport.
 //! 10. [`crc`]: the batch checksum. [`log_facts`]: the log statistics that Jackdaw's tools can request.
 //!     [`misuse`]: the kinds of client misuse that a node reports. [`mirror_state`], [`pattern`]: the states and the
-//!     name patterns of mirrors. `backoff` (internal): the pauses between retries.
+//!     name patterns of mirrors. `backoff` (internal): the pauses between retries. `otlp` (internal): client telemetry.
 //!
 //! Request handling is in `jackdaw-broker`, and record storage in `jackdaw-storage`.
 
@@ -37,6 +37,8 @@ pub mod login;
 pub mod messages;
 pub mod mirror_state;
 pub mod misuse;
+#[doc(hidden)]
+pub mod otlp;
 pub mod pattern;
 pub mod produce;
 pub mod records;

@@ -1,10 +1,9 @@
 //! Client telemetry (KIP-714): clients push their own metrics, and the broker exposes them at `metrics.listener`.
 //!
-//! `subscriptions` decides what a client is to push, `instances` validates its requests, `otlp` decodes a push, and
-//! `report` turns it into series. Requests are handled on a blocking thread.
+//! `subscriptions` decides what a client is to push, `instances` validates its requests, and
+//! `report` turns a push into series. Requests are handled on a blocking thread.
 
 pub(crate) mod instances;
-mod otlp;
 mod report;
 pub(crate) mod subscriptions;
 

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use protozero::Error;
+use jackdaw_protocol::otlp::{self, Error, Metric, Value};
 
-use super::otlp::{self, Metric, Value};
 use super::subscriptions::{Client, Subscription};
 use crate::metrics::scrape::Labels;
 

@@ -4,7 +4,8 @@
 
 use std::fmt;
 
-use protozero::{Error, Message};
+pub use protozero::Error;
+use protozero::Message;
 
 /// `AGGREGATION_TEMPORALITY_DELTA`.
 const DELTA: i32 = 1;
@@ -18,24 +19,21 @@ fn children(message: Message<'_>, number: u64) -> impl Iterator<Item = Result<Me
 }
 
 /// Calls `visit` for each `ResourceMetrics`.
-pub(super) fn resources<'a>(
-    payload: &'a [u8],
-    mut visit: impl FnMut(Resource<'a>) -> Result<(), Error>,
-) -> Result<(), Error> {
+pub fn resources<'a>(payload: &'a [u8], mut visit: impl FnMut(Resource<'a>) -> Result<(), Error>) -> Result<(), Error> {
     children(Message::new(payload), 1).try_for_each(|resource| visit(Resource(resource?)))
 }
 
 /// `ResourceMetrics`: metrics with common attributes.
 #[derive(Clone, Copy)]
-pub(super) struct Resource<'a>(Message<'a>);
+pub struct Resource<'a>(Message<'a>);
 
 impl<'a> Resource<'a> {
-    pub(super) fn attributes(self, mut visit: impl FnMut(&'a str, Value<'a>)) -> Result<(), Error> {
+    pub fn attributes(self, mut visit: impl FnMut(&'a str, Value<'a>)) -> Result<(), Error> {
         children(self.0, 1).try_for_each(|resource| attributes(resource?, 1, &mut visit))
     }
 
     /// Calls `visit` for each gauge and sum.
-    pub(super) fn metrics(self, mut visit: impl FnMut(Metric<'a>) -> Result<(), Error>) -> Result<(), Error> {
+    pub fn metrics(self, mut visit: impl FnMut(Metric<'a>) -> Result<(), Error>) -> Result<(), Error> {
         for scope in children(self.0, 2) {
             for metric in children(scope?, 2) {
                 Metric::read(metric?)?.map_or(Ok(()), &mut visit)?;
@@ -47,12 +45,12 @@ impl<'a> Resource<'a> {
 
 /// A `Metric` whose data is a `Gauge` or a `Sum`.
 #[derive(Clone, Copy)]
-pub(super) struct Metric<'a> {
-    pub(super) name: &'a str,
+pub struct Metric<'a> {
+    pub name: &'a str,
     /// Whether it is a sum that never decreases.
-    pub(super) is_monotonic: bool,
+    pub is_monotonic: bool,
     /// Whether its values are the changes since the previous push.
-    pub(super) is_delta: bool,
+    pub is_delta: bool,
     data: Message<'a>,
 }
 
@@ -81,17 +79,17 @@ impl<'a> Metric<'a> {
         Ok(Some(metric))
     }
 
-    pub(super) fn points(self) -> impl Iterator<Item = Result<Point<'a>, Error>> {
+    pub fn points(self) -> impl Iterator<Item = Result<Point<'a>, Error>> {
         children(self.data, 1).map(|point| point.map(Point))
     }
 }
 
 /// `NumberDataPoint`.
 #[derive(Clone, Copy)]
-pub(super) struct Point<'a>(Message<'a>);
+pub struct Point<'a>(Message<'a>);
 
 impl<'a> Point<'a> {
-    pub(super) fn value(self) -> Result<Option<f64>, Error> {
+    pub fn value(self) -> Result<Option<f64>, Error> {
         self.0.fields().try_fold(None, |value, field| {
             let field = field?;
             Ok(match field.number {
@@ -102,14 +100,14 @@ impl<'a> Point<'a> {
         })
     }
 
-    pub(super) fn attributes(self, mut visit: impl FnMut(&'a str, Value<'a>)) -> Result<(), Error> {
+    pub fn attributes(self, mut visit: impl FnMut(&'a str, Value<'a>)) -> Result<(), Error> {
         attributes(self.0, 7, &mut visit)
     }
 }
 
 /// An `AnyValue` that is a scalar.
 #[derive(Clone, Copy)]
-pub(super) enum Value<'a> {
+pub enum Value<'a> {
     Text(&'a str),
     Bool(bool),
     Integer(i64),
