@@ -21,6 +21,8 @@
 mod client_rules;
 mod elliptic;
 mod explain;
+#[doc(hidden)]
+pub mod fuzzing;
 mod java_regex;
 mod jks;
 mod key_cost;

@@ -13,6 +13,7 @@
 
 mod file;
 mod frame;
+pub mod fuzzing;
 mod policy;
 mod replay;
 mod scan;

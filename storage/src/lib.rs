@@ -177,6 +177,8 @@ pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;
 #[doc(hidden)]
+pub use journal::fuzzing;
+#[doc(hidden)]
 pub use log::PausedLog;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};

@@ -39,6 +39,8 @@
 mod cache;
 pub mod checkpoint;
 mod error;
+#[doc(hidden)]
+pub mod fuzzing;
 mod layout;
 pub mod mock;
 pub mod owner;
