@@ -387,9 +387,12 @@ fn alter_broker(
         "" => None,
         name => Some(check_node(name, node, &broker.topics.image())?),
     };
+    // This may decrypt a key, so it is repeated under the command lock only if the settings have changed meanwhile.
+    let seen: Settings = broker.topics.image().broker_configs.get(&node).cloned().unwrap_or_default();
+    let early = (id == Some(node)).then(|| change(&seen).and_then(|after| check_tls(broker, id, &seen, &after)));
     let checked = |before: &Settings| {
         let after = change(before)?;
-        check_tls(broker, id, before, &after)?;
+        early.filter(|_| *before == seen).unwrap_or_else(|| check_tls(broker, id, before, &after))?;
         let fits = size_rule::check_configs(&broker.topics.image(), id, &after);
         fits.map_err(|conflict| breaks("message.max.bytes", &conflict))?;
         Ok::<_, AlterError>(after)
