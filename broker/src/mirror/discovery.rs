@@ -40,8 +40,7 @@ const MIN_ISR: &str = "min.insync.replicas";
 const NO_READ: &str = "the principal lacks the Read permission on this topic at the source";
 /// The warning for a topic of [`Found::without_settings`].
 pub(crate) const NO_SETTINGS: &str = "its settings are not copied, and it is created with unlimited retention: the \
-                                      principal lacks the DescribeConfigs permission on it at the source; if the source \
-                                      compacts records before they are copied, the topic may fail, because delete.retention.ms is unknown";
+                                      principal lacks the DescribeConfigs permission on it at the source";
 
 /// What a mirror finds at its source.
 pub(crate) struct Found {
