@@ -104,6 +104,11 @@ fn is_cause(wanted: usize, used: usize, capacity: usize) -> bool {
     used <= capacity && wanted >= capacity / SMALL_HOLDER_DIVISOR
 }
 
+/// How far overdrafts can raise a usage of `base`.
+fn with_overdraft(base: usize, capacity: usize) -> usize {
+    base + capacity.checked_sub(base).map_or(OVERDRAFT_ABOVE_LIMIT, |free| free / OVERDRAFT_DIVISOR)
+}
+
 /// A request needs more memory than its part of a budget has left, or more than its share of the part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OverBudget {
@@ -232,6 +237,13 @@ impl Budget {
         })
     }
 
+    /// Checks growth that no principal is known for. Like an overdraft, it may exceed the largest share but not fill the part.
+    pub(crate) fn check_unclaimed(&self, growth: Usage) -> Result<(), OverBudget> {
+        self.check_parts(growth, |_, needed, used, capacity| {
+            (used + needed > with_overdraft(shares::largest_share(capacity), capacity)).then_some(Exceeded::Capacity)
+        })
+    }
+
     /// Whether so little is stored that `needed` more bytes fit into the share of any group.
     pub(crate) fn fits_any_group(&self, needed: usize) -> bool {
         self.stored.load(Relaxed) + needed <= self.limit.load(Relaxed) / 4
@@ -241,8 +253,7 @@ impl Budget {
     pub(crate) fn allows_overdraft(&self, needed: usize) -> bool {
         let capacity = self.capacities().active;
         let base = self.loaded_active.load(Relaxed).max(shares::largest_share(capacity));
-        let overdraft = capacity.checked_sub(base).map_or(OVERDRAFT_ABOVE_LIMIT, |free| free / OVERDRAFT_DIVISOR);
-        self.usage().active + needed <= base + overdraft
+        self.usage().active + needed <= with_overdraft(base, capacity)
     }
 
     /// Calls `exceeds` with the needed bytes, the used bytes and the capacity of each part that grows.

@@ -32,3 +32,9 @@ fn the_largest_holders_are_listed_with_short_names_until_they_release_their_clai
     drop(claims);
     assert_eq!((shares.largest().to_string(), shares.unclaimed(20)), ("none".into(), 20));
 }
+
+#[test]
+fn growth_without_a_principal_leaves_a_twelfth_free() {
+    let budget = Budget::new("x.max.bytes", 4800);
+    assert_eq!([3300, 3301].map(|bytes| budget.check_unclaimed(Usage::stored(bytes)).is_ok()), [true, false]);
+}

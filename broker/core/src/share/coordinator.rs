@@ -312,7 +312,7 @@ impl Shard {
         if state.batches.len() > current.state.batches.len() {
             check_size(key, state.batches.len(), step)?;
             let growth = footprint(key, state.batches.len()).saturating_sub(entry.charged.stored);
-            self.account.check(Usage::stored(growth))?;
+            self.account.budget().check_unclaimed(Usage::stored(growth))?;
         }
         if entry.updates >= step.config.updates_per_snapshot && check_size(key, state.batches.len(), step).is_ok() {
             let mut snapshot = current.next(state, step.now_ms);

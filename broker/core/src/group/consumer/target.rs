@@ -57,7 +57,7 @@ impl ConsumerGroup {
     /// Starts a group epoch if the subscribed topics changed, and computes the target assignment if one is due.
     pub(super) fn update_target(&mut self, cx: &mut Context) -> Result<(), GroupError> {
         if let Some(next) = self.next_epochs(false, cx) {
-            cx.write([values::metadata(&next)])?;
+            cx.write_subscription([values::metadata(&next)], self.topics.demand())?;
             self.epochs = next;
         }
         if !self.epochs.is_assigning() || self.is_computing {

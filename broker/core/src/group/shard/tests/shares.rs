@@ -128,6 +128,14 @@ fn assignments_are_checked_before_a_member_is_admitted() {
 }
 
 #[test]
+fn members_get_an_error_if_their_topic_grows_far_beyond_the_share() {
+    let (mut world, _) = with_budget(MIB);
+    assert_eq!(assigned(&mut world, "g", "a"), 4);
+    world.create_topic("t", 10_000);
+    assert_exceeds(&send(&mut world, "g", join("a", "t")).unwrap_err(), "group");
+}
+
+#[test]
 fn the_topics_of_a_regular_expression_are_checked() {
     let (mut world, budget) = with_budget(MIB);
     for number in 0..400 {
