@@ -155,6 +155,7 @@ const PRODUCE: Row = Row {
     scope: Scope::Clients,
     is_forwarded: false,
     is_exclusive: false,
+    is_eager: false,
     is_supported: true,
     rights: Some(&[(Write, Topic), (Write, TransactionalId)]),
     request_header_version: <ProduceRequest as HeaderVersion>::header_version,
@@ -171,6 +172,7 @@ const QUORUM: Row = Row {
     scope: Scope::Controller,
     is_forwarded: false,
     is_exclusive: false,
+    is_eager: false,
     is_supported: true,
     rights: Some(&[(ClusterAction, Cluster)]),
     request_header_version: |_| 1,
@@ -190,17 +192,17 @@ pub static TABLE: &[Row] = &[
         (Describe, Cluster),
     ]),
     row::<OffsetCommitRequest>("OffsetCommit").asks(&[(Read, Group), (Read, Topic)]),
-    row::<OffsetFetchRequest>("OffsetFetch").asks(&[(Describe, Group), (Describe, Topic)]),
+    row::<OffsetFetchRequest>("OffsetFetch").eager().asks(&[(Describe, Group), (Describe, Topic)]),
     row::<FindCoordinatorRequest>("FindCoordinator").exclusive().asks(&[
         (Describe, Group),
         (Describe, TransactionalId),
         (ClusterAction, Cluster),
     ]),
-    row::<JoinGroupRequest>("JoinGroup").asks(&[(Read, Group)]),
+    row::<JoinGroupRequest>("JoinGroup").eager().asks(&[(Read, Group)]),
     row::<HeartbeatRequest>("Heartbeat").asks(&[(Read, Group)]),
     row::<LeaveGroupRequest>("LeaveGroup").asks(&[(Read, Group)]),
-    row::<SyncGroupRequest>("SyncGroup").asks(&[(Read, Group)]),
-    row::<DescribeGroupsRequest>("DescribeGroups").asks(&[(Describe, Group)]),
+    row::<SyncGroupRequest>("SyncGroup").eager().asks(&[(Read, Group)]),
+    row::<DescribeGroupsRequest>("DescribeGroups").eager().asks(&[(Describe, Group)]),
     row::<ListGroupsRequest>("ListGroups").asks(&[(Describe, Group), (Describe, Cluster)]),
     row::<SaslHandshakeRequest>("SaslHandshake").served_on(Scope::Everywhere).asks(&[]),
     row::<ApiVersionsRequest>("ApiVersions").served_on(Scope::Everywhere).asks(&[]),
@@ -279,12 +281,15 @@ pub static TABLE: &[Row] = &[
         .asks(&[(ClusterAction, Cluster)]),
     row::<BrokerHeartbeatRequest>("BrokerHeartbeat").served_on(Scope::Controller).asks(&[(ClusterAction, Cluster)]),
     forwarded_row::<UnregisterBrokerRequest>("UnregisterBroker").asks(&[(Alter, Cluster)]),
-    row::<DescribeTransactionsRequest>("DescribeTransactions").asks(&[(Describe, TransactionalId), (Describe, Topic)]),
+    row::<DescribeTransactionsRequest>("DescribeTransactions")
+        .eager()
+        .asks(&[(Describe, TransactionalId), (Describe, Topic)]),
     row::<ListTransactionsRequest>("ListTransactions").asks(&[(Describe, TransactionalId)]),
     row::<AllocateProducerIdsRequest>("AllocateProducerIds")
         .served_on(Scope::Controller)
         .asks(&[(ClusterAction, Cluster)]),
     row::<ConsumerGroupHeartbeatRequest>("ConsumerGroupHeartbeat")
+        .eager()
         .of_feature(&GROUP_VERSION)
         .asks(&[(Read, Group), (Describe, Topic)]),
     row::<ConsumerGroupDescribeRequest>("ConsumerGroupDescribe")
@@ -295,6 +300,7 @@ pub static TABLE: &[Row] = &[
     row::<ListConfigResourcesRequest>("ListConfigResources").asks(&[(DescribeConfigs, Cluster)]),
     row::<DescribeTopicPartitionsRequest>("DescribeTopicPartitions").asks(&[(Describe, Topic)]),
     row::<ShareGroupHeartbeatRequest>("ShareGroupHeartbeat")
+        .eager()
         .of_feature(&SHARE_VERSION)
         .asks(&[(Read, Group), (Describe, Topic)]),
     row::<ShareGroupDescribeRequest>("ShareGroupDescribe")
@@ -319,7 +325,7 @@ pub static TABLE: &[Row] = &[
     row::<ReadShareGroupStateSummaryRequest>("ReadShareGroupStateSummary")
         .of_feature(&SHARE_VERSION)
         .asks(&[(ClusterAction, Cluster)]),
-    row::<StreamsGroupHeartbeatRequest>("StreamsGroupHeartbeat").of_feature(&STREAMS_VERSION).asks(&[
+    row::<StreamsGroupHeartbeatRequest>("StreamsGroupHeartbeat").eager().of_feature(&STREAMS_VERSION).asks(&[
         (Read, Group),
         (Describe, Topic),
         (Create, Topic),
@@ -329,6 +335,7 @@ pub static TABLE: &[Row] = &[
         .of_feature(&STREAMS_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<DescribeShareGroupOffsetsRequest>("DescribeShareGroupOffsets")
+        .eager()
         .of_feature(&SHARE_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<AlterShareGroupOffsetsRequest>("AlterShareGroupOffsets")

@@ -8,6 +8,9 @@
 //! - At two, lists are rejected and large Metadata responses wait (`unsent.rs`), but not because of the
 //!   [excess](Backlogs::excess_over) of one other client.
 //! - Above three, the client that holds the most loses connections at once.
+//!
+//! Nodes of the cluster never lose a connection for what clients hold. But a client can pose as a node on a listener that both
+//! use, so that protection ends if nodes hold more than half of the bound.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -28,6 +31,7 @@ const MIN_TOTAL_BYTES: usize = 32 * 1024 * 1024;
 pub(crate) struct Client {
     pub(super) principal: Arc<str>,
     pub(super) address: Option<IpAddr>,
+    pub(super) is_node: bool,
 }
 
 struct Backlog {
@@ -87,7 +91,9 @@ impl Backlogs {
         let is_lagging = self.total > limit && self.evicted.values().sum::<usize>() > limit / 4;
         let mut evictions = Vec::new();
         while self.total > limit && self.open.len() > 1 {
-            let Some((_, largest)) = self.by_size.last() else { break };
+            let of_nodes: usize = self.by_size.iter().filter(|(_, it)| it.is_node).map(|(bytes, _)| bytes).sum();
+            let largest = self.by_size.iter().rfind(|(_, it)| it.is_node == (of_nodes > limit / 2));
+            let Some((_, largest)) = largest else { break };
             let own = self.open.iter().filter(|(_, backlog)| backlog.client == *largest);
             let ranks = own.map(|(&id, backlog)| ((id == grown) != is_lagging, backlog.progress_ms, id));
             let Some((.., id)) = ranks.min() else { break };
@@ -108,7 +114,7 @@ impl Backlogs {
             let sent = sent(id);
             if sent >= backlog.sent + PROGRESS_BYTES as u64 {
                 (backlog.progress_ms, backlog.sent) = (now_ms, sent);
-            } else if now_ms.saturating_sub(backlog.progress_ms) > PROGRESS_MS {
+            } else if !backlog.client.is_node && now_ms.saturating_sub(backlog.progress_ms) > PROGRESS_MS {
                 stalled.push((self.by_client.get(&backlog.client).copied(), backlog.bytes, id));
             }
         }

@@ -103,6 +103,7 @@ impl Vitals {
         self.activity.identity().map_or_else(Client::default, |identity| Client {
             principal: identity.principal.clone(),
             address: Some(identity.address.ip()),
+            is_node: self.is_of_node.load(Ordering::Relaxed),
         })
     }
 
@@ -114,7 +115,9 @@ impl Vitals {
     }
 
     fn sends_slowly(&self, now_ms: u64) -> bool {
-        self.owes_bytes() && now_ms.saturating_sub(self.frame_progress_ms.load(Ordering::Relaxed)) > PROGRESS_MS
+        self.owes_bytes()
+            && !self.is_of_node.load(Ordering::Relaxed)
+            && now_ms.saturating_sub(self.frame_progress_ms.load(Ordering::Relaxed)) > PROGRESS_MS
     }
 
     fn quiet_ms(&self, now_ms: u64) -> u64 {

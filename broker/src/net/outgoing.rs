@@ -109,7 +109,8 @@ impl Outgoing {
     }
 
     /// Appends one answer whose body is given in parts, none of which is copied. Encoded fields and records alternate:
-    /// every second part is taken for a slice of a map or cache, which holds no memory of its own.
+    /// every second part is taken for a slice of a map or cache, which holds no memory of its own, unless it is
+    /// the only reference to a copy.
     pub fn frame_of_parts(
         &mut self,
         correlation_id: i32,
@@ -126,7 +127,7 @@ impl Outgoing {
         self.seal_tail();
         let mut memory = 0;
         for (position, part) in body.into_iter().enumerate() {
-            memory += if position % 2 == 0 { part.len() } else { 0 };
+            memory += if position % 2 == 0 || part.is_unique() { part.len() } else { 0 };
             self.push(part, 0);
         }
         // The fields may share one buffer.

@@ -16,7 +16,6 @@ use bytes::{BufMut, Bytes, BytesMut};
 use jackdaw_broker_core::clock::Stopwatch;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
-use jackdaw_protocol::messages::{self, Request};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
@@ -100,23 +99,6 @@ struct Connection {
     entry: Option<Entry>,
     /// Until then nothing is read, and no frame worked on: its client has used more than its quota.
     pause: Option<Pin<Box<Sleep>>>,
-}
-
-/// Whether the pending response of this API holds a copy of stored state, which can be far larger than its request. Other
-/// pending responses grow only with their requests, or read their data when it is their turn.
-fn returns_stored_state(api_key: i16) -> bool {
-    matches!(
-        api_key,
-        messages::OffsetFetchRequest::KEY
-            | messages::JoinGroupRequest::KEY
-            | messages::SyncGroupRequest::KEY
-            | messages::DescribeGroupsRequest::KEY
-            | messages::DescribeTransactionsRequest::KEY
-            | messages::ConsumerGroupHeartbeatRequest::KEY
-            | messages::ShareGroupHeartbeatRequest::KEY
-            | messages::StreamsGroupHeartbeatRequest::KEY
-            | messages::DescribeShareGroupOffsetsRequest::KEY
-    )
 }
 
 /// Serves a connection until either side closes it. Where somebody has to log in, that is done by the `deadline`.
@@ -366,7 +348,7 @@ impl Connection {
             Served::Later(answer) if row.is_exclusive_in(frame.api_version) => {
                 self.answers.later_exclusive(request, answer, frame.size)
             }
-            Served::Later(answer) if self.answers.waiting() > 0 && returns_stored_state(frame.api_key) => {
+            Served::Later(answer) if row.is_eager && self.answers.waiting() > 0 => {
                 self.answers.later_eager(request, answer, frame.size)
             }
             Served::Later(answer) => self.answers.later_for(request, answer, frame.size),

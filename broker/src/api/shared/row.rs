@@ -34,6 +34,9 @@ pub struct Row {
     pub rights: Option<&'static [Right]>,
     /// Whether its future may change state, so that later requests of the connection have to wait for its response.
     pub(crate) is_exclusive: bool,
+    /// Whether its future holds a copy of stored state, which can be far larger than the request. Such a response is encoded
+    /// and counted as unread before its turn. Other futures grow only with their requests, or read when they are polled.
+    pub(crate) is_eager: bool,
     /// Whether this build supports the feature that the API belongs to. Otherwise it is neither advertised nor served.
     pub(crate) is_supported: bool,
     pub(crate) request_header_version: fn(i16) -> i16,
@@ -87,6 +90,7 @@ pub(crate) const fn row<H: Handler>(name: &'static str) -> Row {
         scope: Scope::Clients,
         is_forwarded: false,
         is_exclusive: false,
+        is_eager: false,
         is_supported: true,
         rights: None,
         request_header_version: H::header_version,
@@ -120,6 +124,10 @@ impl Row {
 
     pub(crate) const fn exclusive(self) -> Row {
         Row { is_exclusive: true, ..self }
+    }
+
+    pub(crate) const fn eager(self) -> Row {
+        Row { is_eager: true, ..self }
     }
 
     /// For an API of a feature. Its handler checks the cluster's level with [`Context::check_feature`].

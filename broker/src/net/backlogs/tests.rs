@@ -5,7 +5,7 @@ const MIB: usize = 1 << 20;
 const RESPONSE: usize = 100 * MIB;
 
 fn client(name: &str) -> Client {
-    Client { principal: name.into(), address: None }
+    Client { principal: name.into(), address: None, is_node: name == "node" }
 }
 
 fn ids(evictions: &[Eviction]) -> Vec<u64> {
@@ -58,4 +58,15 @@ fn connections_without_progress_are_closed_only_while_memory_is_short() {
     assert!(backlogs.evict_stalled(sent, RESPONSE, PROGRESS_MS).is_empty());
     assert_eq!(ids(&backlogs.evict_stalled(sent, RESPONSE, 2 * PROGRESS_MS)), [2]);
     assert!(backlogs.evict_stalled(sent, RESPONSE, 10 * PROGRESS_MS).is_empty());
+}
+
+#[test]
+fn a_node_keeps_its_connections_unless_nodes_hold_most_of_the_memory() {
+    let mut backlogs = Backlogs::default();
+    hold(&mut backlogs, 1, "node", 140);
+    hold(&mut backlogs, 2, "first", 100);
+    assert_eq!(hold(&mut backlogs, 3, "second", 90), [2]);
+    assert_eq!(ids(&backlogs.evict_stalled(|_| 0, RESPONSE, 2 * PROGRESS_MS)), [3]);
+    (2..=3).for_each(|id| backlogs.remove(id));
+    assert_eq!(hold(&mut backlogs, 4, "node", 200), [1]);
 }

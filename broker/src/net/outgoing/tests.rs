@@ -57,7 +57,7 @@ fn a_prepared_answer_is_appended_behind_the_others() {
 }
 
 #[test]
-fn a_buffer_counts_until_its_last_byte_is_written_and_records_never_count() {
+fn a_buffer_counts_until_its_last_byte_is_written_and_shared_records_never_count() {
     let (mut out, large) = (Outgoing::default(), Bytes::from(vec![0; 100_000]));
     let body = |tail: &mut BytesMut| {
         tail.put_slice(&large);
@@ -74,4 +74,6 @@ fn a_buffer_counts_until_its_last_byte_is_written_and_records_never_count() {
     assert_eq!(out.memory(), 32);
     out.advance(40);
     assert_eq!(out.memory(), 0);
+    out.frame_of_parts(3, false, [large.slice(..30), Bytes::copy_from_slice(&large)], 100_030);
+    assert_eq!(out.memory(), 100_038, "copied records count");
 }

@@ -10,7 +10,7 @@ fn covers(share: &mut Share, budget: &RequestBudget, bytes: usize) -> bool {
 }
 
 fn covers_for(principal: &str, share: &mut Share, budget: &RequestBudget, bytes: usize) -> bool {
-    let frame = || (Client { principal: principal.into(), address: None }, bytes);
+    let frame = || (Client { principal: principal.into(), ..Client::default() }, bytes);
     share.poll_cover(&mut Context::from_waker(Waker::noop()), budget, bytes, frame).is_ready()
 }
 
