@@ -79,6 +79,8 @@ impl Handler for ShareFetchRequest {
         let mut records = partitions.filter_map(|partition| partition.records.as_deref());
         records.try_for_each(jackdaw_storage::check_records).map_err(|error| error.to_string())?;
         let (parts, len) = parts.into_parts();
+        // Copied records count as unread only if nothing else refers to them.
+        drop(response);
         out.frame_of_parts(correlation_id, true, parts, len);
         Ok(())
     }
