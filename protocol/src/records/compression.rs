@@ -2,14 +2,17 @@
 //!
 //! Snappy is framed the way of the xerial Java library (16-byte header, then blocks with a length): Kafka's Java clients
 //! and librdkafka read nothing else. Raw snappy, which some clients send, is read as well.
+//!
+//! Whatever Produce accepts must be readable here, so its validation (`unpack.rs`) uses the same code for each codec's framing.
 
 use std::io::{self, Read, Write};
 
-use flate2::read::MultiGzDecoder;
+use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
 use lz4_flex::frame::{BlockMode, BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
 use thiserror::Error;
 
+const GZIP_MAGIC: [u8; 3] = [0x1f, 0x8b, 8];
 pub(super) const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 /// Magic, version, and oldest version that can read it, both 1.
 pub(super) const XERIAL_HEADER: [u8; 16] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1];
@@ -161,8 +164,14 @@ impl Codec {
                 out.extend_from_slice(data);
                 Ok(())
             }
-            Codec::Gzip => self.read_capped(MultiGzDecoder::new(data), data.len(), cap, out),
-            Codec::Snappy => snappy_decompress(data, cap, out),
+            Codec::Gzip => self.read_capped(GzipMembers::new(data), data.len(), cap, out),
+            Codec::Snappy => {
+                let mut blocks = SnappyBlocks::new(data);
+                while let Some(block) = blocks.next()? {
+                    snappy_block(block, cap, out)?;
+                }
+                Ok(())
+            }
             // The library's decoder copies every byte twice more, through buffers that it makes anew.
             Codec::Lz4 if super::lz4::unpack_plain(data, cap, out).is_some() => Ok(()),
             Codec::Lz4 => {
@@ -217,23 +226,67 @@ fn snappy_compress(data: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
     Ok(())
 }
 
-fn snappy_decompress(data: &[u8], cap: usize, out: &mut Vec<u8>) -> Result<(), CompressionError> {
-    let Some(framed) = data.strip_prefix(&XERIAL_MAGIC) else {
-        return snappy_block(data, cap, out);
-    };
-    // The two version numbers; the Java library never wrote others.
-    let mut rest = framed.get(8..).ok_or_else(|| Codec::Snappy.corrupt(&"the xerial header is truncated"))?;
-    while !rest.is_empty() {
-        let (length, after) =
-            rest.split_first_chunk::<4>().ok_or_else(|| Codec::Snappy.corrupt(&"a block length is truncated"))?;
-        let length = u32::from_be_bytes(*length) as usize;
-        let (block, after) = after
-            .split_at_checked(length)
-            .ok_or_else(|| Codec::Snappy.corrupt(&format_args!("a block of {length} bytes is truncated")))?;
-        snappy_block(block, cap, out)?;
-        rest = after;
+/// Consecutive gzip members. Other bytes after them are ignored, as in Java.
+pub(super) struct GzipMembers<'a>(GzDecoder<&'a [u8]>);
+
+impl<'a> GzipMembers<'a> {
+    pub(super) fn new(data: &'a [u8]) -> GzipMembers<'a> {
+        GzipMembers(GzDecoder::new(data))
     }
-    Ok(())
+}
+
+impl Read for GzipMembers<'_> {
+    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let read = self.0.read(out)?;
+            let rest = *self.0.get_ref();
+            if read > 0 || out.is_empty() || !rest.starts_with(&GZIP_MAGIC) {
+                return Ok(read);
+            }
+            self.0 = GzDecoder::new(rest);
+        }
+    }
+}
+
+/// The compressed blocks of snappy data, as the Java library finds them.
+pub(super) enum SnappyBlocks<'a> {
+    Raw(Option<&'a [u8]>),
+    Framed(&'a [u8]),
+}
+
+impl<'a> SnappyBlocks<'a> {
+    pub(super) fn new(data: &'a [u8]) -> SnappyBlocks<'a> {
+        match data.get(XERIAL_HEADER.len()..) {
+            Some(rest) if data.starts_with(&XERIAL_MAGIC) => SnappyBlocks::Framed(rest),
+            // `next` reports the truncated header.
+            None if data.starts_with(&XERIAL_MAGIC) => SnappyBlocks::Framed(data),
+            _ => SnappyBlocks::Raw(Some(data).filter(|data| !data.is_empty())),
+        }
+    }
+
+    pub(super) fn next(&mut self) -> Result<Option<&'a [u8]>, CompressionError> {
+        let rest = match self {
+            SnappyBlocks::Raw(block) => return Ok(block.take()),
+            SnappyBlocks::Framed(rest) => rest,
+        };
+        let corrupt = |reason: &dyn std::fmt::Display| Codec::Snappy.corrupt(reason);
+        // Streams may be concatenated. Java checks the version in each header but the first.
+        while rest.starts_with(&XERIAL_MAGIC) {
+            let header =
+                rest.split_off(..XERIAL_HEADER.len()).ok_or_else(|| corrupt(&"the xerial header is truncated"))?;
+            let version = i32::from_be_bytes([header[8], header[9], header[10], header[11]]);
+            if version < 1 {
+                return Err(corrupt(&format_args!("a xerial header has the unknown version {version}")));
+            }
+        }
+        // Java treats an incomplete length as the end.
+        let Some((length, after)) = rest.split_first_chunk::<4>() else { return Ok(None) };
+        let length = u32::from_be_bytes(*length) as usize;
+        let truncated = || corrupt(&format_args!("a block of {length} bytes is truncated"));
+        let (block, after) = after.split_at_checked(length).ok_or_else(truncated)?;
+        *rest = after;
+        Ok(Some(block))
+    }
 }
 
 /// Appends one decompressed block to `out`, which may grow to `cap` bytes.

@@ -63,6 +63,7 @@ impl<'a> Frame<'a> {
 
     /// Puts the next block at the front of `out`, which grows as far as it must; the block's length, 0 at the end.
     pub(super) fn next(&mut self, out: &mut Vec<u8>) -> Result<usize, String> {
+        let mut is_after_empty = false;
         loop {
             if self.has_ended {
                 return Ok(0);
@@ -95,8 +96,12 @@ impl<'a> Frame<'a> {
                 out[..length].copy_from_slice(block);
                 length
             };
-            if unpacked > 0 {
-                return Ok(unpacked);
+            match unpacked {
+                0 => is_after_empty = true,
+                _ if is_after_empty => {
+                    return Err("data follows an empty block, at which Java clients stop reading".to_owned());
+                }
+                _ => return Ok(unpacked),
             }
         }
     }
@@ -108,16 +113,16 @@ impl<'a> Frame<'a> {
     }
 }
 
-/// Unpacks the usual frame, one without checksums and size, straight into the empty `out`. `None` of any other, of one that
-/// is wrong and of one above `cap`: `out` holds anything then.
+/// Decompresses a frame that Java clients can read into the empty `out`. Returns `None` for any other frame and for one
+/// that exceeds `cap`; the contents of `out` are then undefined.
 pub(super) fn unpack_plain(data: &[u8], cap: usize, out: &mut Vec<u8>) -> Option<()> {
-    let mut frame = Frame::open(data).ok().filter(|frame| frame.flags == VERSION | INDEPENDENT)?;
+    let mut frame = Frame::open(data).ok()?;
     let first = frame.next(out).ok()?;
     out.truncate(first);
     let mut block = Vec::new();
     while out.len() <= cap {
         match frame.next(&mut block).ok()? {
-            0 => return frame.rest.is_empty().then_some(()),
+            0 => return Some(()),
             len => out.extend_from_slice(&block[..len]),
         }
     }

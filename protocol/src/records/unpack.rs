@@ -6,10 +6,9 @@ use std::cell::Cell;
 use std::io::Read;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use flate2::bufread::GzDecoder;
 use zstd::zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer, ResetDirective, get_error_name, get_frame_content_size};
 
-use super::compression::{Codec, CompressionError, SNAPPY_MAX_RATIO, XERIAL_HEADER, XERIAL_MAGIC};
+use super::compression::{Codec, CompressionError, GzipMembers, SNAPPY_MAX_RATIO, SnappyBlocks};
 use super::lz4::Frame;
 
 /// The most that a stream gives at once.
@@ -22,7 +21,6 @@ const ZSTD_WINDOW_LOG: u32 = 23;
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 /// Memory of a decompressor that a thread keeps for the next batch.
 const ZSTD_KEPT: usize = 4 << 20;
-const GZIP_MAGIC: [u8; 3] = [0x1f, 0x8b, 8];
 
 const _: () = assert!(LARGE == 1 << ZSTD_WINDOW_LOG);
 
@@ -43,11 +41,8 @@ pub(super) struct Unpacking<'a> {
 }
 
 enum Source<'a> {
-    Gzip(Box<GzDecoder<&'a [u8]>>),
-    Snappy {
-        rest: &'a [u8],
-        is_framed: bool,
-    },
+    Gzip(Box<GzipMembers<'a>>),
+    Snappy(SnappyBlocks<'a>),
     Lz4(Frame<'a>),
     Zstd {
         context: ZstdContext,
@@ -64,8 +59,8 @@ impl<'a> Unpacking<'a> {
         let mut unpacking = Unpacking { codec, source: Source::None, cap, unpacked: 0, alone: None };
         unpacking.source = match codec {
             Codec::None => Source::None,
-            Codec::Gzip => Source::Gzip(Box::new(GzDecoder::new(data))),
-            Codec::Snappy => Source::Snappy { rest: data, is_framed: data.starts_with(&XERIAL_MAGIC) },
+            Codec::Gzip => Source::Gzip(Box::new(GzipMembers::new(data))),
+            Codec::Snappy => Source::Snappy(SnappyBlocks::new(data)),
             Codec::Lz4 => Source::Lz4(Frame::open(data).map_err(|reason| codec.corrupt(&reason))?),
             Codec::Zstd => {
                 let is_large = zstd_window(data) > LARGE as u64;
@@ -86,12 +81,12 @@ impl<'a> Unpacking<'a> {
             out.resize(STREAM_PIECE, 0);
         }
         let piece = match &mut self.source {
-            Source::Gzip(decoder) => next_of_gzip(decoder, out).map_err(|e| codec.corrupt(&e))?,
+            Source::Gzip(decoder) => decoder.read(out).map_err(|e| codec.corrupt(&e))?,
             Source::Zstd { context, input, is_whole } => {
                 context.next(input, is_whole, out).map_err(|reason| codec.corrupt(&reason))?
             }
             Source::Lz4(frame) => frame.next(out).map_err(|reason| codec.corrupt(&reason))?,
-            Source::Snappy { .. } => self.next_of_snappy(out)?,
+            Source::Snappy(_) => self.next_of_snappy(out)?,
             Source::None => 0,
         };
         self.unpacked += piece;
@@ -115,26 +110,20 @@ impl<'a> Unpacking<'a> {
     }
 
     fn next_of_snappy(&mut self, out: &mut Vec<u8>) -> Result<usize, CompressionError> {
-        let Source::Snappy { rest, is_framed } = &mut self.source else { return Ok(0) };
-        let corrupt = |reason: &dyn std::fmt::Display| Codec::Snappy.corrupt(reason);
-        let block = if *is_framed {
-            // Streams may follow one another, each with its head.
-            while rest.starts_with(&XERIAL_MAGIC) {
-                *rest = rest.get(XERIAL_HEADER.len()..).ok_or_else(|| corrupt(&"the xerial header is truncated"))?;
+        // An empty block is not the end: consumers read the blocks after it.
+        while let Source::Snappy(blocks) = &mut self.source
+            && let Some(block) = blocks.next()?
+        {
+            let length = self.snappy_block(block, out)?;
+            if length > 0 {
+                return Ok(length);
             }
-            // The Java library takes less than a length for the end.
-            let Some((length, after)) = rest.split_first_chunk::<4>() else { return Ok(0) };
-            let length = u32::from_be_bytes(*length) as usize;
-            let cut = || corrupt(&format_args!("a block of {length} bytes is truncated"));
-            let (block, after) = after.split_at_checked(length).ok_or_else(cut)?;
-            *rest = after;
-            block
-        } else {
-            std::mem::take(rest)
-        };
-        if block.is_empty() {
-            return Ok(0);
         }
+        Ok(0)
+    }
+
+    fn snappy_block(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<usize, CompressionError> {
+        let corrupt = |reason: &dyn std::fmt::Display| Codec::Snappy.corrupt(reason);
         let claimed = snap::raw::decompress_len(block).map_err(|e| corrupt(&e))?;
         if claimed > self.cap - self.unpacked {
             return Err(self.too_large());
@@ -147,18 +136,6 @@ impl<'a> Unpacking<'a> {
             out.resize(claimed, 0);
         }
         snap::raw::Decoder::new().decompress(block, &mut out[..claimed]).map_err(|e| corrupt(&e))
-    }
-}
-
-/// Members may follow one another; other bytes behind them are not looked at, as in Java.
-fn next_of_gzip(decoder: &mut GzDecoder<&[u8]>, out: &mut [u8]) -> std::io::Result<usize> {
-    loop {
-        let read = decoder.read(out)?;
-        let rest = *decoder.get_ref();
-        if read > 0 || !rest.starts_with(&GZIP_MAGIC) {
-            return Ok(read);
-        }
-        *decoder = GzDecoder::new(rest);
     }
 }
 

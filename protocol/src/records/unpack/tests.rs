@@ -4,6 +4,7 @@ use std::sync::mpsc::{TryRecvError, channel};
 use std::thread;
 
 use super::*;
+use crate::records::compression::XERIAL_HEADER;
 
 #[test]
 fn a_batch_that_unpacks_to_much_memory_waits_until_no_other_has_it() {

@@ -39,8 +39,11 @@ fn text() -> Vec<u8> {
     builder.build()[HEADER_LEN..].to_vec()
 }
 
+/// Whether validation accepts this compressed [`text`]. If so, compaction and the commands must be able to read it too.
 fn is_read(codec: Codec, body: &[u8]) -> bool {
-    largest_timestamp(&batch_of(codec, 500, body), CAP).is_ok()
+    let is_valid = largest_timestamp(&batch_of(codec, 500, body), CAP).is_ok();
+    assert!(!is_valid || codec.decompress(body, CAP).unwrap() == text());
+    is_valid
 }
 
 /// One record of these fields after its offset.
@@ -202,6 +205,37 @@ fn what_kafka_takes_is_taken_and_what_it_refuses_is_refused() {
         "without the Java framing"
     );
     assert!(!is_read(Codec::Snappy, &packed[..packed.len() - 3]), "cut short");
+}
+
+#[test]
+fn validation_continues_after_an_empty_snappy_block() {
+    let packed = Codec::Snappy.compress(&text(), None).unwrap();
+    let (header, blocks) = packed.split_at(16);
+    let empty = [0, 0, 0, 1, 0];
+    let accepts = |parts: &[&[u8]]| is_read(Codec::Snappy, &parts.concat());
+    assert!(accepts(&[header, &empty, blocks, &empty]));
+    assert!(accepts(&[&packed, &[0; 3]]), "an incomplete length");
+    assert!(!accepts(&[&packed, &[0; 4]]), "a block without bytes");
+    assert!(!accepts(&[&packed, &empty, b"anything"]), "a corrupt block");
+    assert!(!accepts(&[&packed, &empty, blocks]), "more records than the header counts");
+}
+
+#[test]
+fn only_the_first_xerial_header_may_have_version_zero() {
+    let packed = Codec::Snappy.compress(&text(), None).unwrap();
+    let header = [&packed[..8], &[0; 8]].concat();
+    assert!(is_read(Codec::Snappy, &[&header[..], &packed].concat()));
+    assert!(!is_read(Codec::Snappy, &[packed, header].concat()));
+}
+
+#[test]
+fn records_after_an_empty_lz4_block_are_rejected() {
+    let packed = lz4(&text(), lz4_flex::frame::BlockMode::Independent, false);
+    for empty in [&[0, 0, 0, 0x80][..], &[1, 0, 0, 0, 0]] {
+        let inserted_at = |at: usize| [&packed[..at], empty, &packed[at..]].concat();
+        assert!(is_read(Codec::Lz4, &inserted_at(packed.len() - 4)));
+        assert!(!is_read(Codec::Lz4, &inserted_at(7)));
+    }
 }
 
 #[test]
