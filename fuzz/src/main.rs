@@ -31,7 +31,7 @@ const TARGETS: [Target; 9] = [
     Target { name: "groups", seeds: groups::seeds, run: groups::run, base_memory: 64 * MIB },
     Target { name: "journal", seeds: journal::seeds, run: journal::run, base_memory: MIB },
     Target { name: "messages", seeds: messages::seeds, run: messages::run, base_memory: 64 * KIB },
-    Target { name: "records", seeds: records::seeds, run: records::run, base_memory: 16 * MIB },
+    Target { name: "records", seeds: records::seeds, run: records::run, base_memory: 8 * MIB },
     Target { name: "regex", seeds: regex::seeds, run: regex::run, base_memory: 256 * MIB },
     Target { name: "settings", seeds: settings::seeds, run: settings::run, base_memory: 64 * KIB },
     Target { name: "telemetry", seeds: telemetry::seeds, run: telemetry::run, base_memory: 4 * KIB },

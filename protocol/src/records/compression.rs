@@ -9,7 +9,7 @@ use std::io::{self, Read, Write};
 
 use flate2::bufread::GzDecoder;
 use flate2::write::GzEncoder;
-use lz4_flex::frame::{BlockMode, BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
+use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
 use thiserror::Error;
 
 const GZIP_MAGIC: [u8; 3] = [0x1f, 0x8b, 8];
@@ -172,12 +172,7 @@ impl Codec {
                 }
                 Ok(())
             }
-            // The library's decoder copies every byte twice more, through buffers that it makes anew.
-            Codec::Lz4 if super::lz4::unpack_plain(data, cap, out).is_some() => Ok(()),
-            Codec::Lz4 => {
-                out.clear();
-                self.read_capped(FrameDecoder::new(data), data.len(), cap, out)
-            }
+            Codec::Lz4 => super::lz4::decompress(data, cap, out),
             Codec::Zstd => {
                 let decoder = zstd::stream::read::Decoder::with_buffer(data).map_err(|e| self.corrupt(&e))?;
                 self.read_capped(decoder, data.len(), cap, out)

@@ -11,6 +11,8 @@ use std::hash::Hasher;
 
 use twox_hash::XxHash32;
 
+use super::compression::{Codec, CompressionError};
+
 const MAGIC: [u8; 4] = 0x184d_2204u32.to_le_bytes();
 const VERSION: u8 = 0b0100_0000;
 const VERSION_MASK: u8 = 0b1100_0000;
@@ -34,16 +36,21 @@ pub(super) struct Frame<'a> {
 impl<'a> Frame<'a> {
     /// Reads the head of a frame. An error says what is wrong with it.
     pub(super) fn open(data: &'a [u8]) -> Result<Frame<'a>, String> {
+        let frame = Frame::open_any(data)?;
+        if frame.flags & INDEPENDENT == 0 {
+            return Err(
+                "the frame has linked blocks, which Kafka clients cannot read: write independent blocks".to_owned()
+            );
+        }
+        Ok(frame)
+    }
+
+    fn open_any(data: &'a [u8]) -> Result<Frame<'a>, String> {
         let short = || "the frame header is truncated".to_owned();
         let body = data.strip_prefix(&MAGIC).ok_or("not an lz4 frame")?;
         let (&[flags, sizes], _) = body.split_first_chunk::<2>().ok_or_else(short)?;
         if flags & VERSION_MASK != VERSION || flags & RESERVED != 0 {
             return Err(format!("unknown frame flags {flags:#010b}"));
-        }
-        if flags & INDEPENDENT == 0 {
-            return Err(
-                "the frame has linked blocks, which Kafka clients cannot read: write independent blocks".to_owned()
-            );
         }
         let block_max = match sizes {
             0x40 => 64 << 10,
@@ -63,6 +70,11 @@ impl<'a> Frame<'a> {
 
     /// Puts the next block at the front of `out`, which grows as far as it must; the block's length, 0 at the end.
     pub(super) fn next(&mut self, out: &mut Vec<u8>) -> Result<usize, String> {
+        self.next_after(&[], out)
+    }
+
+    /// As [`Frame::next`]. A linked block may refer to the `earlier` output.
+    fn next_after(&mut self, earlier: &[u8], out: &mut Vec<u8>) -> Result<usize, String> {
         let mut is_after_empty = false;
         loop {
             if self.has_ended {
@@ -90,7 +102,10 @@ impl<'a> Frame<'a> {
             if out.len() < room {
                 out.resize(room, 0);
             }
-            let unpacked = if is_packed {
+            let unpacked = if is_packed && self.flags & INDEPENDENT == 0 {
+                lz4_flex::block::decompress_into_with_dict(block, &mut out[..room], earlier)
+                    .map_err(|e| e.to_string())?
+            } else if is_packed {
                 lz4_flex::block::decompress_into(block, &mut out[..room]).map_err(|e| e.to_string())?
             } else {
                 out[..length].copy_from_slice(block);
@@ -113,20 +128,21 @@ impl<'a> Frame<'a> {
     }
 }
 
-/// Decompresses a frame that Java clients can read into the empty `out`. Returns `None` for any other frame and for one
-/// that exceeds `cap`; the contents of `out` are then undefined.
-pub(super) fn unpack_plain(data: &[u8], cap: usize, out: &mut Vec<u8>) -> Option<()> {
-    let mut frame = Frame::open(data).ok()?;
-    let first = frame.next(out).ok()?;
+/// Decompresses a frame, which may have linked blocks, into the empty `out`. The frame decoder of `lz4_flex` would
+/// allocate up to 16 MiB for the block size that a header claims.
+pub(super) fn decompress(data: &[u8], cap: usize, out: &mut Vec<u8>) -> Result<(), CompressionError> {
+    let corrupt = |reason: String| Codec::Lz4.corrupt(&reason);
+    let mut frame = Frame::open_any(data).map_err(corrupt)?;
+    let first = frame.next(out).map_err(corrupt)?;
     out.truncate(first);
     let mut block = Vec::new();
     while out.len() <= cap {
-        match frame.next(&mut block).ok()? {
-            0 => return Some(()),
+        match frame.next_after(out, &mut block).map_err(corrupt)? {
+            0 => return Ok(()),
             len => out.extend_from_slice(&block[..len]),
         }
     }
-    None
+    Err(CompressionError::TooLarge { codec: Codec::Lz4, cap })
 }
 
 /// What the checksum of a frame header covers.
