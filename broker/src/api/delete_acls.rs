@@ -13,12 +13,12 @@ use uuid::Uuid;
 use super::create_acls::{MOST, may_change};
 use super::errors::{self, Failure};
 use super::shared::group::wire;
-use super::shared::response_budget::Room;
+use super::shared::response_budget::{ResponseLimit, Room};
 use super::{Context, Forwarded, Handler, Reply, describe_acls};
 use crate::authorizer;
 
 /// What a filter found, or why it finds nothing.
-type Found = Result<Vec<Acl>, Failure>;
+type Found = Result<Vec<DeleteAclsMatchingAcl>, Failure>;
 
 impl Handler for DeleteAclsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DeleteAclsResponse> {
@@ -29,7 +29,7 @@ impl Handler for DeleteAclsRequest {
         let changed = ctx.broker.blocking(|| {
             ctx.broker.topics.change(|catalog| {
                 let acls = &catalog.image().access.acls;
-                let (gone, found) = find(&acls.summary().lookup, &filters);
+                let (gone, found) = find(&acls.summary().lookup, &filters, ResponseLimit::new(ctx));
                 let removed: Vec<Acl> = gone.iter().filter_map(|id| acls.get(id).cloned()).collect();
                 let delete = |id| Record::AccessChanged { change: AccessChange::AclDeleted { id } };
                 (gone.into_iter().map(delete).collect(), (removed, found))
@@ -61,8 +61,8 @@ fn filter(asked: &DeleteAclsFilter) -> Result<Filter, Failure> {
 }
 
 /// The ids of the ACLs to delete, and the result of each filter. Filters can match the same ACLs, and all results together
-/// have at most `MOST`.
-fn find(acls: &Lookup, filters: &[Result<Filter, Failure>]) -> (BTreeSet<Uuid>, Vec<Found>) {
+/// have at most `MOST`. A filter whose matches do not fit into the response deletes nothing.
+fn find(acls: &Lookup, filters: &[Result<Filter, Failure>], mut limit: ResponseLimit) -> (BTreeSet<Uuid>, Vec<Found>) {
     let (mut gone, mut left) = (BTreeSet::new(), MOST);
     let look = |filter: &Result<Filter, Failure>| -> Found {
         let filter = filter.as_ref().map_err(Failure::clone)?;
@@ -71,9 +71,10 @@ fn find(acls: &Lookup, filters: &[Result<Filter, Failure>]) -> (BTreeSet<Uuid>, 
             let message = format!("The request would delete more than {MOST} ACLs: use narrower filters.");
             return Err(Failure::with(ResponseError::PolicyViolation, message));
         };
+        let matches = limit.collect(found.iter().map(|(_, acl)| matching(acl)))?;
         left = after;
         gone.extend(found.iter().map(|(id, _)| *id));
-        Ok(found.into_iter().map(|(_, acl)| acl.clone()).collect())
+        Ok(matches)
     };
     let found = filters.iter().map(look).collect();
     (gone, found)
@@ -88,9 +89,7 @@ fn refused(count: usize, failure: &Failure) -> DeleteAclsResponse {
 
 fn result(found: Found) -> DeleteAclsFilterResult {
     match found {
-        Ok(found) => DeleteAclsFilterResult::default()
-            .with_error_message(None)
-            .with_matching_acls(found.iter().map(matching).collect()),
+        Ok(found) => DeleteAclsFilterResult::default().with_error_message(None).with_matching_acls(found),
         Err(failure) => DeleteAclsFilterResult::default()
             .with_error_code(failure.error.code())
             .with_error_message(failure.message.map(|message| StrBytes::from_string(message.into_owned()))),
