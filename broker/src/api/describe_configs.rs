@@ -19,6 +19,9 @@ use super::shared::response_budget::{self, ResponseLimit, Room, TooLarge};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 
+/// The memory of one entry before it is encoded, which is several times its size in the response.
+const ENTRY_BYTES: usize = 256;
+
 impl Handler for DescribeConfigsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeConfigsResponse> {
         let (synonyms, documentation) = (self.include_synonyms, self.include_documentation);
@@ -36,6 +39,8 @@ impl Handler for DescribeConfigsRequest {
                     let entries = entries.into_iter().filter(wanted);
                     result.configs =
                         entries.map(|entry| wire(entry, synonyms, documentation, ctx.api_version)).collect();
+                    // It may reuse the allocation of all entries.
+                    result.configs.shrink_to_fit();
                 }
                 Err(failure) => {
                     result.error_code = failure.error.code();
@@ -49,7 +54,14 @@ impl Handler for DescribeConfigsRequest {
         let (mut limit, mut room) = (ResponseLimit::new(ctx), Room::for_messages());
         let told = |resource: DescribeConfigsResource| {
             let (kind, name) = (resource.resource_type, resource.resource_name.clone());
-            limit.admit(|| shown(resource)).unwrap_or_else(|error| too_large(kind, name, error, &mut room))
+            let admitted = limit.admit(|| shown(resource)).and_then(|result| {
+                // Other resources need not exist, so only the request bounds their number.
+                if Resource::of(kind) != Some(Resource::Topic) {
+                    limit.take(result.configs.len() * ENTRY_BYTES)?;
+                }
+                Ok(result)
+            });
+            admitted.unwrap_or_else(|error| too_large(kind, name, error, &mut room))
         };
         let results = resources(self.resources).into_iter().map(told).collect();
         Reply::Now(DescribeConfigsResponse::default().with_results(results))
