@@ -53,6 +53,8 @@ pub fn command(base: u64, records: &[Record]) -> Command {
         text.push_str(&String::from_utf8_lossy(&record.encode()));
     }
     text.push_str("]}");
+    // The quorum keeps it until the next snapshot, and counts only its length.
+    text.shrink_to_fit();
     Command(text)
 }
 
