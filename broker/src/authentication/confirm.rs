@@ -54,7 +54,10 @@ pub(crate) fn users_response(authentication: &Authentication, access: &Access, v
     let requested: Vec<(String, String)> = serde_json::from_slice(request).unwrap_or_default();
     let is_current = authentication.metadata_state() == MetadataState::Current;
     let users = authentication.users(access);
-    let credential = |(name, mechanism): &(String, String)| users.get(name)?.get(mechanism).cloned();
+    // A controller names each credential once. A salt can be long, so a repeated name gets no second copy.
+    let mut seen = BTreeSet::new();
+    let credential =
+        |key: &(String, String)| users.get(&key.0)?.get(&key.1).filter(|_| seen.insert(key.clone())).cloned();
     let credentials = requested.iter().take(if is_current { MOST_USERS } else { 0 }).map(credential).collect();
     serde_json::to_vec(&Users { version, credentials }).expect("numbers and strings always serialize").into()
 }
