@@ -102,7 +102,7 @@ pub const POOLED_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 /// later; beyond it no further request of that connection is worked on.
 pub const OUTGOING_BYTES: usize = 4 * 1024 * 1024;
 
-/// Configurations in one answer. Clients of librdkafka take no longer one.
+/// The largest response that librdkafka accepts by default.
 pub const ANSWER_BYTES: usize = 100_000_000;
 
 /// A response above this size counts against [`UNSENT_RESPONSES`] until the client has read it. Smaller responses are

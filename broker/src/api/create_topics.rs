@@ -10,12 +10,15 @@ use jackdaw_broker_core::config::{Config, describe};
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
 use jackdaw_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
-use jackdaw_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, ResponseError, StrBytes, TopicName};
+use jackdaw_protocol::messages::{
+    CreateTopicsRequest, CreateTopicsResponse, Encodable, ResponseError, StrBytes, TopicName,
+};
 use jackdaw_security::acl::{Operation, ResourceType};
 
+use super::describe_configs::ENTRY_BYTES;
 use super::errors::{self, Failure, Release};
 use super::shared::metadata_share::MetadataShare;
-use super::shared::response_budget::Room;
+use super::shared::response_budget::ResponseLimit;
 use super::shared::throttle::MutationQuota;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::topics::CreatedTopic;
@@ -47,14 +50,18 @@ impl Handler for CreateTopicsRequest {
         });
         let commands: Vec<CreateTopic> = once.iter().map(command).collect();
         let outcomes = ctx.broker.blocking(|| ctx.broker.topics.create(&commands, self.validate_only));
-        let (config, mut room) = (ctx.broker.config(), Room::for_answer());
+        let (config, mut limit) = (ctx.broker.config(), ResponseLimit::new(ctx));
         let answer = |(topic, outcome): (CreatableTopic, Result<CreatedTopic, _>)| match outcome {
             Ok(created) if ctx.api_version >= DESCRIBED_SINCE => {
                 if !ctx.would_be_allowed(Operation::DescribeConfigs, ResourceType::Topic, &topic.name) {
                     return undescribed(topic.name, &created);
                 }
-                let told = described(topic.name, &created, &config);
-                if room.takes(&told, ctx.api_version) { told } else { told.with_configs(None) }
+                let result = described(topic.name, &created, &config);
+                let memory = result.configs.as_ref().map_or(0, Vec::len) * ENTRY_BYTES;
+                match limit.take(memory + result.compute_size(ctx.api_version).unwrap_or(0)) {
+                    Ok(()) => result,
+                    Err(_) => result.with_configs(None),
+                }
             }
             Ok(_) => blank(topic.name).with_configs(None),
             Err(error) => failed(topic.name, errors::create_topic(&error)),

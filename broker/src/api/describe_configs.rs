@@ -20,7 +20,7 @@ use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 
 /// The memory of one entry before it is encoded, which is several times its size in the response.
-const ENTRY_BYTES: usize = 256;
+pub(super) const ENTRY_BYTES: usize = 192;
 
 impl Handler for DescribeConfigsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeConfigsResponse> {

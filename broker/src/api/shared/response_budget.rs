@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 
 use jackdaw_broker_core::limits;
-use jackdaw_protocol::messages::{Encodable, StrBytes};
+use jackdaw_protocol::messages::StrBytes;
 
 use crate::api::errors::Failure;
 pub(crate) use response_limit::{ResponseLimit, TooLarge};
@@ -25,26 +25,15 @@ pub(crate) fn once<T, K: Hash + Eq>(asked: Vec<T>, key: impl Fn(&T) -> K, add: i
     once
 }
 
-/// The room for the parts of one answer.
+/// The bytes that are left for the error messages of one response.
 pub(crate) struct Room {
     left: usize,
 }
 
 impl Room {
-    /// That of a whole answer.
-    pub(crate) fn for_answer() -> Room {
-        Room { left: limits::ANSWER_BYTES }
-    }
-
-    /// That of the explanations in one: the codes of the partitions tell the reasons too.
+    /// Further errors have only their codes.
     pub(crate) fn for_messages() -> Room {
         Room { left: limits::MESSAGES_BYTES }
-    }
-
-    /// Whether there is room for a part, which is then taken.
-    pub(crate) fn takes(&mut self, part: &impl Encodable, version: i16) -> bool {
-        // A part that cannot be encoded is noticed when the answer is encoded.
-        self.take(part.compute_size(version).unwrap_or(0))
     }
 
     /// The explanation of an error, as long as there is room for more.
