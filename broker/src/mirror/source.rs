@@ -92,8 +92,9 @@ impl Source {
         let identity = Arc::new(Identity { cluster_id });
         let connect = |(host, port)| Arc::new(SourceConnection::new(host, port, config.clone(), identity.clone()));
         let stored = settings::addresses(&mirror.source_brokers).unwrap_or_default();
-        let bootstrap =
-            settings::addresses(&mirror.bootstrap_servers)?.into_iter().chain(stored).map(connect).collect();
+        let servers = settings::addresses(&mirror.bootstrap_servers)?;
+        settings::check_size(servers.len(), &mirror.properties.0)?;
+        let bootstrap = servers.into_iter().chain(stored).map(connect).collect();
         let (brokers, preferred, rotation) = Default::default();
         Ok(Source { config, identity, bootstrap, brokers, preferred, rotation })
     }

@@ -21,6 +21,10 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
 const UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(20);
 /// The largest response. The source sends the first batch of a Fetch response whatever its size.
 const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
+/// The memory of an unused connection, without its copy of the SASL settings.
+const CONNECTION_BYTES: usize = 2048;
+/// The memory of the connections to all bootstrap servers of a mirror.
+const MAX_BOOTSTRAP_BYTES: usize = 4 * 1024 * 1024;
 
 /// The settings of a mirror's connections. The properties come from a request, so they may name no file of this broker.
 pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -> Result<PeerConfig, SourceError> {
@@ -62,6 +66,20 @@ pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -
     })
 }
 
+/// Bounds the product of the bootstrap servers and the properties that each of their connections copies.
+pub(super) fn check_size(servers: usize, properties: &BTreeMap<String, String>) -> Result<(), SourceError> {
+    let copied = properties.iter().filter(|(name, _)| name.starts_with("sasl."));
+    let bytes: usize = copied.map(|(_, value)| value.len()).sum();
+    let limit = MAX_BOOTSTRAP_BYTES / (CONNECTION_BYTES + bytes);
+    if servers <= limit {
+        return Ok(());
+    }
+    Err(SourceError::Settings(format!(
+        "the mirror has {servers} bootstrap servers, but with {bytes} bytes of sasl.* properties the \
+         limit is {limit}; list fewer servers"
+    )))
+}
+
 /// Parses entries of the form `host:port`. An IPv6 address is in brackets.
 pub(super) fn addresses(servers: &[String]) -> Result<Vec<(String, u16)>, SourceError> {
     let parse = |server: &str| {
@@ -79,3 +97,6 @@ pub(super) fn addresses(servers: &[String]) -> Result<Vec<(String, u16)>, Source
 pub(super) fn no_servers() -> SourceError {
     SourceError::Settings("the mirror has no source address; give at least one HOST:PORT".to_owned())
 }
+
+#[cfg(test)]
+mod tests;
