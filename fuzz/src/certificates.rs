@@ -1,7 +1,7 @@
 //! Certificates, revocation lists, keys and keystores. Jackdaw writes none of them, so the seeds are test fixtures.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use jackdaw_security::tls::{Settings, explain, fuzzing, names, store};
+use jackdaw_security::tls::{Settings, explain, fuzzing, key_cost, names, store};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA1_OUTPUT_LEN, digest};
 
 use crate::input::{join, split};
@@ -85,6 +85,9 @@ pub(crate) fn run(input: &[u8]) {
 
 /// Loads a file as the keystore and the truststore of a listener.
 fn open(file: &[u8], password: &str) {
+    if key_cost::check_pem(file).is_err() {
+        return;
+    }
     let values = [
         ("ssl.keystore.location", "file"),
         ("ssl.keystore.password", password),

@@ -11,7 +11,7 @@ use crate::tls::{Dialer, Settings, TlsError};
 
 const PROTOCOL: &str = "security.protocol";
 const MECHANISM: &str = "sasl.mechanism";
-const JAAS: &str = "sasl.jaas.config";
+pub(crate) const JAAS: &str = "sasl.jaas.config";
 pub(crate) const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 
 /// How a client comes into a cluster. With neither, it speaks plain text and is nobody in particular.

@@ -3,7 +3,7 @@
 //! - [`settings`]: parses the settings and builds the configurations.
 //! - [`reload`]: checks whether a new keystore or truststore may replace the one in use.
 //! - [`store`]: keystores and truststores, detected by content. `pem`, `pkcs12`, `jks` and `elliptic` decode the formats,
-//!   and `key_cost` bounds the work of decrypting them.
+//!   and `key_cost` bounds the work of decrypting a key from a request.
 //! - `signing`: loads private keys. `selection`: chooses one for a handshake.
 //! - `trust`: verifies the peer's certificate, with `path` (the chain to a CA), `revocation` (CRLs), and `signatures` and `pss`
 //!   (the algorithms). `policies` and `client_rules` are Java's further checks of a path. `x509` splits certificates into their fields.
@@ -25,7 +25,8 @@ mod explain;
 pub mod fuzzing;
 mod java_regex;
 mod jks;
-mod key_cost;
+#[doc(hidden)]
+pub mod key_cost;
 pub mod names;
 mod path;
 mod pem;

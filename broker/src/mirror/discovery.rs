@@ -14,6 +14,7 @@ use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResult
 use jackdaw_protocol::messages::{DescribeConfigsRequest, ResponseError};
 use jackdaw_security::acl::Operation;
 use jackdaw_security::sasl::allowed_urls::{self, ALLOWED_URLS};
+use jackdaw_security::tls::key_cost;
 use tokio::sync::Semaphore;
 use uuid::Uuid;
 
@@ -81,7 +82,7 @@ pub(super) struct Discovery {
 
 /// Reads the source of a mirror once, for a request that creates, alters or rewinds it.
 pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Result<Found, SourceError> {
-    check_token_url(broker, name, mirror).map_err(SourceError::Settings)?;
+    check_properties(broker, name, mirror).map_err(SourceError::Settings)?;
     // Concurrent requests with costly keys take one thread in all.
     static DECRYPTING: Semaphore = Semaphore::const_new(1);
     let turn = DECRYPTING.acquire().await;
@@ -90,10 +91,11 @@ pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Res
     Discovery::default().read(broker, &source, name, mirror).await
 }
 
-/// Only requests are checked, so a stored mirror continues whatever the allowlist of a node is.
-fn check_token_url(broker: &Broker, name: &str, mirror: &Mirror) -> Result<(), String> {
+/// Checks the cost of keys, and the token URL. Only requests are checked, so a stored mirror continues on every node.
+fn check_properties(broker: &Broker, name: &str, mirror: &Mirror) -> Result<(), String> {
     let (image, config) = (broker.topics.image(), broker.config());
     let stored = image.mirrors.get(name).map(|stored| &stored.properties.0);
+    key_cost::check(&mirror.properties.0, stored).map_err(|error| error.to_string())?;
     allowed_urls::check(&mirror.properties.0, stored, config.get(ALLOWED_URLS).unwrap_or_default())
 }
 

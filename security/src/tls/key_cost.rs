@@ -1,14 +1,20 @@
-//! Bounds the key derivation of encrypted keys and stores. They state their own cost, and a key can arrive in a request.
+//! Bounds the key derivation of encrypted keys that arrive in a request, which state their own cost. The keys in an operator's
+//! own files only need valid parameters.
 //!
 //! The parameters follow their OID at a depth that depends on the container, so the check searches for the OID. The MAC and the
 //! older ciphers of PKCS12 are bounded by [`p12_keystore`], and JKS has no cost parameter.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use x509_cert::der::asn1::{AnyRef, ObjectIdentifier};
 use x509_cert::der::{Decode, SliceReader};
 
+use super::pem;
+use super::settings::{KEY, TlsError};
 use super::store::StoreError;
+use crate::client::{JAAS, given};
+use crate::sasl::jaas;
 
 const PBKDF2: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.12");
 const SCRYPT: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.4.1.11591.4.11");
@@ -20,20 +26,53 @@ const MAX_SCRYPT_MIB: u64 = 64;
 /// Held during a derivation with scrypt, so that concurrent requests do not multiply its memory.
 static SCRYPT_TURN: Mutex<()> = Mutex::new(());
 
-/// Checks each derivation that these bytes in DER describe. The caller holds the result while it decrypts them.
-pub(super) fn admit(encoded: &[u8]) -> Result<Option<MutexGuard<'static, ()>>, StoreError> {
-    if let Some([count]) = parameters(encoded, PBKDF2).find(|[count]| *count > MAX_ITERATIONS) {
-        return Err(too_costly(&format!("{count} iterations, and the limit is {MAX_ITERATIONS}")));
+/// Checks the keys in the `requested` client properties or broker settings. A value that is `stored` already stays allowed.
+///
+/// # Errors
+/// The first key whose derivation is too costly.
+pub fn check(requested: &BTreeMap<String, String>, stored: Option<&BTreeMap<String, String>>) -> Result<(), TlsError> {
+    let is_new = |name: &str| stored.and_then(|stored| stored.get(name)) != requested.get(name);
+    let check_key = |place: &str, key: &str| {
+        check_pem(key.as_bytes()).map_err(|fault| TlsError::Store { place: place.to_owned(), fault })
+    };
+    // A broker's setting has the prefix of a listener.
+    for (name, key) in requested.iter().filter(|(name, _)| name.ends_with(KEY) && is_new(name)) {
+        check_key(name, key)?;
     }
+    // A login module has its own key for the token endpoint.
+    let modules = given(requested, JAAS).filter(|_| is_new(JAAS)).and_then(|text| jaas::parse(text).ok());
+    for key in modules.iter().flatten().filter_map(|module| module.option(KEY)) {
+        check_key(&format!("{KEY} in {JAAS}"), key)?;
+    }
+    Ok(())
+}
+
+/// Checks the cost of each encrypted key in PEM. Malformed PEM passes, because none of it is decrypted.
+///
+/// # Errors
+/// The cost and its limit.
+pub fn check_pem(text: &[u8]) -> Result<(), StoreError> {
+    for key in pem::encrypted_keys(text).unwrap_or_default() {
+        if let Some([count]) = parameters(&key, PBKDF2).find(|[count]| *count > MAX_ITERATIONS) {
+            return Err(too_costly(&format!("{count} iterations, and the limit is {MAX_ITERATIONS}")));
+        }
+        for factors in parameters::<3>(&key, SCRYPT) {
+            let mib = factors.into_iter().fold(128, u64::saturating_mul).div_ceil(1 << 20);
+            if mib > MAX_SCRYPT_MIB {
+                return Err(too_costly(&format!("{mib} MiB for scrypt, and the limit is {MAX_SCRYPT_MIB} MiB")));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Rejects invalid scrypt parameters in this DER, on which [`pkcs8`] can panic. The caller holds the result while it decrypts.
+pub(super) fn admit(encoded: &[u8]) -> Result<Option<MutexGuard<'static, ()>>, StoreError> {
     let mut has_scrypt = false;
     for [cost, block_size, lanes] in parameters(encoded, SCRYPT) {
         if cost < 2 || !cost.is_power_of_two() || block_size == 0 || lanes == 0 {
             let reason = format!("its scrypt parameters N={cost}, r={block_size}, p={lanes} are invalid");
             return Err(StoreError::Damaged(reason));
-        }
-        let mib = [cost, block_size, lanes].into_iter().fold(128, u64::saturating_mul).div_ceil(1 << 20);
-        if mib > MAX_SCRYPT_MIB {
-            return Err(too_costly(&format!("{mib} MiB for scrypt, and the limit is {MAX_SCRYPT_MIB} MiB")));
         }
         has_scrypt = true;
     }
@@ -42,7 +81,7 @@ pub(super) fn admit(encoded: &[u8]) -> Result<Option<MutexGuard<'static, ()>>, S
 
 /// The error for a derivation that [`p12_keystore`] has rejected.
 pub(super) fn above_pkcs12_limit() -> StoreError {
-    too_costly("more than 1000000 iterations, or has invalid parameters")
+    too_costly("more than 1000000 iterations or 1 GiB, or has invalid parameters")
 }
 
 fn too_costly(need: &str) -> StoreError {

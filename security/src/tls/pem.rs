@@ -14,6 +14,7 @@ use super::store::{KEY_PASSWORD, StoreError};
 
 const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
+const ENCRYPTED_LABEL: &str = "ENCRYPTED PRIVATE KEY";
 
 /// What stands between a BEGIN and its END.
 struct Section {
@@ -59,12 +60,18 @@ pub(super) fn revocation_lists(text: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> 
     Ok(sections(text)?.into_iter().filter(|section| section.label == "X509 CRL").map(|section| section.bytes).collect())
 }
 
+/// All encrypted private keys, in DER.
+pub(super) fn encrypted_keys(text: &[u8]) -> Result<Vec<Vec<u8>>, StoreError> {
+    let sections = sections(text)?.into_iter().filter(|section| section.label == ENCRYPTED_LABEL);
+    Ok(sections.map(|section| section.bytes).collect())
+}
+
 /// The first private key.
 pub(super) fn key(text: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'static>, StoreError> {
     for Section { label, bytes } in sections(text)? {
         return Ok(match label.as_str() {
             "PRIVATE KEY" => PrivatePkcs8KeyDer::from(bytes).into(),
-            "ENCRYPTED PRIVATE KEY" => {
+            ENCRYPTED_LABEL => {
                 let password = password.unwrap_or_default();
                 let key = decrypt(&bytes, password).map_err(|error| error.for_password(password, KEY_PASSWORD))?;
                 PrivatePkcs8KeyDer::from(key).into()

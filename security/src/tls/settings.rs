@@ -20,7 +20,7 @@ use super::{names, suites};
 use crate::Principal;
 
 const KEYSTORE: &str = "ssl.keystore.location";
-const KEY: &str = "ssl.keystore.key";
+pub(super) const KEY: &str = "ssl.keystore.key";
 const CHAIN: &str = "ssl.keystore.certificate.chain";
 const TRUSTSTORE: &str = "ssl.truststore.location";
 const TRUSTED: &str = "ssl.truststore.certificates";

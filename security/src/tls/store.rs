@@ -152,7 +152,7 @@ impl Identity {
     ) -> Result<Vec<Result<Identity, StoreError>>, StoreError> {
         // Keytool and OpenSSL use one password for everything. Java's `KeyStore` allows another one for each key.
         let store = open_pkcs12(bytes, password, STORE_PASSWORD).or_else(|error| {
-            // The second attempt must not decrypt a store that was rejected for its cost.
+            // The second attempt must not decrypt a store that was rejected for its parameters.
             drop(admit_pkcs12(bytes)?);
             match pkcs12::open_with(bytes, password, |key| pem::decrypt(key, key_password).ok()) {
                 Ok(store) if store.private_key_chain().is_some() => Ok(store),

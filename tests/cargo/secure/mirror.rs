@@ -6,8 +6,10 @@ use std::net::{SocketAddr, TcpListener};
 use jackdaw_protocol::messages::alter_mirror_request::MirrorProperty;
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use jackdaw_protocol::messages::{
-    AlterMirrorRequest, CreateAclsRequest, DescribeConfigsRequest, DescribeMirrorsRequest, GroupId, OffsetFetchRequest,
+    AlterMirrorRequest, CreateAclsRequest, DescribeConfigsRequest, DescribeMirrorsRequest, GroupId,
+    IncrementalAlterConfigsRequest, OffsetFetchRequest,
 };
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_test_support::batch::Batch;
@@ -219,6 +221,13 @@ fn a_key_with_a_costly_derivation_is_rejected() {
     ];
     let rejected = target.client().call(0, &create_request(target.address(), &properties)).error_message.unwrap();
     assert!(rejected.contains("128 MiB for scrypt, and the limit is 64 MiB"), "{rejected}");
+
+    let setting =
+        AlterableConfig::default().with_name(text("listener.name.ssl.ssl.keystore.key")).with_value(Some(text(key)));
+    let broker = AlterConfigsResource::default().with_resource_type(4).with_resource_name(text("1"));
+    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![broker.with_configs(vec![setting])]);
+    let rejected = target.client().call(1, &request).responses.remove(0).error_message.unwrap();
+    assert!(rejected.contains("128 MiB for scrypt"), "{rejected}");
 }
 
 fn oauth_source() -> Broker {
