@@ -125,7 +125,7 @@ fn is_kept(extension: &Extension<'_>, role: Role) -> bool {
         return role == Role::Issuer;
     }
     let is_omitted = OMITTED.iter().any(|id| extension.is(*id))
-        || extension.is(policies::CONSTRAINTS) && x509::sequence(extension.value).is_some();
+        || extension.is(policies::CONSTRAINTS) && policies::is_understood(extension.value);
     extension.is(ALTERNATIVE_NAMES) || extension.is_critical && !is_omitted
 }
 

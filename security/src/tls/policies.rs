@@ -24,6 +24,12 @@ const INHIBIT_MAPPING: TagNumber = TagNumber(1);
 /// The contents of OIDs.
 type Policies<'a> = BTreeSet<&'a [u8]>;
 
+/// Whether the value of a `PolicyConstraints` extension has only fields that are enforced here.
+pub(super) fn is_understood(constraints: &[u8]) -> bool {
+    let known = [REQUIRE_EXPLICIT, INHIBIT_MAPPING].map(|number| Tag::ContextSpecific { constructed: false, number });
+    x509::sequence(constraints).is_some_and(|fields| fields.iter().all(|field| known.contains(&field.tag())))
+}
+
 /// Whether a path has a valid policy, or needs none. It starts with the peer's certificate, and excludes the trusted CA.
 pub(super) fn are_satisfied(path: &[&Certificate<'_>]) -> bool {
     let Some((own, issuers)) = path.split_first() else { return false };
@@ -60,8 +66,12 @@ fn mapped<'a>(valid: &Policies<'a>, issuer: &Certificate<'a>, allows_mapping: bo
     let (mut unmapped, mut targets) = (valid.clone(), Policies::new());
     for pair in issuer.entries(MAPPINGS) {
         let Some(&[from, to]) = x509::elements(pair.value()).as_deref() else { continue };
+        // RFC 5280, 6.1.4 a.
+        if from.value() == ANY || to.value() == ANY {
+            return Policies::new();
+        }
         unmapped.remove(from.value());
-        if allows_mapping && valid.contains(from.value()) && to.value() != ANY {
+        if allows_mapping && valid.contains(from.value()) {
             targets.insert(to.value());
         }
     }
@@ -71,7 +81,8 @@ fn mapped<'a>(valid: &Policies<'a>, issuer: &Certificate<'a>, allows_mapping: bo
 /// A missing constraint is unlimited.
 fn constraint(certificate: &Certificate<'_>, number: TagNumber) -> usize {
     let tag = Tag::ContextSpecific { constructed: false, number };
-    certificate.entries(CONSTRAINTS).into_iter().find(|field| field.tag() == tag).map_or(usize::MAX, count)
+    let fields = certificate.entries(CONSTRAINTS).into_iter().filter(|field| field.tag() == tag);
+    fields.map(count).min().unwrap_or(usize::MAX)
 }
 
 fn count(integer: AnyRef<'_>) -> usize {

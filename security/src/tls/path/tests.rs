@@ -81,7 +81,12 @@ fn unusual_but_valid_extensions_are_accepted() {
 #[test]
 fn constraints_of_the_path_are_enforced() {
     type Change = fn(&mut CertificateParams, &mut CertificateParams);
-    let cases: [(Change, &str); 8] = [
+    let cases: [(Change, &str); 9] = [
+        // `requireExplicitPolicy` with an explicit tag.
+        (
+            |_, upper| upper.custom_extensions.push(critical(&[2, 5, 29, 36], &[0x30, 5, 0xa0, 3, 2, 1, 0])),
+            "CriticalExtension",
+        ),
         (|_, upper| upper.key_usages = vec![KeyUsagePurpose::DigitalSignature], "EndEntityUsedAsCa"),
         (|own, _| own.custom_extensions.push(critical(&[1, 2, 3], &[5, 0])), "CriticalExtension"),
         (|_, upper| upper.custom_extensions.push(critical(&[1, 2, 3], &[5, 0])), "CriticalExtension"),
