@@ -20,10 +20,14 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 #[doc(hidden)]
 pub use shares::{Claim, Largest, SHARE_FACTOR, Shares};
 
-/// A principal or group with less than this fraction of a part is not the reason why the part is full.
+/// A principal with less than this fraction of a part is not the reason why the part is full.
 const SMALL_HOLDER_DIVISOR: usize = 64;
-/// Overdrafts can use what the largest share leaves free, divided by this.
+/// The same for a group.
+const SMALL_GROUP_DIVISOR: usize = 16;
+/// Overdrafts can use what the shares leave free, divided by this.
 const OVERDRAFT_DIVISOR: usize = 4;
+/// They can use this fraction of the part even if nothing is free.
+const MIN_OVERDRAFT_DIVISOR: usize = 256;
 /// What overdrafts can add to loaded state that exceeds the limit.
 const OVERDRAFT_ABOVE_LIMIT: usize = 16 << 20;
 
@@ -95,18 +99,10 @@ enum Exceeded {
 
 impl Exceeded {
     fn by_principal(held: usize, needed: usize, used: usize, capacity: usize) -> Exceeded {
-        if is_cause(held + needed, used, capacity) { Exceeded::PrincipalShare { held } } else { Exceeded::Capacity }
+        // Only loaded state exceeds the capacity.
+        let is_cause = used <= capacity && held + needed >= capacity / SMALL_HOLDER_DIVISOR;
+        if is_cause { Exceeded::PrincipalShare { held } } else { Exceeded::Capacity }
     }
-}
-
-/// Whether a holder that wants `wanted` bytes in all is the reason why they do not fit. Only loaded state exceeds the capacity.
-fn is_cause(wanted: usize, used: usize, capacity: usize) -> bool {
-    used <= capacity && wanted >= capacity / SMALL_HOLDER_DIVISOR
-}
-
-/// How far overdrafts can raise a usage of `base`.
-fn with_overdraft(base: usize, capacity: usize) -> usize {
-    base + capacity.checked_sub(base).map_or(OVERDRAFT_ABOVE_LIMIT, |free| free / OVERDRAFT_DIVISOR)
 }
 
 /// A request needs more memory than its part of a budget has left, or more than its share of the part.
@@ -115,6 +111,7 @@ pub struct OverBudget {
     setting: &'static str,
     part: Part,
     exceeded: Exceeded,
+    is_retriable: bool,
     needed: usize,
     used: usize,
     capacity: usize,
@@ -125,7 +122,12 @@ impl OverBudget {
     /// loaded state exceeds it.
     #[doc(hidden)]
     pub fn is_over_share(&self) -> bool {
-        self.exceeded != Exceeded::Capacity
+        !self.is_retriable
+    }
+
+    /// Makes the error retriable if `condition` holds, whichever limit was exceeded.
+    pub(crate) fn retriable_if(self, condition: bool) -> OverBudget {
+        OverBudget { is_retriable: self.is_retriable || condition, ..self }
     }
 
     /// The bytes of `usage` in the part that the request did not fit into.
@@ -159,8 +161,8 @@ pub struct Budget {
     limit: AtomicUsize,
     stored: AtomicUsize,
     active: AtomicUsize,
-    /// The active bytes after the last load or change of the limit, which no check has admitted.
-    loaded_active: AtomicUsize,
+    /// The active bytes that running applications hold beyond their shares.
+    overdrafts: Arc<Shares>,
     /// Indexed by [`Part`].
     shares: [Arc<Shares>; 2],
 }
@@ -173,21 +175,14 @@ impl Budget {
             limit: limit.into(),
             stored: 0.into(),
             active: 0.into(),
-            loaded_active: 0.into(),
+            overdrafts: Arc::default(),
             shares: Default::default(),
         })
     }
 
     /// Changes the limit. State above a lowered limit stays.
     pub fn set_limit(&self, limit: usize) {
-        if self.limit.swap(limit, Relaxed) != limit {
-            self.mark_loaded();
-        }
-    }
-
-    /// Records that the current usage may exceed the shares without any client's fault.
-    pub(crate) fn mark_loaded(&self) {
-        self.loaded_active.store(self.usage().active, Relaxed);
+        self.limit.store(limit, Relaxed);
     }
 
     fn capacities(&self) -> Usage {
@@ -218,29 +213,35 @@ impl Budget {
 
     /// Checks that a group which holds `held` may grow: afterwards, its principal must be able to take the group's size again.
     /// So a large group leaves capacity for smaller ones, even of the same principal.
+    ///
+    /// The share of a principal is fatal only for a new group, because many applications can have the same principal.
     pub(crate) fn check_group(&self, principal: &str, held: Usage, growth: Usage) -> Result<(), OverBudget> {
-        self.check_parts(growth, |part, needed, used, capacity| {
+        let checked = self.check_parts(growth, |part, needed, used, capacity| {
             let (shares, held) = (&self.shares[part as usize], part.of(held));
             // Share state is claimed before a share coordinator records it.
-            let used = used.max(shares.claimed());
-            if !shares.allows(principal, held + 2 * needed, used, capacity) {
-                return Some(if is_cause(held + needed, used, capacity) {
-                    Exceeded::GroupShare { held }
-                } else {
-                    Exceeded::by_principal(shares.held(principal), needed, used, capacity)
-                });
+            let (used, size) = (used.max(shares.claimed()), held + needed);
+            if shares.allows_leaving(principal, needed, size, used, capacity) {
+                return None;
             }
-            if part == Part::Active && self.loaded_active.load(Relaxed) > used {
-                self.mark_loaded();
-            }
-            None
-        })
+            let (of_principal, free) = (shares.held(principal), capacity.saturating_sub(used + needed + size));
+            let is_due_to_load = used > capacity || of_principal + needed + size <= free.saturating_mul(SHARE_FACTOR);
+            Some(if is_due_to_load {
+                Exceeded::Capacity
+            } else if size >= capacity / SMALL_GROUP_DIVISOR {
+                Exceeded::GroupShare { held }
+            } else {
+                Exceeded::by_principal(of_principal, needed, used, capacity)
+            })
+        });
+        let exists = held != Usage::default();
+        checked.map_err(|error| error.retriable_if(exists && matches!(error.exceeded, Exceeded::PrincipalShare { .. })))
     }
 
     /// Checks growth that no principal is known for. Like an overdraft, it may exceed the largest share but not fill the part.
     pub(crate) fn check_unclaimed(&self, growth: Usage) -> Result<(), OverBudget> {
         self.check_parts(growth, |_, needed, used, capacity| {
-            (used + needed > with_overdraft(shares::largest_share(capacity), capacity)).then_some(Exceeded::Capacity)
+            let share = shares::largest_share(capacity);
+            (used + needed > share + (capacity - share) / OVERDRAFT_DIVISOR).then_some(Exceeded::Capacity)
         })
     }
 
@@ -249,11 +250,20 @@ impl Budget {
         self.stored.load(Relaxed) + needed <= self.limit.load(Relaxed) / 4
     }
 
-    /// Whether running applications may take `needed` active bytes beyond their shares. That never fills the budget.
-    pub(crate) fn allows_overdraft(&self, needed: usize) -> bool {
-        let capacity = self.capacities().active;
-        let base = self.loaded_active.load(Relaxed).max(shares::largest_share(capacity));
-        self.usage().active + needed <= with_overdraft(base, capacity)
+    /// Whether the running applications of `principal` may take `needed` more active bytes beyond their shares. The memory
+    /// for overdrafts is divided into shares too.
+    pub(crate) fn allows_overdraft(&self, principal: &str, needed: usize) -> bool {
+        let (capacity, overdrawn) = (self.capacities().active, self.overdrafts.claimed());
+        let limit = match capacity.checked_sub(self.usage().active.saturating_sub(overdrawn)) {
+            Some(free) => (free / OVERDRAFT_DIVISOR).max(capacity / MIN_OVERDRAFT_DIVISOR),
+            None => OVERDRAFT_ABOVE_LIMIT,
+        };
+        self.overdrafts.allows(principal, needed, overdrawn, limit)
+    }
+
+    /// Counts `bytes`, which an account has recorded, as an overdraft of `principal`.
+    pub(crate) fn claim_overdraft(&self, principal: &str, bytes: usize) -> Claim {
+        self.overdrafts.claim(principal, bytes)
     }
 
     /// Calls `exceeds` with the needed bytes, the used bytes and the capacity of each part that grows.
@@ -268,7 +278,8 @@ impl Budget {
             if needed > 0
                 && let Some(exceeded) = exceeds(part, needed, used, capacity)
             {
-                return Err(OverBudget { setting: self.setting, part, exceeded, needed, used, capacity });
+                let is_retriable = exceeded == Exceeded::Capacity;
+                return Err(OverBudget { setting: self.setting, part, exceeded, is_retriable, needed, used, capacity });
             }
         }
         Ok(())
@@ -304,6 +315,13 @@ impl Owner {
     /// The principal's name.
     pub fn principal(&self) -> &Arc<str> {
         self.0[0].principal()
+    }
+
+    /// Records that the entry was loaded with `usage`.
+    pub(crate) fn set_loaded(&mut self, usage: Usage) {
+        for part in Part::ALL {
+            self.0[part as usize].set_loaded(part.of(usage));
+        }
     }
 
     /// Records that the entry now uses `usage`.

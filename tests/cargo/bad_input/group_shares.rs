@@ -74,10 +74,8 @@ fn large_subscriptions_of_every_kind_are_rejected_and_other_groups_continue() {
     let consumer = client.call(1, &consumer_join("consumer", "a", &names));
     let share = client.call(1, &share_group::heartbeat("share", "a", 0, &names));
     let [streams, resumed] = ["streams", "empty-1"].map(|group| client.call(0, &streams_join(group, &names)));
-    assert_eq!(
-        [consumer.error_code, share.error_code, streams.error_code, resumed.error_code],
-        [GROUP_MAX_SIZE_REACHED; 4]
-    );
+    assert_eq!([consumer.error_code, share.error_code, streams.error_code], [GROUP_MAX_SIZE_REACHED; 3]);
+    assert_eq!(resumed.error_code, COORDINATOR_NOT_AVAILABLE, "an application that fitted before its restart retries");
     for message in [consumer.error_message, share.error_message, streams.error_message] {
         assert!(message.unwrap().contains("raise group.state.max.bytes"));
     }

@@ -5,7 +5,7 @@
 //!
 //! The log does not store principals, so loaded state is *unclaimed* until a client uses it. It counts against every
 //! principal, or each restart would give its creator a new share. So that it does not block the others, any principal may
-//! hold the free amount divided by [`MINIMUM_DIVISOR`].
+//! add the free amount divided by [`MINIMUM_DIVISOR`] to its own loaded state.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -41,6 +41,8 @@ struct Holder {
     shares: Arc<Shares>,
     principal: Arc<str>,
     held: AtomicUsize,
+    /// What its claims amounted to when they were loaded.
+    loaded: AtomicUsize,
 }
 
 impl Drop for Holder {
@@ -58,19 +60,28 @@ impl Shares {
     pub fn claim(self: &Arc<Self>, principal: &str, amount: usize) -> Claim {
         let mut holders = self.holders.lock();
         let holder = holders.get(principal).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let holder = Arc::new(Holder { shares: self.clone(), principal: principal.into(), held: 0.into() });
+            let holder = Arc::new(Holder {
+                shares: self.clone(),
+                principal: principal.into(),
+                held: 0.into(),
+                loaded: 0.into(),
+            });
             holders.insert(holder.principal.clone(), Arc::downgrade(&holder));
             holder
         });
-        let mut claim = Claim { holder, amount: 0 };
+        let mut claim = Claim { holder, amount: 0, loaded: 0 };
         claim.set(amount);
         claim
     }
 
     /// The sum of the principal's claims.
     pub fn held(&self, principal: &str) -> usize {
+        self.held_and_loaded(principal).0
+    }
+
+    fn held_and_loaded(&self, principal: &str) -> (usize, usize) {
         let holder = self.holders.lock().get(principal).and_then(Weak::upgrade);
-        holder.map_or(0, |holder| holder.held.load(Relaxed))
+        holder.map_or((0, 0), |holder| (holder.held.load(Relaxed), holder.loaded.load(Relaxed)))
     }
 
     pub(super) fn claimed(&self) -> usize {
@@ -85,12 +96,30 @@ impl Shares {
     /// Whether `principal` may take `needed` more while `used` of `capacity` are in use. It takes a lock only if the limit is
     /// nearly reached.
     pub fn allows(&self, principal: &str, needed: usize, used: usize, capacity: usize) -> bool {
-        let Some(free) = capacity.checked_sub(used.saturating_add(needed)) else { return needed == 0 };
+        needed == 0 || self.allows_leaving(principal, needed, 0, used, capacity)
+    }
+
+    /// Like [`allows`](Shares::allows), and the principal must be able to take `spare` afterwards.
+    pub(super) fn allows_leaving(
+        &self,
+        principal: &str,
+        needed: usize,
+        spare: usize,
+        used: usize,
+        capacity: usize,
+    ) -> bool {
+        let total = needed + spare;
+        let Some(free) = capacity.checked_sub(used.saturating_add(total)) else { return false };
         let share = free.saturating_mul(SHARE_FACTOR);
-        needed == 0 || used + needed <= share || {
-            let held = self.held(principal) + needed;
-            held + self.unclaimed(used) <= share || held <= free / MINIMUM_DIVISOR
+        if used + total <= share {
+            return true;
         }
+        let (held, loaded) = self.held_and_loaded(principal);
+        let added = (held + needed).saturating_sub(loaded);
+        // A large `spare` halves the minimum instead of using it up.
+        let is_within_minimum = added + spare.min(added) <= free / MINIMUM_DIVISOR;
+        let unclaimed = if is_within_minimum { 0 } else { self.unclaimed(used) };
+        held + total + unclaimed <= share
     }
 
     /// The principals that hold the most. It visits all of them, so throttle the calls.
@@ -109,12 +138,21 @@ impl Shares {
 pub struct Claim {
     holder: Arc<Holder>,
     amount: usize,
+    loaded: usize,
 }
 
 impl Claim {
     /// The principal that holds the amount.
     pub fn principal(&self) -> &Arc<str> {
         &self.holder.principal
+    }
+
+    /// Records that the claim is for loaded state, which amounted to `loaded`.
+    pub(crate) fn set_loaded(&mut self, loaded: usize) {
+        let change = loaded.wrapping_sub(std::mem::replace(&mut self.loaded, loaded));
+        if change != 0 {
+            self.holder.loaded.fetch_add(change, Relaxed);
+        }
     }
 
     /// Changes the amount, without a lock.
@@ -131,6 +169,7 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         self.set(0);
+        self.set_loaded(0);
     }
 }
 

@@ -9,7 +9,7 @@ use crate::budget::{Account, Claim, OverBudget, Owner, Shares, Usage};
 const OVERDRAFT_DIVISOR: usize = 4;
 const MIN_OVERDRAFT: usize = 256 << 10;
 
-/// Whom growth is for.
+/// What growth is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     /// A new group, member, topic or offset.
@@ -27,8 +27,12 @@ pub(super) struct Charge {
     share_state: usize,
     /// The last principal that added to it, or the first that used it after a load, with its claim on the shard's groups.
     owner: Option<(Owner, Claim)>,
-    /// The active bytes when it first exceeded its share.
+    /// The fewest active bytes since it exceeded its share.
     overdrawn_from: Cell<Option<usize>>,
+    /// The active bytes above `overdrawn_from`.
+    overdraft: Option<Box<Claim>>,
+    /// The most active bytes so far. An application that restarts returns to them.
+    peak_active: usize,
 }
 
 impl Charge {
@@ -57,9 +61,16 @@ pub(super) struct Ledger {
     pub(super) group_counts: Arc<Shares>,
     /// The principal of the running request; empty in timers, jobs and loads.
     pub(super) requester: String,
+    /// [`Charge::overdrawn_from`] after the last check of a charge that did not exist yet.
+    new_overdrawn_from: Cell<Option<usize>>,
 }
 
 impl Ledger {
+    /// The charge for a group's first pending offsets, which have just been checked or are being loaded.
+    pub(super) fn new_pending_charge(&self) -> Charge {
+        Charge { overdrawn_from: Cell::new(self.new_overdrawn_from.take()), ..Charge::default() }
+    }
+
     /// Records the new size of `charge`.
     #[inline]
     pub(super) fn update(&mut self, charge: &mut Charge, usage: Usage, share_state: usize) {
@@ -75,10 +86,23 @@ impl Ledger {
         let (held, requester) = (charge.held(), self.requester.as_str());
         let has_grown = held.saturating_sub(before) != Usage::default();
         if !requester.is_empty() && charge.principal().is_none_or(|owner| has_grown && **owner != *requester) {
-            charge.owner = Some((self.account.budget().claim(requester, held), self.group_counts.claim(requester, 1)));
+            let mut owner = self.account.budget().claim(requester, held);
+            let mut count = self.group_counts.claim(requester, 1);
+            if charge.owner.is_none() && before != Usage::default() {
+                owner.set_loaded(before);
+                count.set_loaded(1);
+            }
+            charge.owner = Some((owner, count));
         } else if let Some((owner, _)) = &mut charge.owner {
             owner.set(held);
         }
+        charge.peak_active = charge.peak_active.max(held.active);
+        let from = charge.overdrawn_from.get().map(|from| from.min(held.active));
+        charge.overdrawn_from.set(from);
+        charge.overdraft = from.map(|from| {
+            let principal = charge.principal().map_or("", |owner| &**owner);
+            Box::new(self.account.budget().claim_overdraft(principal, held.active - from))
+        });
     }
 
     pub(super) fn release(&mut self, mut charge: Charge) {
@@ -98,16 +122,18 @@ impl Ledger {
             Ok(()) => None,
             Err(error) => {
                 let from = charge.and_then(|charge| charge.overdrawn_from.get()).unwrap_or(held.active);
-                let is_small = held.active + growth.active <= from + (from / OVERDRAFT_DIVISOR).max(MIN_OVERDRAFT);
-                if admission == Admission::New || !is_small || !budget.allows_overdraft(growth.active) {
-                    return Err(error);
+                let wanted = held.active + growth.active;
+                let is_small = wanted <= from + (from / OVERDRAFT_DIVISOR).max(MIN_OVERDRAFT);
+                let may_overdraw = admission == Admission::Admitted && is_small;
+                if !may_overdraw || !budget.allows_overdraft(principal, growth.active) {
+                    // In both cases, other groups have taken the memory.
+                    let did_fit = charge.is_some_and(|charge| wanted <= charge.peak_active);
+                    return Err(error.retriable_if(may_overdraw || did_fit));
                 }
                 Some(from)
             }
         };
-        if let Some(charge) = charge {
-            charge.overdrawn_from.set(overdrawn_from);
-        }
+        charge.map_or(&self.new_overdrawn_from, |charge| &charge.overdrawn_from).set(overdrawn_from);
         Ok(())
     }
 }

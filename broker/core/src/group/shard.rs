@@ -597,7 +597,6 @@ impl Shard {
             group.charge(id, &mut self.ledger);
         }
         self.resume_modern(step);
-        self.ledger.account.budget().mark_loaded();
         self.lower_rewound_offsets(step);
     }
 

@@ -36,7 +36,6 @@ impl Shard {
     /// Charges the shard to `budget` from now on, including the state that it has already loaded.
     pub fn attach(&mut self, budget: &Arc<Budget>) {
         self.ledger.account.attach(budget);
-        budget.mark_loaded();
     }
 
     /// Runs a request of `principal`, for whose share the growth counts. Without a principal, it counts for the group's last one.
@@ -66,7 +65,7 @@ impl Shard {
     /// Brings the ledger up to date with the group's offsets in open transactions.
     pub(super) fn charge_pending(&mut self, id: &GroupId) {
         if let Some(usage) = self.transactions.usage(id) {
-            let charge = self.pending_charges.entry(id.clone()).or_default();
+            let charge = self.pending_charges.entry(id.clone()).or_insert_with(|| self.ledger.new_pending_charge());
             self.ledger.update(charge, usage, 0);
             if self.groups.contains_key(id) {
                 charge.release_group_count();
@@ -139,7 +138,9 @@ impl Shard {
         // Pending offsets have a share of their own, so that the members of a large group do not block its commits.
         let admission = if stored == 0 { Admission::Admitted } else { Admission::New };
         let active = Usage::active(usage.active + footprint::TRANSACTION);
-        self.ledger.check(self.pending_charges.get(group), active, admission)?;
+        let checked = self.ledger.check(self.pending_charges.get(group), active, admission);
+        // This memory is released when transactions end, and any other error is fatal for the producer.
+        checked.map_err(|error| error.retriable_if(self.groups.contains_key(group)))?;
         *admitted = PendingGrowth { usage, last_topic: Some(topic.clone()) };
         Ok(())
     }

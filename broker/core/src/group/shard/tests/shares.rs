@@ -44,8 +44,17 @@ fn join<'a>(member_id: &'a str, topic: &str) -> Heartbeat<'a> {
 }
 
 fn send(world: &mut World, group: &str, heartbeat: Heartbeat) -> Result<HeartbeatResponse, GroupError> {
+    send_as(world, "app", group, heartbeat)
+}
+
+fn send_as(
+    world: &mut World,
+    principal: &str,
+    group: &str,
+    heartbeat: Heartbeat,
+) -> Result<HeartbeatResponse, GroupError> {
     let filter = || -> TopicFilter { Box::new(|_| true) };
-    request(world, "app", |shard, step| shard.consumer_heartbeat(group, &heartbeat, &filter, step))
+    request(world, principal, |shard, step| shard.consumer_heartbeat(group, &heartbeat, &filter, step))
 }
 
 /// The number of partitions that a member of `t` gets once the next assignment is computed.
@@ -207,6 +216,68 @@ fn overdrafts_do_not_fill_the_budget() {
     let grown = (0..groups).filter(|group| send(&mut world, &group.to_string(), join("a", "t")).is_ok()).count();
     assert!(grown > 0 && 100 * budget.usage().active / MIB < 92);
     try_pending(&mut world, "other", 1, commit("other", "t", 0, 1)).unwrap();
+}
+
+#[test]
+fn an_application_retries_if_other_groups_of_its_principal_took_its_memory_during_a_restart() {
+    for members in [2, 60] {
+        let (mut world, _) = with_budget(4 * MIB);
+        for member_epoch in [0, -1] {
+            for member in 0..members {
+                send(&mut world, "g", Heartbeat { member_epoch, ..join(&member.to_string(), "t") }).unwrap();
+            }
+        }
+        for member in 1..members - 1 {
+            send(&mut world, "g", join(&member.to_string(), "t")).unwrap();
+        }
+        assert_exceeds(&fill(|group| send(&mut world, &group.to_string(), join("a", "t"))).1, "principal");
+        let (_, error) = fill(|member| send(&mut world, "g", join(&format!("n{member}"), "t")));
+        assert!(matches!(error, GroupError::OverBudget(_)) && !error.is_over_share(), "{error}");
+    }
+}
+
+#[test]
+fn transactions_of_a_large_principal_commit_after_another_has_taken_its_share_and_its_overdraft() {
+    let (mut world, budget) = with_budget(16 * MIB);
+    for principal in ["app", "greedy"] {
+        try_commit(&mut world, principal, principal, 0).unwrap();
+    }
+    while budget.usage().active < 2 * MIB {
+        let group = format!("app-{}", world.log.len());
+        send(&mut world, &group, join("a", "t")).unwrap();
+    }
+    fill(|group| send_as(&mut world, "greedy", &group.to_string(), join("a", "t")));
+    let (open, error) = fill(|producer| try_pending(&mut world, "greedy", producer, commit("greedy", "t", 0, 2)));
+    assert!(!error.is_over_share(), "{error}");
+    for offset in 2..100 {
+        try_pending(&mut world, "app", open, commit("app", "t", 0, offset)).unwrap();
+        world.shard.end_transaction(open.into(), true);
+    }
+}
+
+#[test]
+fn the_first_pending_offsets_of_many_groups_do_not_fill_the_budget() {
+    let (mut world, budget) = with_budget(4 * MIB);
+    let (_, error) = fill(|group| {
+        try_commit(&mut world, "app", &group.to_string(), 0).unwrap();
+        try_pending(&mut world, "app", group, commit(&group.to_string(), "t", 0, 2))
+    });
+    assert!(!error.is_over_share(), "{error}");
+    assert!((90..92).contains(&(100 * budget.usage().active / MIB)));
+}
+
+#[test]
+fn idle_groups_of_another_principal_do_not_block_new_offsets_after_a_failover() {
+    let (mut world, _) = with_budget(4 * MIB);
+    for partition in 0..400 {
+        try_commit(&mut world, "app", "g", partition).unwrap();
+    }
+    fill(|group| try_commit(&mut world, "greedy", &group.to_string(), 0));
+    world.reload();
+    attach(&mut world, 4 * MIB);
+    let (accepted, error) = fill(|partition| try_commit(&mut world, "app", "g", partition));
+    assert!(accepted > 420 && !error.is_over_share(), "after {accepted}: {error}");
+    try_commit(&mut world, "app", "new", 0).unwrap();
 }
 
 #[test]
