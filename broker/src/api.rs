@@ -156,6 +156,7 @@ const PRODUCE: Row = Row {
     is_forwarded: false,
     is_exclusive: false,
     is_eager: false,
+    is_listing: false,
     is_supported: true,
     rights: Some(&[(Write, Topic), (Write, TransactionalId)]),
     request_header_version: <ProduceRequest as HeaderVersion>::header_version,
@@ -173,6 +174,7 @@ const QUORUM: Row = Row {
     is_forwarded: false,
     is_exclusive: false,
     is_eager: false,
+    is_listing: false,
     is_supported: true,
     rights: Some(&[(ClusterAction, Cluster)]),
     request_header_version: |_| 1,
@@ -192,7 +194,7 @@ pub static TABLE: &[Row] = &[
         (Describe, Cluster),
     ]),
     row::<OffsetCommitRequest>("OffsetCommit").asks(&[(Read, Group), (Read, Topic)]),
-    row::<OffsetFetchRequest>("OffsetFetch").eager().asks(&[(Describe, Group), (Describe, Topic)]),
+    row::<OffsetFetchRequest>("OffsetFetch").eager_listing().asks(&[(Describe, Group), (Describe, Topic)]),
     row::<FindCoordinatorRequest>("FindCoordinator").exclusive().asks(&[
         (Describe, Group),
         (Describe, TransactionalId),
@@ -202,7 +204,7 @@ pub static TABLE: &[Row] = &[
     row::<HeartbeatRequest>("Heartbeat").asks(&[(Read, Group)]),
     row::<LeaveGroupRequest>("LeaveGroup").asks(&[(Read, Group)]),
     row::<SyncGroupRequest>("SyncGroup").eager().asks(&[(Read, Group)]),
-    row::<DescribeGroupsRequest>("DescribeGroups").eager().asks(&[(Describe, Group)]),
+    row::<DescribeGroupsRequest>("DescribeGroups").eager_listing().asks(&[(Describe, Group)]),
     row::<ListGroupsRequest>("ListGroups").asks(&[(Describe, Group), (Describe, Cluster)]),
     row::<SaslHandshakeRequest>("SaslHandshake").served_on(Scope::Everywhere).asks(&[]),
     row::<ApiVersionsRequest>("ApiVersions").served_on(Scope::Everywhere).asks(&[]),
@@ -282,7 +284,7 @@ pub static TABLE: &[Row] = &[
     row::<BrokerHeartbeatRequest>("BrokerHeartbeat").served_on(Scope::Controller).asks(&[(ClusterAction, Cluster)]),
     forwarded_row::<UnregisterBrokerRequest>("UnregisterBroker").asks(&[(Alter, Cluster)]),
     row::<DescribeTransactionsRequest>("DescribeTransactions")
-        .eager()
+        .eager_listing()
         .asks(&[(Describe, TransactionalId), (Describe, Topic)]),
     row::<ListTransactionsRequest>("ListTransactions").asks(&[(Describe, TransactionalId)]),
     row::<AllocateProducerIdsRequest>("AllocateProducerIds")
@@ -335,7 +337,7 @@ pub static TABLE: &[Row] = &[
         .of_feature(&STREAMS_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<DescribeShareGroupOffsetsRequest>("DescribeShareGroupOffsets")
-        .eager()
+        .eager_listing()
         .of_feature(&SHARE_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<AlterShareGroupOffsetsRequest>("AlterShareGroupOffsets")

@@ -46,7 +46,7 @@ pub struct Answers {
     slots: VecDeque<Slot>,
     /// Bytes of all slots but the last, which may still grow.
     settled: usize,
-    /// The last slot is that of an exclusive request.
+    /// Later requests wait until the last slot is ready.
     is_exclusive: bool,
     /// A slot may be [`Slot::Eager`].
     has_eager: bool,
@@ -106,6 +106,11 @@ impl Answers {
     /// Queues the response to a request whose future may change state: see [`Answers::blocks_requests`].
     pub(crate) fn later_exclusive(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
         self.later_for(request, answer, request_bytes);
+        self.block_requests();
+    }
+
+    /// Makes later requests wait until the response that was queued last is encoded.
+    pub(crate) fn block_requests(&mut self) {
         self.is_exclusive = true;
     }
 
@@ -147,9 +152,9 @@ impl Answers {
         self.out.memory() + self.slots.iter().map(Slot::memory).sum::<usize>()
     }
 
-    /// Whether an exclusive request is unfinished. Later requests would overtake it, and must wait.
+    /// Whether later requests must wait: they would overtake an exclusive request, or add to a result of unknown size.
     pub(crate) fn blocks_requests(&self) -> bool {
-        self.is_exclusive && !self.slots.is_empty()
+        self.is_exclusive && matches!(self.slots.back(), Some(Slot::Later(..) | Slot::Eager(..)))
     }
 
     fn push(&mut self, slot: Slot) {

@@ -349,7 +349,10 @@ impl Connection {
                 self.answers.later_exclusive(request, answer, frame.size)
             }
             Served::Later(answer) if row.is_eager && self.answers.waiting() > 0 => {
-                self.answers.later_eager(request, answer, frame.size)
+                self.answers.later_eager(request, answer, frame.size);
+                if row.is_listing {
+                    self.answers.block_requests();
+                }
             }
             Served::Later(answer) => self.answers.later_for(request, answer, frame.size),
             Served::Close(reason) => return Err(Closing::Request(format!("{}: {reason}", row.name))),
@@ -520,6 +523,8 @@ impl Connection {
         self.vitals.waker.register(cx.waker());
         match self.vitals.closing() {
             Some(reason) if self.vitals.is_evicted.load(Ordering::Relaxed) => Err(Closing::Watch(reason)),
+            // A single backlog is never evicted for its size, so it must stop growing. The rest is encoded in its turn.
+            _ if backlog > limits::OUTGOING_BYTES && backlog > self.broker.config().memory.response_bytes => Ok(false),
             _ => Ok(self.answers.poll_eager(cx)),
         }
     }

@@ -4,11 +4,12 @@ use std::net::Ipv4Addr;
 
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::join_group_request::JoinGroupRequestProtocol;
+use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_test_support::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use jackdaw_test_support::messages::sync_group_request::SyncGroupRequestAssignment;
 use jackdaw_test_support::messages::*;
 use jackdaw_test_support::requests::{self, FETCH, text};
-use jackdaw_test_support::{Broker, Client, Options};
+use jackdaw_test_support::{Broker, Client, Options, wire};
 
 use crate::memory::settled_kib;
 use crate::serves;
@@ -29,12 +30,16 @@ fn blocked_client(broker: &Broker) -> Client {
 }
 
 fn start() -> (Broker, Client) {
+    start_with_caching(true)
+}
+
+fn start_with_caching(is_caching: bool) -> (Broker, Client) {
     let options = Options::new()
         .set("admin.response.max.bytes", 10_000_000)
         .set("offset.metadata.max.bytes", 30_000)
         .set("offsets.topic.num.partitions", 1)
         .set("group.initial.rebalance.delay.ms", 0)
-        .set("log.write.caching", true);
+        .set("log.write.caching", is_caching);
     let broker = start_capped(options);
     let mut client = broker.client();
     requests::create_topic(&mut client, "empty", 1);
@@ -101,6 +106,36 @@ fn a_client_that_does_not_read_leaves_large_responses_to_its_neighbor() {
     let is_served = || slow_client(&broker).call(8, &offsets).groups.iter().all(|group| group.error_code == 0);
     broker.wait_for_log(CLOSING);
     broker.wait_for("all offsets", is_served);
+}
+
+#[test]
+fn pipelined_reads_that_wait_for_a_commit_are_bounded_on_one_connection() {
+    let (mut broker, mut client) = start_with_caching(false);
+    requests::create_topic(&mut client, "wide", 300);
+    let commit = |indexes: std::ops::Range<i32>, metadata: &str| {
+        let offset = OffsetCommitRequestPartition::default().with_committed_metadata(Some(text(metadata)));
+        let offsets = indexes.map(|index| offset.clone().with_partition_index(index)).collect();
+        let topic = OffsetCommitRequestTopic::default().with_name(requests::topic("wide")).with_partitions(offsets);
+        OffsetCommitRequest::default().with_group_id(GroupId(text("g"))).with_topics(vec![topic])
+    };
+    for first in (0..300).step_by(25) {
+        assert_eq!(client.call(7, &commit(first..first + 25, &long_name(0))).topics[0].partitions[0].error_code, 0);
+    }
+    // Each of the 120 reads returns 9 MB, once the commit before it is durable.
+    let read = OffsetFetchRequest::default().with_group_id(GroupId(text("g"))).with_topics(None);
+    let pairs =
+        (0..120).flat_map(|id| [wire::encode(7, id, &commit(0..1, &id.to_string())), wire::encode(5, id, &read)]);
+    let mut pipelining = blocked_client(&broker);
+    pipelining.send_bytes(&pairs.flat_map(|frame| wire::framed(&frame)).collect::<Vec<u8>>());
+    settled_kib(&broker);
+    serves(&mut broker);
+
+    requests::produce(&mut client, "empty", 0, &Batch::of(["ends the Fetch"]));
+    pipelining.recv_frame();
+    for id in 0..3 {
+        pipelining.recv::<OffsetCommitRequest>(7, id);
+        assert_eq!(pipelining.recv::<OffsetFetchRequest>(5, id).topics[0].partitions.len(), 300);
+    }
 }
 
 #[test]

@@ -37,6 +37,9 @@ pub struct Row {
     /// Whether its future holds a copy of stored state, which can be far larger than the request. Such a response is encoded
     /// and counted as unread before its turn. Other futures grow only with their requests, or read when they are polled.
     pub(crate) is_eager: bool,
+    /// Whether that copy can cover any number of groups or transactions. If such a response is queued after another, later
+    /// requests wait until it is counted.
+    pub(crate) is_listing: bool,
     /// Whether this build supports the feature that the API belongs to. Otherwise it is neither advertised nor served.
     pub(crate) is_supported: bool,
     pub(crate) request_header_version: fn(i16) -> i16,
@@ -91,6 +94,7 @@ pub(crate) const fn row<H: Handler>(name: &'static str) -> Row {
         is_forwarded: false,
         is_exclusive: false,
         is_eager: false,
+        is_listing: false,
         is_supported: true,
         rights: None,
         request_header_version: H::header_version,
@@ -128,6 +132,10 @@ impl Row {
 
     pub(crate) const fn eager(self) -> Row {
         Row { is_eager: true, ..self }
+    }
+
+    pub(crate) const fn eager_listing(self) -> Row {
+        Row { is_listing: true, ..self.eager() }
     }
 
     /// For an API of a feature. Its handler checks the cluster's level with [`Context::check_feature`].

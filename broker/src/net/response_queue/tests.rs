@@ -109,3 +109,14 @@ fn an_eager_response_is_counted_before_its_turn_and_sent_in_order() {
     assert_eq!(sent.chunks(9).map(|frame| frame[7]).collect::<Vec<_>>(), [1, 2, 3, 4]);
     assert_eq!(answers.bytes(), 0);
 }
+
+#[test]
+fn a_listing_blocks_later_requests_until_it_is_encoded() {
+    let mut answers = Answers::default();
+    answers.later(Box::pin(std::future::pending()));
+    answers.later_eager(None, Box::pin(std::future::ready(Outgoing::default())), 100);
+    answers.block_requests();
+    assert!(answers.blocks_requests());
+    assert!(answers.poll_eager(&mut Context::from_waker(&noop_waker())));
+    assert!(!answers.blocks_requests());
+}
