@@ -485,9 +485,10 @@ impl Connection {
             true => self.poll_read(cx),
             false => {
                 // A client that has to wait for longer than it may be idle is disconnected: it may have left long ago.
-                if self.pause.is_none() {
+                // Unread responses do not suspend the deadlines of an incomplete frame, whose memory others may need.
+                if self.pause.is_none() && (self.share.is_empty() || self.input.is_empty()) {
                     self.vitals.active_ms.store(HELD_UP, Ordering::Relaxed);
-                } else if self.vitals.active_ms.load(Ordering::Relaxed) == BUSY {
+                } else if self.vitals.active_ms.load(Ordering::Relaxed) >= BUSY {
                     self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
                 }
                 Poll::Pending

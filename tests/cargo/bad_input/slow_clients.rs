@@ -16,6 +16,7 @@ use crate::serves;
 use crate::state_limits::{MIB, long_name, start_capped};
 
 const CLOSING: &str = "closing connections of a client that is not reading its responses";
+const STALLED: &str = "while others wait for queued.max.request.bytes";
 
 /// A connection of another client than those of [`Broker::client`].
 fn slow_client(broker: &Broker) -> Client {
@@ -152,9 +153,32 @@ fn incomplete_requests_do_not_keep_their_budget_from_a_neighbor() {
         settled_kib(&broker);
         client
     });
-    let closed = "while others wait for queued.max.request.bytes";
     assert_eq!(requests::produce(&mut client, "large", 0, &Batch::of(["x".repeat(200_000)])), 0);
-    assert!(!broker.said().contains(closed), "this request fits into the reserve");
+    assert!(!broker.said().contains(STALLED), "this request fits into the reserve");
     assert_eq!(requests::produce(&mut client, "large", 0, &Batch::of(["x".repeat(900_000)])), 1);
-    broker.wait_for_log(closed);
+    broker.wait_for_log(STALLED);
+}
+
+#[test]
+fn an_unread_response_does_not_protect_an_incomplete_request() {
+    let options = Options::new().set("socket.request.max.bytes", 16 * MIB).set("queued.max.request.bytes", 16 * MIB);
+    let broker = options.set("log.write.caching", true).start();
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "large", 1);
+    let large = Batch::of(["x".repeat(1_000_000)]).bytes();
+    (0..16).for_each(|_| assert_eq!(requests::produce_bytes(&mut client, "large", 0, large.clone()).error_code, 0));
+    let mut fetch = requests::fetch_request("large", 0, 0, i32::MAX, 16_050_000);
+    fetch.topics[0].partitions[0].partition_max_bytes = i32::MAX;
+    let _stalled = [(); 2].map(|()| {
+        let mut client = slow_client(&broker);
+        client.send(FETCH, &fetch);
+        client.send_bytes(&u32::try_from(16 * MIB - 4).unwrap().to_be_bytes());
+        client.send_bytes(&vec![0; 15 * MIB]);
+        settled_kib(&broker);
+        client
+    });
+    // This completes both Fetch responses, so the broker stops reading those connections.
+    requests::produce(&mut client, "large", 0, &Batch::of(["x".repeat(100_000)]));
+    assert_eq!(requests::produce_bytes(&mut client, "large", 0, large).error_code, 0);
+    broker.wait_for_log(STALLED);
 }
