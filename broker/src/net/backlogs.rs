@@ -4,7 +4,7 @@
 //! covers every API, and a response that the socket takes at once never gets here. In multiples of
 //! `admin.response.max.bytes`:
 //!
-//! - Above one, connections that have stopped reading are closed.
+//! - Above one, connections that have stopped reading are closed, unless they hold little of it.
 //! - At two, lists are rejected and large Metadata responses wait (`unsent.rs`), but not because of the
 //!   [excess](Backlogs::excess_over) of one other client.
 //! - Above three, the client that holds the most loses connections at once.
@@ -25,6 +25,13 @@ pub(crate) const PROGRESS_BYTES: usize = 64 * 1024;
 pub(super) const PROGRESS_MS: u64 = 5_000;
 /// A low limit on lists must not close the connections of other APIs.
 const MIN_TOTAL_BYTES: usize = 32 * 1024 * 1024;
+/// Connections without progress may always hold this fraction of the bound.
+const STALLED_DIVISOR: usize = 12;
+
+/// The most that all backlogs may hold.
+fn bound(response_bytes: usize) -> usize {
+    response_bytes.saturating_mul(UNSENT_RESPONSES + 1).max(MIN_TOTAL_BYTES)
+}
 
 /// The connections of one principal from one address. The client id is no part of it, because a client chooses that.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -86,7 +93,7 @@ impl Backlogs {
     /// Restores the bound after the backlog of `grown` has grown. A single backlog may exceed it, or a response of that
     /// size could never be sent.
     pub(super) fn evict_excess(&mut self, grown: u64, response_bytes: usize) -> Vec<Eviction> {
-        let limit = response_bytes.saturating_mul(UNSENT_RESPONSES + 1).max(MIN_TOTAL_BYTES);
+        let limit = bound(response_bytes);
         // Other tasks release their memory only when they next run. If they lag, the caller's own has to go.
         let is_lagging = self.total > limit && self.evicted.values().sum::<usize>() > limit / 4;
         let mut evictions = Vec::new();
@@ -119,10 +126,14 @@ impl Backlogs {
             }
         }
         stalled.sort_unstable();
+        // Consumers pause between polls. Closing them is useless if connections that do read hold nearly everything.
+        let mut stalled_bytes: usize = stalled.iter().map(|(_, bytes, _)| bytes).sum();
         let mut evictions = Vec::new();
         while self.total >= response_bytes
-            && let Some((.., id)) = stalled.pop()
+            && stalled_bytes > bound(response_bytes) / STALLED_DIVISOR
+            && let Some((_, bytes, id)) = stalled.pop()
         {
+            stalled_bytes -= bytes;
             evictions.extend(self.evict(id));
         }
         evictions

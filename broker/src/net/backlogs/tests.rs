@@ -70,3 +70,13 @@ fn a_node_keeps_its_connections_unless_nodes_hold_most_of_the_memory() {
     (2..=3).for_each(|id| backlogs.remove(id));
     assert_eq!(hold(&mut backlogs, 4, "node", 200), [1]);
 }
+
+#[test]
+fn a_paused_consumer_is_not_closed_for_the_memory_of_a_slow_reader() {
+    let mut backlogs = Backlogs::default();
+    for (id, name, mib) in [(1, "reading", 110), (2, "stalled", 50), (3, "paused", 1)] {
+        hold(&mut backlogs, id, name, mib);
+    }
+    let sent = |id| if id == 1 { PROGRESS_BYTES as u64 } else { 0 };
+    assert_eq!(ids(&backlogs.evict_stalled(sent, RESPONSE, 2 * PROGRESS_MS)), [2]);
+}
