@@ -343,6 +343,10 @@ impl Connection {
             Served::Answered => {
                 self.answers.end(request, start);
                 self.take_pause();
+                // The next request may wait for a coordinator's lock, and so may hundreds of other connections.
+                if row.is_eager && !self.input.is_empty() && self.answers.may_exceed(UNCOUNTED_BYTES) {
+                    self.report_backlog()?;
+                }
             }
             Served::Silent => self.answers.end_silent(request, ErrorCounts::default()),
             Served::Later(answer) if row.is_exclusive_in(frame.api_version) => {
@@ -515,18 +519,26 @@ impl Connection {
     /// Reports the memory of the responses that cannot be written now. Returns whether another response became ready.
     #[cold]
     fn poll_backlog(&mut self, cx: &mut TaskContext<'_>) -> Result<bool, Closing> {
+        // A connection that is already closing can be evicted too.
+        self.vitals.waker.register(cx.waker());
+        self.report_backlog()?;
+        // A single backlog is never evicted for its size, so it must stop growing. The rest is encoded in its turn.
+        let is_full =
+            self.backlog > limits::OUTGOING_BYTES && self.backlog > self.broker.config().memory.response_bytes;
+        Ok(!is_full && self.answers.poll_eager(cx))
+    }
+
+    /// Reports the memory of unwritten responses to the registry. Fails if this connection is evicted.
+    #[cold]
+    fn report_backlog(&mut self) -> Result<(), Closing> {
         let backlog = Some(self.answers.memory()).filter(|bytes| *bytes > UNCOUNTED_BYTES).unwrap_or(0);
         if std::mem::replace(&mut self.backlog, backlog) != backlog {
             let (response_bytes, now_ms) = (self.broker.config().memory.response_bytes, self.broker.clock.coarse_ms());
             self.broker.connections.set_backlog(self.info.id, backlog, response_bytes, now_ms);
         }
-        // A connection that is already closing can be evicted too.
-        self.vitals.waker.register(cx.waker());
         match self.vitals.closing() {
             Some(reason) if self.vitals.is_evicted.load(Ordering::Relaxed) => Err(Closing::Watch(reason)),
-            // A single backlog is never evicted for its size, so it must stop growing. The rest is encoded in its turn.
-            _ if backlog > limits::OUTGOING_BYTES && backlog > self.broker.config().memory.response_bytes => Ok(false),
-            _ => Ok(self.answers.poll_eager(cx)),
+            _ => Ok(()),
         }
     }
 

@@ -11,7 +11,7 @@ use jackdaw_test_support::messages::*;
 use jackdaw_test_support::requests::{self, FETCH, text};
 use jackdaw_test_support::{Broker, Client, Options, wire};
 
-use crate::memory::settled_kib;
+use crate::memory::{memory_kib, settled_kib};
 use crate::serves;
 use crate::state_limits::{MIB, long_name, start_capped};
 
@@ -30,18 +30,17 @@ fn blocked_client(broker: &Broker) -> Client {
     client
 }
 
-fn start() -> (Broker, Client) {
-    start_with_caching(true)
-}
-
-fn start_with_caching(is_caching: bool) -> (Broker, Client) {
-    let options = Options::new()
+fn options() -> Options {
+    Options::new()
+        // Each arena of glibc keeps freed memory, and their number depends on the machine's load.
+        .environment("MALLOC_ARENA_MAX", "1")
         .set("admin.response.max.bytes", 10_000_000)
         .set("offset.metadata.max.bytes", 30_000)
         .set("offsets.topic.num.partitions", 1)
         .set("group.initial.rebalance.delay.ms", 0)
-        .set("log.write.caching", is_caching);
-    let broker = start_capped(options);
+}
+
+fn prepare(broker: Broker) -> (Broker, Client) {
     let mut client = broker.client();
     requests::create_topic(&mut client, "empty", 1);
     requests::coordinator(&mut client, "g");
@@ -68,18 +67,19 @@ fn repeatable_sync(client: &mut Client) -> SyncGroupRequest {
 #[test]
 fn unread_responses_of_any_size_are_bounded_over_all_connections() {
     for connect in [slow_client, blocked_client] {
-        let (mut broker, mut client) = start();
+        let (mut broker, mut client) = prepare(options().start());
         let sync = repeatable_sync(&mut client);
         let mut not_reading: Vec<Client> = (0..80).map(|_| connect(&broker)).collect();
-        // A few at a time: requests that wait for the group's lock get threads, whose memory counts against the cap too.
-        for clients in not_reading.chunks_mut(10) {
-            for client in clients {
-                for _ in 0..10 {
-                    client.try_send(2, &sync);
-                }
+        let before = memory_kib(&broker, "VmHWM");
+        for client in &mut not_reading {
+            for _ in 0..16 {
+                client.try_send(2, &sync);
             }
-            settled_kib(&broker);
         }
+        settled_kib(&broker);
+        // Resident memory, because a cap would count the unused stack of each thread that waits for the group's lock.
+        let grown = memory_kib(&broker, "VmHWM").saturating_sub(before);
+        assert!(grown < 200 << 10, "it grew by {grown} KiB");
         serves(&mut broker);
         broker.wait_for_log(CLOSING);
         assert!(broker.said().lines().any(|line| line.contains(CLOSING) && line.contains("127.0.0.2")));
@@ -89,7 +89,7 @@ fn unread_responses_of_any_size_are_bounded_over_all_connections() {
 
 #[test]
 fn a_client_that_does_not_read_leaves_large_responses_to_its_neighbor() {
-    let (broker, mut client) = start();
+    let (broker, mut client) = prepare(start_capped(options().set("log.write.caching", true)));
     let group = |number: usize| {
         assert_eq!(requests::commit(&mut client, &number.to_string(), "empty", 7, &long_name(0)), 0);
         OffsetFetchRequestGroup::default().with_topics(None).with_group_id(GroupId(text(&number.to_string())))
@@ -111,7 +111,7 @@ fn a_client_that_does_not_read_leaves_large_responses_to_its_neighbor() {
 
 #[test]
 fn pipelined_reads_that_wait_for_a_commit_are_bounded_on_one_connection() {
-    let (mut broker, mut client) = start_with_caching(false);
+    let (mut broker, mut client) = prepare(start_capped(options()));
     requests::create_topic(&mut client, "wide", 300);
     let commit = |indexes: std::ops::Range<i32>, metadata: &str| {
         let offset = OffsetCommitRequestPartition::default().with_committed_metadata(Some(text(metadata)));
