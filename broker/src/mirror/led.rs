@@ -68,6 +68,11 @@ impl Led {
         open.collect()
     }
 
+    /// Whether the log may have a gap that no recheck has covered. A recheck waits for the transactions before it.
+    pub(super) fn has_unchecked_gap(&self) -> bool {
+        self.partition.mirror().track(|tracker| tracker.unchecked.below().is_some())
+    }
+
     /// Whether the log's records are known to be the source's.
     pub(super) fn is_matched(&self) -> bool {
         self.stored.is_matched() || self.matched_ms.get().is_some()

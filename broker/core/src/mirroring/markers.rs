@@ -3,7 +3,8 @@
 //! Without its marker, a transaction would stay open, or take the result of its producer's next one. A cleaner removes a
 //! marker only after all batches of its transaction. So a response lacks no marker of a transaction that the source still has
 //! a batch of afterwards. Otherwise the copied records were aborted or replaced there. Aborting them here is right in both
-//! cases, and that marker takes an offset of the gap.
+//! cases, and that marker takes an offset of the gap. If none is free, it replaces the producer's next batch if that is a
+//! marker, which then applies to no record at the source.
 
 use std::collections::HashMap;
 
@@ -27,16 +28,22 @@ pub struct OpenTransaction {
 }
 
 /// Those of `open` whose marker may be missing from `batches`, for a log that ends at `end`. They are in the order of their
-/// producers' next batches.
-pub fn at_risk(mut open: Vec<OpenTransaction>, mut end: i64, batches: &[Batch]) -> Vec<OpenTransaction> {
+/// producers' next batches. `may_have_gap`: an append may have ended between a gap and a marker that [`abort`] had replaced.
+pub fn at_risk(
+    mut open: Vec<OpenTransaction>,
+    mut end: i64,
+    batches: &[Batch],
+    may_have_gap: bool,
+) -> Vec<OpenTransaction> {
     // The index of each producer's next batch, and whether its transaction is at risk.
     let (mut next, mut follows_gap) = (HashMap::new(), false);
     for (index, batch) in batches.iter().enumerate() {
         let header = batch.header();
         // An empty batch without a producer may bridge a gap.
         follows_gap |= header.base_offset() > end || (header.record_count() == 0 && header.producer_id() < 0);
+        let is_doubtful = follows_gap || (may_have_gap && header.is_control());
         next.entry(header.producer_id())
-            .or_insert_with(|| (index, is_emptied_marker(batch) || (follows_gap && abort_epoch(batch).is_none())));
+            .or_insert_with(|| (index, is_emptied_marker(batch) || (is_doubtful && abort_epoch(batch).is_none())));
         end = header.last_offset() + 1;
     }
     let next = |it: &OpenTransaction| next.get(&it.producer_id).copied().unwrap_or((batches.len(), follows_gap));
@@ -63,7 +70,7 @@ pub fn abort(
         result.extend(fitting.iter().zip(offsets).map(|(it, offset)| abort_marker(it, offset, &batch)));
         (removed, end) = (rest, batch.header().last_offset() + 1);
         match removed.split_first().filter(|(it, _)| it.producer_id == batch.header().producer_id()) {
-            Some((it, rest)) if is_emptied_marker(&batch) => {
+            Some((it, rest)) if batch.header().is_control() => {
                 result.push(abort_marker(it, end - 1, &batch));
                 removed = rest;
             }

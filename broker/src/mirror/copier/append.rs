@@ -99,10 +99,14 @@ fn apply(
     if led.task == Task::Rewind {
         return Ok(Next::Rewound);
     }
-    if !fetched.checked.has_gap || fetched.checked.batches.is_empty() {
+    let has_gap = fetched.checked.has_gap && !fetched.checked.batches.is_empty();
+    let has_marker = || fetched.checked.batches.iter().any(|batch| batch.header().is_control());
+    let needs_confirmation = has_gap || (led.has_unchecked_gap() && has_marker());
+    if !needs_confirmation {
         return copy(led, fetched, effects, now_ms);
     }
-    if !bounds.is_empty
+    if has_gap
+        && !bounds.is_empty
         && let Some(next) = check_gap(led, &fetched.checked.batches, log_start, now_ms)
     {
         return Ok(next);

@@ -27,7 +27,7 @@ pub(super) struct Fetched {
     pub(super) log_start: i64,
 }
 
-/// A response with a gap, and what the source has to confirm.
+/// A response with a gap or after one, and what the source has to confirm.
 pub(super) struct Unconfirmed {
     fetched: Fetched,
     probes: Vec<Probe>,
@@ -44,7 +44,7 @@ impl Unconfirmed {
             last_local = Batch::split_all(records).next().and_then(Result::ok);
         }
         let probes = probes::plan(last_local.as_ref(), end, batches, fetched.log_start);
-        let at_risk = markers::at_risk(led.open_transactions(), end, batches);
+        let at_risk = markers::at_risk(led.open_transactions(), end, batches, led.has_unchecked_gap());
         Ok(Unconfirmed { fetched, probes, at_risk })
     }
 

@@ -17,8 +17,16 @@ fn record(key: &str, epoch: i16, offset: i64) -> Bytes {
     stored(&Batch::of(["value"]).key(key).producer(PRODUCER, epoch, 0).transactional(), offset, 0)
 }
 
+fn plain(key: &str, offset: i64) -> Bytes {
+    stored(&Batch::of(["value"]).key(key), offset, 0)
+}
+
 fn commit(producer_epoch: i16, offset: i64) -> Bytes {
-    let marker = EndTransactionMarker { committed: true, producer_id: PRODUCER, producer_epoch, coordinator_epoch: 0 };
+    commit_of(PRODUCER, producer_epoch, offset)
+}
+
+fn commit_of(producer_id: i64, producer_epoch: i16, offset: i64) -> Bytes {
+    let marker = EndTransactionMarker { committed: true, producer_id, producer_epoch, coordinator_epoch: 0 };
     let mut bytes = marker.to_batch(0).to_vec();
     bytes[..8].copy_from_slice(&offset.to_be_bytes());
     bytes[12..16].fill(0);
@@ -46,7 +54,7 @@ fn a_transaction_whose_abort_marker_has_expired_stays_aborted() {
         vec![record("a", 0, 2), commit(0, 3)],
         vec![record("a", 1, 2), commit(2, 3)],
         vec![emptied(&commit(0, 1)), record("a", 0, 2), commit(0, 3)],
-        vec![stored(&Batch::of(["value"]).key("b"), 3, 0)],
+        vec![plain("b", 3)],
     ] {
         let source = compacted(vec![record("a", 0, 0)]);
         let mut mirror = mirror_of(&source, 1);
@@ -62,7 +70,7 @@ fn a_transaction_whose_abort_marker_has_expired_stays_aborted() {
 
 #[test]
 fn without_the_settings_of_the_source_a_transaction_is_committed_across_a_gap() {
-    let copied = vec![record("a", 0, 0), stored(&Batch::of(["value"]).key("b"), 1, 0), record("c", 0, 2)];
+    let copied = vec![record("a", 0, 0), plain("b", 1), record("c", 0, 2)];
     // The search for the transaction needs a second fetch.
     let source = compacted(copied.clone());
     source.deny_settings();
@@ -73,6 +81,27 @@ fn without_the_settings_of_the_source_a_transaction_is_committed_across_a_gap() 
     assert_eq!(batches_from(&mut mirror.client(), 0), [&copied[..], &rest[..]].concat(), "{DATA_LOSS}");
     assert_eq!(decided(&mirror, 0), (6, vec![]), "{DATA_LOSS}");
     mirror.alter(&request("promote"));
+}
+
+#[test]
+fn more_replaced_transactions_than_a_gap_has_offsets_do_not_fail_the_topic() {
+    let other = stored(&Batch::of(["value"]).key("a").producer(8, 0, 0).transactional(), 1, 0);
+    let source = compacted(vec![record("a", 0, 0), other]);
+    let mirror = mirror_of(&source, 2);
+    source.change(|log| log.batches = vec![commit(0, 3), commit_of(8, 0, 4), plain("a", 5)]);
+    assert_eq!(failure_before(&mirror, 6), None);
+    assert_eq!(decided(&mirror, 0), (6, vec![0, 1]), "{DATA_LOSS}");
+}
+
+#[test]
+fn a_commit_marker_is_confirmed_after_a_restart_that_follows_a_gap() {
+    let source = compacted(vec![record("a", 0, 0), plain("b", 2)]);
+    let mut mirror = mirror_of(&source, 3);
+    mirror.kill();
+    source.change(|log| log.batches = vec![plain("b", 2), commit(0, 3)]);
+    mirror.start_again();
+    mirror.wait_end(TOPIC, 0, 4);
+    assert_eq!(decided(&mirror, 0), (4, vec![0]), "{DATA_LOSS}");
 }
 
 #[test]

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use jackdaw_protocol::records::{self, Batch, PATCHED_LEN};
+use jackdaw_protocol::records::{self, Batch, ControlRecord, ControlType, PATCHED_LEN};
 use serde::Serialize;
 
 /// The decompressed size limit of one batch.
@@ -102,6 +102,7 @@ impl Comparison {
                     self.counts.batches += 1;
                     self.counts.bytes += source.size_in_bytes() as u64;
                 }
+                (_, Some(mirror)) if is_own_marker(&mirror) => self.counts.compacted_batches += 1,
                 (Some(source), Some(mirror)) if !self.is_compacted || !have_same_origin(&source, &mirror)? => {
                     return Err(format!("the batches at offset {offset} differ"));
                 }
@@ -116,6 +117,16 @@ impl Comparison {
 
 fn is_same(source: &Batch, mirror: &Batch) -> bool {
     has_same_epoch(source, mirror) && source.bytes()[PATCHED_LEN..] == mirror.bytes()[PATCHED_LEN..]
+}
+
+/// A mirror aborts a transaction whose records the source has removed. Its marker has no coordinator epoch.
+fn is_own_marker(batch: &Batch) -> bool {
+    let coordinator_epoch = || {
+        let decoded = records::records(batch, MAX_DECOMPRESSED).ok()?;
+        let record = decoded.iter().next()?.ok()?;
+        ControlRecord::parse(&record).ok().filter(|it| it.kind == Some(ControlType::Abort))?.coordinator_epoch().ok()
+    };
+    batch.header().is_control() && coordinator_epoch() == Some(-1)
 }
 
 /// A mirror gives a leader epoch to a batch that has none.

@@ -1,4 +1,4 @@
-use jackdaw_protocol::records::{BatchBuilder, Codec, filler, patched_head};
+use jackdaw_protocol::records::{BatchBuilder, Codec, EndTransactionMarker, filler, patched_head};
 
 use super::*;
 
@@ -74,4 +74,16 @@ fn records_that_retention_deletes_meanwhile_are_skipped() {
     assert_eq!(comparison.next_fetch(Side::Source), Some(1));
     comparison.add(Side::Source, vec![plain(1, &["b"])]);
     assert_eq!((comparison.advance(), comparison.counts.batches), (Ok(()), 1));
+}
+
+#[test]
+fn an_abort_marker_that_the_mirror_has_added_counts_as_compaction() {
+    let marker = |committed, coordinator_epoch| {
+        let marker = EndTransactionMarker { committed, producer_id: 7, producer_epoch: 0, coordinator_epoch };
+        [Batch::from_log(marker.to_batch(0)).unwrap()]
+    };
+    for source in [marker(true, 0), [plain(0, &["a"])]] {
+        assert_eq!(compare(&source, &marker(false, -1), true), Ok((0, 1)));
+        assert!(compare(&source, &marker(false, 0), true).is_err());
+    }
 }
