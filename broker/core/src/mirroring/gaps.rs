@@ -133,6 +133,11 @@ impl Unchecked {
         self.below = self.below.max(Some(end + 1));
     }
 
+    /// The source has lost records, which may have replaced those of a gap. The next leader epoch rechecks the whole log.
+    pub fn rewind(&mut self) {
+        self.led_in = None;
+    }
+
     /// The log has caught up at `end`, which may be lower after a rewind. Returns [`Unchecked::below`].
     pub fn caught_up(&mut self, end: i64) -> Option<i64> {
         self.below = self.below.min(Some(end));
@@ -158,8 +163,11 @@ pub fn end_without_gap(offset: i64, batches: &[Batch]) -> Option<i64> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Finding {
     /// A tombstone is missing.
-    #[error("the source has deleted the key of offset {0}, and no longer has the tombstone")]
+    #[error("the source has deleted the key of offset {0}, but the tombstone was not copied")]
     DeletedKey(i64),
+    /// The latest value of a key is missing or aborted.
+    #[error("the source has a current value at offset {0}, which the mirror lacks")]
+    MissingValue(i64),
     /// The comparison needs too much memory.
     #[error("too many keys were deleted to check for missing tombstones")]
     TooManyKeys,
@@ -199,7 +207,8 @@ impl Span {
 /// Compares a log with the source's, from their start. Each range of offsets is given for the local log first.
 ///
 /// A cleaner removes a tombstone only after the values that it deletes. So none is missing if the source still has, for each
-/// live key, the same record or a later one.
+/// live key, the same record or a later one. But the source's leader may now be a replica that is less compacted than the one
+/// that was copied, so a recheck also looks for the records that only the source has.
 pub struct Audit {
     end: i64,
     hasher: RandomState,
@@ -211,6 +220,14 @@ pub struct Audit {
     /// Their records may yet be aborted, so they are left to the recheck.
     open: Vec<OpenTransaction>,
     needed: Needed,
+    is_recheck: bool,
+    /// The latest local records since the source's last span that are not in `keys`, such as tombstones.
+    settled: HashMap<u64, i64>,
+    /// The source's values that the log lacks, until a later record replaces them.
+    missing_values: HashMap<u64, i64>,
+    /// Its tombstones that the log lacks. The local cleaner may have removed them, so a repeated pass checks their values.
+    missing_tombstones: HashMap<u64, i64>,
+    is_repeated: bool,
 }
 
 impl Audit {
@@ -224,7 +241,17 @@ impl Audit {
             keys: HashMap::new(),
             open,
             needed: Needed::new(),
+            is_recheck: false,
+            settled: HashMap::new(),
+            missing_values: HashMap::new(),
+            missing_tombstones: HashMap::new(),
+            is_repeated: false,
         }
+    }
+
+    /// For a log that has no open transaction below `end`.
+    pub fn recheck(end: i64) -> Audit {
+        Audit { is_recheck: true, ..Audit::new(end, Vec::new()) }
     }
 
     /// The end of the local records that are checked.
@@ -238,32 +265,53 @@ impl Audit {
         for batch in span.into_visible() {
             each_keyed(&batch, |offset, key, record| {
                 let key = self.hasher.hash_one(key);
+                if !self.hashes.contains(&key) {
+                    return Ok(());
+                }
+                self.missing_values.remove(&key);
                 if record.value.is_none() || offset >= self.end {
                     self.keys.remove(&key);
-                } else if self.hashes.contains(&key) {
+                    if self.is_recheck {
+                        self.settled.insert(key, offset);
+                    }
+                } else {
                     self.keys.insert(key, offset);
                 }
-                if self.keys.len() + self.needed.len() < self.max_entries { Ok(()) } else { self.narrow() }
+                self.limit_memory()
             })?;
         }
         Ok(())
     }
 
-    /// Leaves half of the keys to later passes.
-    fn narrow(&mut self) -> Result<(), Finding> {
+    /// Leaves half of the keys to later passes, if there are too many.
+    fn limit_memory(&mut self) -> Result<(), Finding> {
+        let maps = [&mut self.keys, &mut self.settled, &mut self.missing_values, &mut self.missing_tombstones];
+        if maps.iter().map(|map| map.len()).sum::<usize>() + self.needed.len() < self.max_entries {
+            return Ok(());
+        }
         if self.needed.len() > self.max_entries / 2 {
             return Err(Finding::TooManyKeys);
         }
         let first = *self.hashes.start();
         self.hashes = first..=first.midpoint(*self.hashes.end());
-        self.keys.retain(|key, _| self.hashes.contains(key));
-        self.keys.shrink_to_fit();
+        for map in maps {
+            map.retain(|key, _| self.hashes.contains(key));
+            map.shrink_to_fit();
+        }
         Ok(())
     }
 
-    /// Ends a pass. Returns whether both logs must be given again, for the keys that it has left out.
+    /// Ends a pass. Returns whether both logs must be given again, for the keys that it has left out or not decided.
     pub fn next_pass(&mut self) -> bool {
-        let Some(first) = self.hashes.end().checked_add(1).filter(|_| self.keys.is_empty()) else { return false };
+        if !self.is_decided(self.end) {
+            return false;
+        }
+        self.is_repeated = !self.is_repeated && !self.missing_tombstones.is_empty();
+        if self.is_repeated {
+            return true;
+        }
+        let Some(first) = self.hashes.end().checked_add(1) else { return false };
+        self.missing_tombstones = HashMap::new();
         self.hashes = first..=u64::MAX;
         true
     }
@@ -274,26 +322,43 @@ impl Audit {
             let header = batch.header();
             each_keyed(&batch, |offset, key, record| {
                 let key = self.hasher.hash_one(key);
-                if self.keys.get(&key).is_some_and(|local| *local <= offset) {
+                if self.is_recheck && self.hashes.contains(&key) {
+                    self.note_if_missing(key, offset, record.value.is_none());
+                }
+                let is_deleted = self.missing_tombstones.get(&key).is_some_and(|tombstone| offset <= *tombstone);
+                if !is_deleted && self.keys.get(&key).is_some_and(|local| *local <= offset) {
                     self.keys.remove(&key);
                     if record.value.is_none() {
                         self.needed.insert(header.last_offset(), header.record_count());
                     }
                 }
-                Ok(())
+                self.limit_memory()
             })?;
         }
+        self.settled = HashMap::new();
         Ok(())
+    }
+
+    /// Takes a record of the source.
+    fn note_if_missing(&mut self, key: u64, offset: i64, is_tombstone: bool) {
+        self.missing_values.remove(&key);
+        let local = self.keys.get(&key).or(self.settled.get(&key));
+        if offset < self.end && local.is_none_or(|local| *local < offset) {
+            let missing = if is_tombstone { &mut self.missing_tombstones } else { &mut self.missing_values };
+            let latest = missing.entry(key).or_insert(offset);
+            *latest = offset.max(*latest);
+        }
     }
 
     /// Whether the source's batches from `offset` on cannot change the result.
     pub fn is_decided(&self, offset: i64) -> bool {
-        offset >= self.end && self.keys.is_empty()
+        offset >= self.end && self.keys.is_empty() && self.missing_values.is_empty()
     }
 
     /// The result, once it is decided or both logs have ended.
     pub fn finish(self) -> Result<Needed, Finding> {
-        self.keys.into_values().min().map(Finding::DeletedKey).map_or(Ok(self.needed), Err)
+        let missing = self.missing_values.into_values().min().map(Finding::MissingValue);
+        self.keys.into_values().min().map(Finding::DeletedKey).or(missing).map_or(Ok(self.needed), Err)
     }
 }
 

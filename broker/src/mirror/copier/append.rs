@@ -123,7 +123,11 @@ fn copy(led: &Led, fetched: Fetched, effects: &mut Effects, now_ms: i64) -> Resu
     let Fetched { checked, bounds, log_start } = fetched;
     let progress = Copied { high_watermark: bounds.high_watermark, ..Copied::default() };
     let progress = &mut effects.copied.insert((progress, log_start)).0;
-    if checked.has_gap && !bounds.is_empty {
+    // A single response with the whole log is consistent.
+    let reaches_end =
+        checked.batches.last().is_none_or(|last| last.header().last_offset() >= bounds.high_watermark - 1);
+    let is_whole_log = bounds.is_empty && reaches_end;
+    if checked.has_gap && !is_whole_log {
         led.partition.mirror().track(|tracker| tracker.unchecked.pass_gap(bounds.end.offset));
     }
     let next = append(led, checked, &bounds, progress, now_ms);

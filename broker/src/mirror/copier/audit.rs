@@ -49,7 +49,7 @@ impl Auditor {
         }
         let mut previous = None;
         loop {
-            match self.read(Audit::new(end, Vec::new()), source_start).await?.finish() {
+            match self.read(Audit::recheck(end), source_start).await?.finish() {
                 Ok(_) => return Ok(()),
                 Err(finding) if previous.as_ref() == Some(&finding) => return Err(failure(&self.reader.led, &finding)),
                 // The local cleaner may have removed the value and its tombstone between the reads of the two.
@@ -116,8 +116,11 @@ fn compare(led: &Led, audit: &mut Audit, mut offset: i64, data: PartitionData) -
     while offset < next.min(log.log_end_offset()) {
         let batches = split(log.read_copy(offset, READ_BYTES, next).map_err(retry)?)?;
         let Some(end) = end_of(&batches) else { break };
+        // A record that may yet be aborted replaces no value. These are read first, because one may end meanwhile.
+        let open = if end > audit.end() { led.open_transactions() } else { Vec::new() };
+        let open = open.iter().map(|it| (it.first_offset, it.producer_id));
         let aborted = log.aborted_transactions(offset, end).map_err(retry)?;
-        let aborted = aborted.iter().map(|it| (it.first_offset, it.producer_id)).collect();
+        let aborted = aborted.iter().map(|it| (it.first_offset, it.producer_id)).chain(open).collect();
         audit.add_local(Span { batches, aborted }).map_err(|finding| failure(led, &finding))?;
         offset = end;
     }
@@ -140,8 +143,8 @@ fn retry(error: impl std::fmt::Display) -> Next {
 
 fn failure(led: &Led, finding: &Finding) -> Next {
     let reason = format!(
-        "partition {} was compacted at the source, whose delete.retention.ms may have been lower while the mirror \
-         lagged: {finding}; `jackdaw mirror rewind` copies the topic again",
+        "partition {} was compacted at the source while the mirror lagged, and the source may have had a lower \
+         delete.retention.ms or an unclean election: {finding}; `jackdaw mirror rewind` copies the topic again",
         led.partition.index()
     );
     Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: None }

@@ -95,6 +95,7 @@ fn discard_from(led: &Led, offset: i64, reason: impl FnOnce() -> String) -> Resu
         return Ok(Next::Fail { cause: Cause::Diverged, reason: reason(), diverged_at: Some(offset) });
     }
     tracing::warn!(%topic, partition = index, end, offset, "rewinding the mirror: truncating to the offset where the log diverges from the source's");
+    partition.mirror().track(|tracker| tracker.unchecked.rewind());
     led.leader().rewind(offset)?;
     Ok(Next::Moved { lost: 0 })
 }

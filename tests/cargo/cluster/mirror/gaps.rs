@@ -105,6 +105,40 @@ fn a_commit_marker_is_confirmed_after_a_restart_that_follows_a_gap() {
 }
 
 #[test]
+fn a_missed_tombstone_is_found_although_the_next_leader_of_the_source_still_has_it() {
+    for has_value in [false, true] {
+        let source = compacted(vec![plain("a", 0)]);
+        let mirror = mirror_of(&source, 1);
+        source.change(|log| (log.batches, log.high_watermark) = (vec![plain("b", 2)], Some(4)));
+        mirror.wait_end(TOPIC, 0, 3);
+        let replica = [plain("a", 0), stored(&Batch::tombstone("a"), 1, 0), plain("b", 2), plain("c", 3)];
+        source.change(|log| (log.leader_epoch, log.batches) = (1, replica[usize::from(!has_value)..].to_vec()));
+        assert!(recheck_failure(&mirror, 4).expect(DATA_LOSS).contains("deleted the key of offset 0"));
+    }
+}
+
+#[test]
+fn a_value_in_a_gap_is_reported_once_the_source_has_lost_its_replacement() {
+    let source = compacted(vec![plain("b", 1), plain("a", 2)]);
+    let mirror = mirror_of(&source, 3);
+    let replica = vec![plain("a", 0), plain("b", 1), ten(2, 1)];
+    source.change(|log| (log.leader_epoch, log.batches) = (1, replica));
+    mirror.wait_state(TOPIC, "failed");
+    mirror.alter(&request("rewind"));
+    mirror.wait_end(TOPIC, 0, 12);
+    assert!(recheck_failure(&mirror, 12).expect(DATA_LOSS).contains("current value at offset 0"));
+}
+
+/// The reason why the topic fails, or `None` once it is copied up to `end` and has no warning.
+fn recheck_failure(mirror: &Broker, end: i64) -> Option<String> {
+    mirror.until("the recheck", || {
+        let topic = mirror.mirror_topic(TOPIC)?;
+        let is_done = topic.cause.is_some() || (topic.reason.is_none() && topic.partitions.first()?.end_offset == end);
+        is_done.then_some(topic.reason.map(|reason| reason.to_string()))
+    })
+}
+
+#[test]
 fn a_base_offset_that_is_raised_in_a_response_of_one_batch_skips_no_records() {
     let source = Scripted::with(&[ten(0, 0)]);
     let mirror = mirror_of(&source, 10);

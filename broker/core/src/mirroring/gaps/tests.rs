@@ -85,3 +85,32 @@ fn a_recheck_covers_neither_a_later_gap_nor_the_appends_of_another_leader() {
     unchecked.lead(8, Some(30));
     assert_eq!(unchecked.below(), Some(30));
 }
+
+#[test]
+fn a_recheck_accepts_any_compaction_of_either_log_and_nothing_else() {
+    let history = [Some("a"), None, Some("b"), None];
+    // Each bit of `kept` is an offset that the log has.
+    let offsets = |kept: usize| (0..history.len()).filter(move |offset| (kept >> offset) & 1 == 1);
+    let value = |kept: usize| offsets(kept).max().and_then(|offset| history[offset]);
+    let span = |kept: usize| Span {
+        batches: offsets(kept).map(|offset| record(offset as i64, history[offset])).collect(),
+        aborted: Vec::new(),
+    };
+    for (logs, source) in [(16, 0b1111), (16, 0b1100), (16, 0b1000), (16, 0), (8, 0b111), (8, 0b110), (8, 0b100)] {
+        for local in 0..logs {
+            for responses in [vec![0b1111], vec![1, 2, 4, 8]] {
+                let mut audit = Audit::recheck(4);
+                loop {
+                    for response in &responses {
+                        audit.add_local(span(local & *response)).unwrap();
+                        audit.add_source(span(source & *response)).unwrap();
+                    }
+                    if !audit.next_pass() {
+                        break;
+                    }
+                }
+                assert_eq!(audit.finish().is_ok(), value(local) == value(source), "{local:04b} and {source:04b}");
+            }
+        }
+    }
+}
