@@ -3,8 +3,8 @@
 //! Without its marker, a transaction would stay open, or take the result of its producer's next one. A cleaner removes a
 //! marker only after all batches of its transaction. So a response lacks no marker of a transaction that the source still has
 //! a batch of afterwards. Otherwise the copied records were aborted or replaced there. Aborting them here is right in both
-//! cases, and that marker takes an offset of the gap. If none is free, it replaces the producer's next batch if that is a
-//! marker, which then applies to no record at the source.
+//! cases, and that marker takes an offset of the gap. If too few are free, it replaces the producer's next batch, unless
+//! that has data.
 
 use std::collections::HashMap;
 
@@ -28,7 +28,7 @@ pub struct OpenTransaction {
 }
 
 /// Those of `open` whose marker may be missing from `batches`, for a log that ends at `end`. They are in the order of their
-/// producers' next batches. `may_have_gap`: an append may have ended between a gap and a marker that [`abort`] had replaced.
+/// producers' next batches. `may_have_gap`: an append may have ended between a gap and a batch that [`abort`] had replaced.
 pub fn at_risk(
     mut open: Vec<OpenTransaction>,
     mut end: i64,
@@ -41,7 +41,7 @@ pub fn at_risk(
         let header = batch.header();
         // An empty batch without a producer may bridge a gap.
         follows_gap |= header.base_offset() > end || (header.record_count() == 0 && header.producer_id() < 0);
-        let is_doubtful = follows_gap || (may_have_gap && header.is_control());
+        let is_doubtful = follows_gap || (may_have_gap && has_no_data(batch));
         next.entry(header.producer_id())
             .or_insert_with(|| (index, is_emptied_marker(batch) || (is_doubtful && abort_epoch(batch).is_none())));
         end = header.last_offset() + 1;
@@ -56,29 +56,46 @@ pub fn at_risk(
 ///
 /// # Errors
 /// A transaction for whose marker the gaps have no offset left.
-pub fn abort(
-    mut removed: &[OpenTransaction],
-    mut end: i64,
-    batches: Vec<Batch>,
-) -> Result<Vec<Batch>, OpenTransaction> {
+pub fn abort(removed: &[OpenTransaction], end: i64, mut batches: Vec<Batch>) -> Result<Vec<Batch>, OpenTransaction> {
+    if removed.is_empty() {
+        return Ok(batches);
+    }
+    fill_gaps(removed, end, &batches).or_else(|_| {
+        let (mut removed, mut rest) = (removed.iter().peekable(), Vec::new());
+        for batch in &mut batches {
+            let (producer_id, last_offset) = (batch.header().producer_id(), batch.header().last_offset());
+            match removed.next_if(|it| it.producer_id == producer_id) {
+                Some(it) if has_no_data(batch) => *batch = abort_marker(it, last_offset, batch),
+                Some(it) => rest.push(*it),
+                None => {}
+            }
+        }
+        rest.extend(removed.copied());
+        fill_gaps(&rest, end, &batches)
+    })
+}
+
+/// Markers take the last offsets of a gap, so a log that ends among them still meets a gap.
+fn fill_gaps(mut removed: &[OpenTransaction], mut end: i64, batches: &[Batch]) -> Result<Vec<Batch>, OpenTransaction> {
     let mut result = Vec::with_capacity(batches.len() + removed.len());
     for batch in batches {
         let base_offset = batch.header().base_offset();
         let free = usize::try_from(base_offset - end).unwrap_or(0);
         let (fitting, rest) = removed.split_at(free.min(removed.len()));
         let offsets = base_offset - fitting.len() as i64..;
-        result.extend(fitting.iter().zip(offsets).map(|(it, offset)| abort_marker(it, offset, &batch)));
+        result.extend(fitting.iter().zip(offsets).map(|(it, offset)| abort_marker(it, offset, batch)));
         (removed, end) = (rest, batch.header().last_offset() + 1);
-        match removed.split_first().filter(|(it, _)| it.producer_id == batch.header().producer_id()) {
-            Some((it, rest)) if batch.header().is_control() => {
-                result.push(abort_marker(it, end - 1, &batch));
-                removed = rest;
-            }
-            Some((it, _)) => return Err(*it),
-            None => result.push(batch),
+        if removed.first().is_some_and(|it| it.producer_id == batch.header().producer_id()) {
+            break;
         }
+        result.push(batch.clone());
     }
     removed.first().map_or(Ok(result), |it| Err(*it))
+}
+
+/// Whether it is a marker, or the header of an emptied batch.
+fn has_no_data(batch: &Batch) -> bool {
+    batch.header().is_control() || batch.header().record_count() == 0
 }
 
 /// Whether [`abort`] may have added this batch.

@@ -43,3 +43,9 @@ fn a_gap_with_too_few_offsets_for_the_markers_is_rejected() {
     assert_eq!(added(&[1, 2], &[record(2, 11), record(1, 12), record(1, 20)]), Err(open(1)));
     assert_eq!(added(&[1, 2], &[record(2, 11)]), Err(open(1)));
 }
+
+#[test]
+fn a_marker_replaces_an_emptied_batch_if_another_needs_the_gap() {
+    let emptied = Batch::from_log(record(1, 11).header().emptied().to_vec().into()).unwrap();
+    assert_eq!(added(&[1, 2], &[emptied, record(2, 12)]), Ok(vec![(2, 10), (1, 11)]));
+}
