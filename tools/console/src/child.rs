@@ -12,9 +12,10 @@ use jackdaw_terminal::output::CliError;
 use jackdaw_terminal::runtime;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, set_parent_process_death_signal, setrlimit, setsid};
 use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
 
 use crate::access::{Access, AccessInputs};
-use crate::gate::Gate;
+use crate::gate::{Gate, scans_within};
 use crate::origin::Hosts;
 use crate::server;
 
@@ -57,7 +58,8 @@ fn serve() -> Result<(), CliError> {
     let listener = io::stdout().as_fd().try_clone_to_owned().map_err(CliError::io("cannot use its socket"))?;
     let access = Access::new(&setup.access).map_err(CliError::Failed)?;
     let hosts = Hosts::new(&setup.listen, &setup.allow_host).map_err(CliError::Failed)?;
-    let gate = Gate::new(access, hosts, setup.bootstrap, setup.port, setup.read_only);
+    let mut gate = Gate::new(access, hosts, setup.bootstrap, setup.port, setup.read_only);
+    gate.scans = Semaphore::new(scans_within(setup.memory_bytes));
     runtime::block_on(Box::pin(server::serve(listener, gate)))
 }
 

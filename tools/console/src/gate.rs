@@ -22,6 +22,8 @@ use crate::visit::{Problem, Visit};
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const CONCURRENT_SIGN_INS: usize = 4;
 const CONCURRENT_SCANS: usize = 4;
+/// The memory that a console needs for each concurrent scan.
+const BYTES_PER_SCAN: u64 = 64 << 20;
 const CONCURRENT_DOWNLOADS: usize = 4;
 
 const SECURITY_HEADERS: [(&str, &str); 6] = [
@@ -37,6 +39,11 @@ const SECURITY_HEADERS: [(&str, &str); 6] = [
     ("cross-origin-resource-policy", "same-origin"),
     ("x-robots-tag", "noindex"),
 ];
+
+/// How many scans may run at once in a process with this memory limit.
+pub(crate) fn scans_within(memory_bytes: u64) -> usize {
+    (memory_bytes / BYTES_PER_SCAN).clamp(1, CONCURRENT_SCANS as u64) as usize
+}
 
 /// The state of a console.
 pub(crate) struct Gate {
