@@ -32,7 +32,7 @@ use machine::{Outside, Released, log_if_limit};
 pub use transactional::{TransactionalError, TransactionalProducer};
 
 /// Stands for the principal of a step that no client has requested.
-pub(crate) const NO_PRINCIPAL: &str = "";
+pub(crate) const NO_PRINCIPAL: &str = Shard::NO_PRINCIPAL;
 
 /// One verdict for each thing asked for, in the order asked.
 pub type Verdicts = Vec<Result<(), GroupError>>;

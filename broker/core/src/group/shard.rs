@@ -570,7 +570,7 @@ impl Shard {
                     self.remember(&offset.group, &offset.topic, offset.partition, true);
                 }
                 let principal = self.pending_charges.get(&offset.group).and_then(Charge::principal).cloned();
-                self.on_behalf_of(principal.as_deref().unwrap_or_default(), |shard| {
+                self.on_behalf_of(principal.as_deref().unwrap_or(Shard::NO_PRINCIPAL), |shard| {
                     shard.change_group(&offset.group, -1, |group| {
                         group.offsets.put(offset.topic, offset.partition, offset.value, offset.sequence);
                     });

@@ -33,6 +33,10 @@ pub(super) struct PendingGrowth {
 }
 
 impl Shard {
+    /// Stands for the principal of a step that no client has requested.
+    #[doc(hidden)]
+    pub const NO_PRINCIPAL: &str = "\0";
+
     /// Charges the shard to `budget` from now on, including the state that it has already loaded.
     pub fn attach(&mut self, budget: &Arc<Budget>) {
         self.ledger.account.attach(budget);
@@ -41,7 +45,13 @@ impl Shard {
     /// Runs a request of `principal`, for whose share the growth counts. Without a principal, it counts for the group's last one.
     #[doc(hidden)]
     pub fn on_behalf_of<T>(&mut self, principal: &str, request: impl FnOnce(&mut Shard) -> T) -> T {
-        principal.clone_into(&mut self.ledger.requester);
+        let name = match principal {
+            Shard::NO_PRINCIPAL => "",
+            // A client certificate can have an empty subject.
+            "" => "(empty name)",
+            name => name,
+        };
+        name.clone_into(&mut self.ledger.requester);
         let result = request(self);
         self.ledger.requester.clear();
         result

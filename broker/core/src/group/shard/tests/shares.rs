@@ -102,6 +102,13 @@ fn a_principal_leaves_memory_for_others_even_after_restarts() {
 }
 
 #[test]
+fn a_principal_with_an_empty_name_has_a_share_too() {
+    let (mut world, budget) = with_budget(4 * MIB);
+    assert_exceeds(&fill(|group| try_commit(&mut world, "", &group.to_string(), 0)).1, "principal");
+    assert_eq!(100 * budget.usage().stored / (3 * MIB), 88);
+}
+
+#[test]
 fn a_principal_gets_only_a_share_of_the_groups_of_a_partition() {
     let (mut world, _) = with_budget(512 * MIB);
     let filled = fill(|group| try_commit(&mut world, "greedy", &group.to_string(), 0));
