@@ -79,8 +79,9 @@ fn principal(principal: &Principal) -> usize {
     112 + principal.kind.len() + principal.name.len()
 }
 
+/// The index of the authorizer has two more copies of the resource name.
 pub(super) fn acl(acl: &Acl) -> usize {
-    160 + acl.resource.len() + acl.host.len() + principal(&acl.principal)
+    160 + 3 * acl.resource.len() + acl.host.len() + principal(&acl.principal)
 }
 
 pub(super) fn credential(user: &str, credential: &ScramCredential) -> usize {
