@@ -31,6 +31,8 @@ pub(super) struct Frame<'a> {
     flags: u8,
     block_max: usize,
     has_ended: bool,
+    /// Whether it must be readable for Java clients. Stored batches need not be.
+    is_strict: bool,
 }
 
 impl<'a> Frame<'a> {
@@ -42,7 +44,7 @@ impl<'a> Frame<'a> {
                 "the frame has linked blocks, which Kafka clients cannot read: write independent blocks".to_owned()
             );
         }
-        Ok(frame)
+        Ok(Frame { is_strict: true, ..frame })
     }
 
     fn open_any(data: &'a [u8]) -> Result<Frame<'a>, String> {
@@ -65,7 +67,7 @@ impl<'a> Frame<'a> {
         if (xxh32(head) >> 8) as u8 != checksum {
             return Err("the checksum of the frame header is wrong".to_owned());
         }
-        Ok(Frame { rest, flags, block_max, has_ended: false })
+        Ok(Frame { rest, flags, block_max, has_ended: false, is_strict: false })
     }
 
     /// Puts the next block at the front of `out`, which grows as far as it must; the block's length, 0 at the end.
@@ -113,7 +115,7 @@ impl<'a> Frame<'a> {
             };
             match unpacked {
                 0 => is_after_empty = true,
-                _ if is_after_empty => {
+                _ if is_after_empty && self.is_strict => {
                     return Err("data follows an empty block, at which Java clients stop reading".to_owned());
                 }
                 _ => return Ok(unpacked),

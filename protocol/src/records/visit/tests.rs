@@ -235,6 +235,7 @@ fn records_after_an_empty_lz4_block_are_rejected() {
         let inserted_at = |at: usize| [&packed[..at], empty, &packed[at..]].concat();
         assert!(is_read(Codec::Lz4, &inserted_at(packed.len() - 4)));
         assert!(!is_read(Codec::Lz4, &inserted_at(7)));
+        assert!(Codec::Lz4.decompress(&inserted_at(7), CAP).unwrap() == text(), "a stored batch stays readable");
     }
 }
 
