@@ -3,7 +3,7 @@
 //! - [`settings`]: parses the settings and builds the configurations.
 //! - [`reload`]: checks whether a new keystore or truststore may replace the one in use.
 //! - [`store`]: keystores and truststores, detected by content. `pem`, `pkcs12`, `jks` and `elliptic` decode the formats,
-//!   and `key_cost` bounds the work of decrypting a key from a request.
+//!   and `key_cost` bounds the work of decrypting a key from a request (`requested_keys`).
 //! - `signing`: loads private keys. `selection`: chooses one for a handshake.
 //! - `trust`: verifies the peer's certificate, with `path` (the chain to a CA), `revocation` (CRLs), and `signatures` and `pss`
 //!   (the algorithms). `policies` and `client_rules` are Java's further checks of a path. `x509` splits certificates into their fields.
@@ -34,6 +34,8 @@ mod pkcs12;
 mod policies;
 mod pss;
 pub mod reload;
+#[doc(hidden)]
+pub mod requested_keys;
 mod revocation;
 mod rules;
 mod selection;

@@ -20,7 +20,7 @@ use jackdaw_protocol::messages::{
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, ResponseError, StrBytes,
 };
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
-use jackdaw_security::tls::key_cost;
+use jackdaw_security::tls::requested_keys;
 use uuid::Uuid;
 
 use super::errors::{self, Failure};
@@ -205,7 +205,7 @@ fn tls_objection(request: &IncrementalAlterConfigsRequest, ctx: &Context<'_>, mo
 /// Checks changed TLS settings of one broker, or of all. For this broker, that includes the files that they name.
 fn check_tls(broker: &Broker, id: Option<i32>, before: &Settings, after: &Settings) -> Result<(), AlterError> {
     dynamic::check_tls_change(id, before, after)?;
-    key_cost::check(after, Some(before)).map_err(|error| AlterError::Request(error.to_string()))?;
+    requested_keys::check(after, Some(before)).map_err(|error| AlterError::Request(error.to_string()))?;
     let is_changed = |name: &String| name.contains(".ssl.") && before.get(name) != after.get(name);
     if id != Some(broker.node_id()) || !before.keys().chain(after.keys()).any(is_changed) {
         return Ok(());

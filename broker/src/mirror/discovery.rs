@@ -14,7 +14,7 @@ use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResult
 use jackdaw_protocol::messages::{DescribeConfigsRequest, ResponseError};
 use jackdaw_security::acl::Operation;
 use jackdaw_security::sasl::allowed_urls::{self, ALLOWED_URLS};
-use jackdaw_security::tls::key_cost;
+use jackdaw_security::tls::requested_keys;
 use tokio::sync::Semaphore;
 use uuid::Uuid;
 
@@ -95,7 +95,7 @@ pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Res
 fn check_properties(broker: &Broker, name: &str, mirror: &Mirror) -> Result<(), String> {
     let (image, config) = (broker.topics.image(), broker.config());
     let stored = image.mirrors.get(name).map(|stored| &stored.properties.0);
-    key_cost::check(&mirror.properties.0, stored).map_err(|error| error.to_string())?;
+    requested_keys::check(&mirror.properties.0, stored).map_err(|error| error.to_string())?;
     allowed_urls::check(&mirror.properties.0, stored, config.get(ALLOWED_URLS).unwrap_or_default())
 }
 

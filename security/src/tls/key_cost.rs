@@ -4,17 +4,13 @@
 //! The parameters follow their OID at a depth that depends on the container, so the check searches for the OID. The MAC and the
 //! older ciphers of PKCS12 are bounded by [`p12_keystore`], and JKS has no cost parameter.
 
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use x509_cert::der::asn1::{AnyRef, ObjectIdentifier};
 use x509_cert::der::{Decode, SliceReader};
 
 use super::pem;
-use super::settings::{KEY, TlsError};
 use super::store::StoreError;
-use crate::client::{JAAS, given};
-use crate::sasl::jaas;
 
 const PBKDF2: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.5.12");
 const SCRYPT: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.4.1.11591.4.11");
@@ -25,27 +21,6 @@ const MAX_SCRYPT_MIB: u64 = 64;
 
 /// Held during a derivation with scrypt, so that concurrent requests do not multiply its memory.
 static SCRYPT_TURN: Mutex<()> = Mutex::new(());
-
-/// Checks the keys in the `requested` client properties or broker settings. A value that is `stored` already stays allowed.
-///
-/// # Errors
-/// The first key whose derivation is too costly.
-pub fn check(requested: &BTreeMap<String, String>, stored: Option<&BTreeMap<String, String>>) -> Result<(), TlsError> {
-    let is_new = |name: &str| stored.and_then(|stored| stored.get(name)) != requested.get(name);
-    let check_key = |place: &str, key: &str| {
-        check_pem(key.as_bytes()).map_err(|fault| TlsError::Store { place: place.to_owned(), fault })
-    };
-    // A broker's setting has the prefix of a listener.
-    for (name, key) in requested.iter().filter(|(name, _)| name.ends_with(KEY) && is_new(name)) {
-        check_key(name, key)?;
-    }
-    // A login module has its own key for the token endpoint.
-    let modules = given(requested, JAAS).filter(|_| is_new(JAAS)).and_then(|text| jaas::parse(text).ok());
-    for key in modules.iter().flatten().filter_map(|module| module.option(KEY)) {
-        check_key(&format!("{KEY} in {JAAS}"), key)?;
-    }
-    Ok(())
-}
 
 /// Checks the cost of each encrypted key in PEM. Malformed PEM passes, because none of it is decrypted.
 ///

@@ -1,7 +1,12 @@
+use std::collections::BTreeMap;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use x509_cert::der::{Encode, Tag};
 
 use super::*;
+use crate::client::JAAS;
+use crate::tls::requested_keys::check;
+use crate::tls::settings::KEY;
 use crate::tls::testing::assert_rejected;
 use crate::tls::{Identity, store};
 
