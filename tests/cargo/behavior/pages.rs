@@ -243,6 +243,7 @@ const ASKING: &[&str] = &[
     "jackdaw cluster rebalance",
     "jackdaw cluster recover",
     "jackdaw cluster remove-voter",
+    "jackdaw topic elect --unclean",
 ];
 
 /// How a command between backticks begins.
