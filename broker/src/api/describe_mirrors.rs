@@ -93,7 +93,8 @@ fn mirror(name: &str, mirror: &Mirror) -> DescribedMirror {
 fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic, now_ms: i64) -> DescribedMirrorTopic {
     let hosted = registry.topic_by_id(image.id).into_iter().flat_map(|topic| topic.partitions());
     let led: Vec<_> = hosted.filter(|partition| partition.is_leader()).collect();
-    let warning = (!state.state.is_final() && led.iter().any(|led| is_unchecked(led, image))).then_some(UNCHECKED);
+    let warning =
+        (!state.state.is_final() && led.iter().any(|led| is_unchecked(led, image, state))).then_some(UNCHECKED);
     DescribedMirrorTopic::default()
         .with_name(TopicName(wire(&image.name)))
         .with_source_topic_id(state.source_id)

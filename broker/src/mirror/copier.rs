@@ -9,10 +9,13 @@
 //! - `append`: applies that to the log.
 //! - `confirm`: checks that a gap is no corruption, and hides no transaction marker.
 //! - `audit`: checks that it hides no tombstone. Both fetch through a `reader`.
+//! - `announce`: stores a gap in the metadata before it is appended.
+//! - `transactions`: checks the transactions that an earlier leader or a partial append has left open.
 //! - `recheck`: repeats the audit after the log has caught up.
 //! - `compare`: finds where the two logs diverge.
 //! - `outcome`: how a partition continues after any of these.
 
+mod announce;
 mod append;
 mod audit;
 mod compare;
@@ -23,6 +26,7 @@ mod quota_limit;
 mod reader;
 mod recheck;
 mod request;
+mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -42,6 +46,7 @@ use super::source::{Source, SourceError, SourceMetadata};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
 use crate::spawn;
+use announce::Announcer;
 use append::Work;
 use audit::Auditor;
 use fetcher::{Fetcher, Finished};
@@ -66,7 +71,9 @@ const MIN_REPORT_MS: i64 = 60_000;
 const KEEP_UNUSED: Duration = Duration::from_secs(10);
 /// The MiB by which the responses of all fetchers together may exceed the smallest size. A fetcher holds two responses.
 const RESPONSE_BUDGET_MIB: usize = 32;
-const AUDIT_STATUS: &str = "comparing the log with the source's, to check for missing tombstones";
+/// The partitions whose open transactions are checked concurrently.
+const TRANSACTION_CHECKS: usize = 8;
+const AUDIT_STATUS: &str = "comparing the log with the source's, to check for missing tombstones and markers";
 
 /// The budget that the copiers of a broker share.
 pub(super) fn response_budget() -> Arc<Semaphore> {
@@ -119,7 +126,6 @@ struct Entry {
     pause: Option<(Duration, Resume)>,
     failures: u32,
     corrupt_batches: u32,
-    lost_offsets: i64,
     reported_caught_up_ms: Option<i64>,
     recheck: Recheck,
 }
@@ -134,6 +140,8 @@ pub(super) struct Copier {
     audits: Arc<Semaphore>,
     /// The same for rechecks, which must not delay a partition that waits for its audit.
     rechecks: Arc<Semaphore>,
+    transaction_checks: Arc<Semaphore>,
+    announcer: Announcer,
     /// Bytes per second; 0 for no limit.
     rate: u64,
     throttle: Throttle,
@@ -161,6 +169,7 @@ impl Copier {
     ) -> Copier {
         Copier {
             review_at: broker.clock.monotonic() + REVIEW_EVERY,
+            announcer: Announcer { broker: broker.clone(), reports: reports.clone() },
             broker,
             name: name.to_owned(),
             source: Source::of(name, mirror).map(Arc::new),
@@ -168,6 +177,7 @@ impl Copier {
             budget,
             audits: Arc::new(Semaphore::new(1)),
             rechecks: Arc::new(Semaphore::new(1)),
+            transaction_checks: Arc::new(Semaphore::new(TRANSACTION_CHECKS)),
             rate: mirror.throttle,
             throttle: Throttle::default(),
             entries: BTreeMap::new(),
@@ -234,7 +244,6 @@ impl Copier {
         }
         for (key, led) in new {
             let entry = Entry {
-                lost_offsets: led.stored.lost_offsets.unwrap_or(0),
                 reported_caught_up_ms: led.stored.caught_up_ms,
                 led: Arc::new(led),
                 route: None,
@@ -270,7 +279,7 @@ impl Copier {
         let max_bytes =
             if self.rate == 0 { usize::MAX } else { usize::try_from(self.rate.div_ceil(4)).unwrap_or(usize::MAX) };
         for (place, fetcher) in &mut self.fetchers {
-            if let Some(job) = fetcher.next_job(now_ms) {
+            if let Some(job) = fetcher.next_job(&self.announcer, now_ms) {
                 let place = place.clone();
                 self.tasks.spawn(spawn::boxed(async move { Done::Job(place, job.await) }));
             }
@@ -499,13 +508,16 @@ impl Copier {
         Some(Auditor { reader, rate: self.rate })
     }
 
-    fn start_audit(&mut self, led: &Arc<Led>, source_start: i64) {
+    /// Pauses a partition while `check` runs with one of `permits`.
+    fn start_audit<F>(&mut self, led: &Arc<Led>, permits: Arc<Semaphore>, check: impl FnOnce(Auditor) -> F)
+    where
+        F: Future<Output = Result<(), Next>> + Send + 'static,
+    {
         let Some(auditor) = self.auditor(led.key()) else { return };
-        let audits = self.audits.clone();
+        let (audited, check) = (auditor.reader.led.clone(), check(auditor));
         self.tasks.spawn(spawn::boxed(async move {
-            let _permit = audits.acquire().await;
-            let next = auditor.run(source_start).await.err().unwrap_or(Next::Moved { lost: 0 });
-            Done::Audit(auditor.reader.led, next)
+            let _permit = permits.acquire().await;
+            Done::Audit(audited, check.await.err().unwrap_or(Next::Moved { lost: 0 }))
         }));
         led.partition.mirror().track(|tracker| tracker.set_error(Some(AUDIT_STATUS.into())));
         self.pause(led.key(), REVIEW_EVERY, Resume::AwaitAudit);
@@ -541,13 +553,19 @@ impl Copier {
             Next::Superseded => self.pause(key, FIRST_PAUSE, Resume::Fetch),
             Next::Moved { lost } => {
                 if lost > 0 {
-                    entry.lost_offsets = entry.lost_offsets.saturating_add(lost);
-                    self.reports.send(led, Event::Lost(entry.lost_offsets));
+                    let total = led.lost.lock().pass(lost);
+                    self.reports.send(led, Event::Lost(total));
                 }
                 self.pause(key, Duration::ZERO, Resume::Fetch);
             }
             Next::Rewound => self.pause(key, Duration::ZERO, Resume::ReportRewind),
-            Next::Audit { source_start } => self.start_audit(led, source_start),
+            Next::Audit { source_start } => {
+                self.start_audit(led, self.audits.clone(), |it| async move { it.run(source_start).await });
+            }
+            Next::CheckTransactions { source_start } => {
+                let permits = self.transaction_checks.clone();
+                self.start_audit(led, permits, |it| async move { it.check_transactions(source_start).await });
+            }
             Next::Stalled => self.pause(key, Duration::ZERO, Resume::AwaitReplicas),
             Next::Retry(reason) => self.back_off(key, Resume::Route, &reason),
             Next::Corrupt(reason) => {

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::copier::{self, Copier, Update};
-use super::led::{Key, Led, Task};
+use super::led::{Key, Led, LostOffsets, Task};
 use super::replica::begin_leadership;
 use super::reports::Reports;
 use super::source::Source;
@@ -122,11 +122,13 @@ impl Leaders {
                 diverged_at: Mutex::new(None),
                 matched_ms: OnceLock::new(),
                 watch: Mutex::default(),
+                removed_transactions: Mutex::new(None),
+                lost: Mutex::new(LostOffsets::new(state.partition(partition.index()))),
             })
         });
         let led: Vec<Led> = led.collect();
         for led in &led {
-            begin_leadership(&led.partition, &topic.image, led.epoch);
+            begin_leadership(&led.partition, &topic.image, state, led.epoch);
         }
         let copied = match state.state {
             MirrorState::Mirroring | MirrorState::Rewinding => led,

@@ -45,6 +45,29 @@ pub(super) struct Led {
     pub(super) matched_ms: OnceLock<i64>,
     /// The source's `delete.retention.ms`, if the partition is compacted.
     pub(super) watch: Mutex<Watch>,
+    /// The last log end offset at which the open transactions were known to be the source's, and the exceptions.
+    pub(super) removed_transactions: Mutex<Option<(i64, Vec<OpenTransaction>)>>,
+    pub(super) lost: Mutex<LostOffsets>,
+}
+
+/// Counts of the offsets that the source no longer had, including those of earlier leaders.
+pub(super) struct LostOffsets {
+    /// Those below the log end offset.
+    pub(super) passed: i64,
+    /// The count that was last reported ahead of an append.
+    pub(super) announced: Option<i64>,
+}
+
+impl LostOffsets {
+    pub(super) fn new(stored: MirrorPartition) -> LostOffsets {
+        LostOffsets { passed: stored.lost_offsets.unwrap_or(0), announced: None }
+    }
+
+    /// The log has passed `count` more. Returns the total.
+    pub(super) fn pass(&mut self, count: i64) -> i64 {
+        self.passed = self.passed.saturating_add(count);
+        self.passed
+    }
 }
 
 impl Led {

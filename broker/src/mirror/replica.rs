@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::config::MirrorMode;
 use jackdaw_broker_core::metadata::image::TopicImage;
+use jackdaw_broker_core::metadata::mirrors::MirrorTopic;
 use jackdaw_broker_core::mirroring::progress::MirrorProgress;
 use jackdaw_protocol::records::{Batch, EndTransactionMarker, producer_reset};
 use jackdaw_storage::discard::Reason;
@@ -187,21 +188,29 @@ pub(crate) const UNCHECKED: &str = "the check for missing tombstones is pending:
                                     was copied, the deleted key is still visible here";
 
 /// Records that this broker leads a partition of `topic` in `epoch`, before it appends in that epoch.
-pub(crate) fn begin_leadership(partition: &Partition, topic: &TopicImage, epoch: i32) {
-    // This setting is stored with every topic whose settings the source has reported.
-    let may_be_compacted =
-        partition.with_config(|config| config.compact) || !topic.configs.contains_key("delete.retention.ms");
-    let log = partition.log();
-    let end = Some(log.log_end_offset()).filter(|end| may_be_compacted && log.log_start_offset() < *end);
+pub(crate) fn begin_leadership(partition: &Partition, topic: &TopicImage, state: &MirrorTopic, epoch: i32) {
+    let end = end_if_may_have_gap(partition, topic, state);
     partition.mirror().track(|tracker| tracker.unchecked.lead(epoch, end));
 }
 
+fn end_if_may_have_gap(partition: &Partition, topic: &TopicImage, state: &MirrorTopic) -> Option<i64> {
+    // This setting is stored with every topic whose settings the source has reported.
+    let may_be_compacted =
+        partition.with_config(|config| config.compact) || !topic.configs.contains_key("delete.retention.ms");
+    let may_have_gap = may_be_compacted || state.partition(partition.index()).lost_offsets.is_some();
+    let log = partition.log();
+    Some(log.log_end_offset()).filter(|end| may_have_gap && log.log_start_offset() < *end)
+}
+
 /// Whether the log of a leader may have passed a gap, and was not compared with the source's since.
-pub(crate) fn is_unchecked(partition: &Partition, topic: &TopicImage) -> bool {
-    // The mirror's own task may not have seen this leader epoch yet.
+pub(crate) fn is_unchecked(partition: &Partition, topic: &TopicImage, state: &MirrorTopic) -> bool {
+    // The mirror's own task may not have seen this leader epoch yet. Older metadata may lack the previous leader's gap.
     let epoch = partition.leader_epoch();
-    if partition.leads_in(epoch) {
-        begin_leadership(partition, topic, epoch);
+    let described = topic.partitions.get(partition.index().unsigned_abs() as usize);
+    if partition.leads_in(epoch) && described.is_some_and(|it| it.leader_epoch == epoch) {
+        begin_leadership(partition, topic, state, epoch);
+    } else if end_if_may_have_gap(partition, topic, state).is_some() {
+        return true;
     }
     partition.mirror().track(|tracker| tracker.unchecked.below().is_some())
 }

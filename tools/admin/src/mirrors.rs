@@ -80,7 +80,7 @@ pub struct MirrorPartition {
     pub error: Option<String>,
     /// The first local offset that the source does not have.
     pub diverged_at: Option<i64>,
-    /// How many offsets the source deleted before they were copied.
+    /// How many offsets the source deleted or lost before they were copied.
     pub lost_offsets: i64,
 }
 
@@ -205,7 +205,7 @@ impl MirrorTopic {
         self.state == state.name()
     }
 
-    /// How many offsets the source deleted before they were copied.
+    /// How many offsets the source deleted or lost before they were copied.
     pub fn lost_offsets(&self) -> i64 {
         self.partitions.iter().map(|it| it.lost_offsets).fold(0, i64::saturating_add)
     }

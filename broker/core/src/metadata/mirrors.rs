@@ -110,7 +110,8 @@ pub struct MirrorPartition {
     /// The first local offset that the source does not have, while the topic is `Failed` or `Rewinding`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub diverged_at: Option<i64>,
-    /// How many offsets the source deleted before they were copied.
+    /// How many offsets the source deleted or lost before they were copied. It is set before the log passes its first
+    /// gap, to 0 if compaction explains that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost_offsets: Option<i64>,
 }

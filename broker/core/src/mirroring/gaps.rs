@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use jackdaw_protocol::records::{Batch, Record, records};
 
@@ -105,8 +105,8 @@ impl Watch {
     }
 }
 
-/// The part of a log that may have a gap which no recheck has covered. It is not stored, so after a restart or another
-/// leader it is the whole log.
+/// The part of a log that may have a gap which no recheck has covered. Only the existence of a gap is stored, so after
+/// a restart or another leader it is the whole log.
 #[derive(Debug, Default)]
 pub struct Unchecked {
     below: Option<i64>,
@@ -157,6 +157,16 @@ pub fn end_without_gap(offset: i64, batches: &[Batch]) -> Option<i64> {
         let is_whole = header.record_count() > header.last_offset_delta() && !markers::fills_gap(batch);
         (is_whole && header.base_offset() <= end).then(|| header.last_offset() + 1)
     })
+}
+
+/// The offsets from `offset` on that are missing before and between `batches`.
+pub fn between(mut offset: i64, batches: &[Batch]) -> Vec<Range<i64>> {
+    let gaps = batches.iter().map(|batch| {
+        let gap = offset..batch.header().base_offset();
+        offset = offset.max(batch.header().last_offset() + 1);
+        gap
+    });
+    gaps.filter(|gap| !gap.is_empty()).collect()
 }
 
 /// Why a log cannot be shown to lack nothing.

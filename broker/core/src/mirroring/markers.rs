@@ -27,26 +27,37 @@ pub struct OpenTransaction {
     pub first_offset: i64,
 }
 
+impl OpenTransaction {
+    /// Whether `batch` is its producer's, and from its first offset to `end`.
+    pub fn has_batch(&self, batch: &Batch, end: i64) -> bool {
+        let header = batch.header();
+        header.producer_id() == self.producer_id && (self.first_offset..end).contains(&header.last_offset())
+    }
+}
+
 /// Those of `open` whose marker may be missing from `batches`, for a log that ends at `end`. They are in the order of their
-/// producers' next batches. `may_have_gap`: an append may have ended between a gap and a batch that [`abort`] had replaced.
+/// producers' next batches. The markers of `removed` may have been below `end`, so these are at risk without a gap.
 pub fn at_risk(
     mut open: Vec<OpenTransaction>,
     mut end: i64,
     batches: &[Batch],
-    may_have_gap: bool,
+    removed: &[OpenTransaction],
 ) -> Vec<OpenTransaction> {
+    let is_removed = |producer_id: i64| removed.iter().any(|it| it.producer_id == producer_id);
     // The index of each producer's next batch, and whether its transaction is at risk.
     let (mut next, mut follows_gap) = (HashMap::new(), false);
     for (index, batch) in batches.iter().enumerate() {
         let header = batch.header();
         // An empty batch without a producer may bridge a gap.
         follows_gap |= header.base_offset() > end || (header.record_count() == 0 && header.producer_id() < 0);
-        let is_doubtful = follows_gap || (may_have_gap && has_no_data(batch));
+        let is_doubtful = follows_gap || is_removed(header.producer_id());
         next.entry(header.producer_id())
             .or_insert_with(|| (index, is_emptied_marker(batch) || (is_doubtful && abort_epoch(batch).is_none())));
         end = header.last_offset() + 1;
     }
-    let next = |it: &OpenTransaction| next.get(&it.producer_id).copied().unwrap_or((batches.len(), follows_gap));
+    let next = |it: &OpenTransaction| {
+        next.get(&it.producer_id).copied().unwrap_or((batches.len(), follows_gap || is_removed(it.producer_id)))
+    };
     open.retain(|it| next(it).1);
     open.sort_by_key(|it| next(it).0);
     open

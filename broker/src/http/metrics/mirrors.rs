@@ -56,7 +56,7 @@ fn collect_partitions(scrape: &mut Scrape, led: &[(Labels, Led)]) {
     scrape.gauge_rows("jackdaw_mirror_last_contact_seconds", help, led, |it| seconds(it.progress.last_contact_ms));
     let help = "Whether the last attempt to copy the partition failed";
     scrape.gauge_rows("jackdaw_mirror_fetch_failing", help, led, |it| it.is_mirroring && it.progress.error.is_some());
-    let help = "Offsets that the source deleted before they were copied";
+    let help = "Offsets that the source deleted or lost before they were copied";
     scrape.gauge_rows("jackdaw_mirror_lost_offsets", help, led, |it| it.lost_offsets);
     let mut bytes = scrape.counters("jackdaw_mirror_bytes_total", "Bytes copied from the source");
     led.iter().for_each(|(labels, it)| bytes.add(labels, it.progress.bytes));

@@ -9,10 +9,12 @@ use jackdaw_broker_core::mirroring::progress::Copied;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::AppendError;
 
+use super::audit::end_of;
 use super::compare::{check_adopted, conclude, diverge};
 use super::confirm::{Fetched, Unconfirmed};
 use super::outcome::{Next, Outcome};
 use super::request::Reply;
+use super::transactions;
 use crate::mirror::led::{Led, Task};
 use crate::mirror::replica::MirrorError;
 use crate::partition::follower::truncation_point;
@@ -95,13 +97,17 @@ fn apply(
     let Some((checked, bounds)) = fetched else { return restart(led, log_start) };
     let unchanged = Copied { high_watermark: bounds.high_watermark, end_offset: from, ..Copied::default() };
     effects.copied = Some((unchanged, log_start));
-    let fetched = Fetched { checked, bounds, log_start };
+    let fetched = Fetched { checked, bounds, log_start, lost: 0 };
     if led.task == Task::Rewind {
         return Ok(Next::Rewound);
     }
+    let Some(removed) = transactions::removed(led, from) else {
+        return Ok(Next::CheckTransactions { source_start: log_start });
+    };
     let has_gap = fetched.checked.has_gap && !fetched.checked.batches.is_empty();
-    let has_marker = || fetched.checked.batches.iter().any(|batch| batch.header().is_control());
-    let needs_confirmation = has_gap || (led.has_unchecked_gap() && has_marker());
+    // A transaction that the source has removed ends with the next batches. Without any to come, it fails the topic.
+    let awaits_batches = fetched.checked.batches.is_empty() && from != bounds.high_watermark;
+    let needs_confirmation = has_gap || !(removed.is_empty() || awaits_batches);
     if !needs_confirmation {
         return copy(led, fetched, effects, now_ms);
     }
@@ -111,7 +117,7 @@ fn apply(
     {
         return Ok(next);
     }
-    match Unconfirmed::new(led, fetched) {
+    match Unconfirmed::new(led, fetched, removed) {
         Ok(unconfirmed) => effects.unconfirmed = Some(unconfirmed),
         Err(next) => return Ok(next),
     }
@@ -120,18 +126,24 @@ fn apply(
 
 /// Appends the batches, and records the progress.
 fn copy(led: &Led, fetched: Fetched, effects: &mut Effects, now_ms: i64) -> Result<Next, MirrorError> {
-    let Fetched { checked, bounds, log_start } = fetched;
+    let Fetched { checked, bounds, log_start, lost } = fetched;
     let progress = Copied { high_watermark: bounds.high_watermark, ..Copied::default() };
     let progress = &mut effects.copied.insert((progress, log_start)).0;
+    let end = end_of(&checked.batches);
     // A single response with the whole log is consistent.
-    let reaches_end =
-        checked.batches.last().is_none_or(|last| last.header().last_offset() >= bounds.high_watermark - 1);
+    let reaches_end = end.is_none_or(|end| end >= bounds.high_watermark);
     let is_whole_log = bounds.is_empty && reaches_end;
     if checked.has_gap && !is_whole_log {
         led.partition.mirror().track(|tracker| tracker.unchecked.pass_gap(bounds.end.offset));
     }
     let next = append(led, checked, &bounds, progress, now_ms);
     progress.end_offset = led.partition.log().log_end_offset();
+    if progress.end_offset > bounds.end.offset {
+        led.lost.lock().pass(lost);
+    }
+    if end == Some(progress.end_offset) {
+        *led.removed_transactions.lock() = Some((progress.end_offset, Vec::new()));
+    }
     if bounds.is_empty || progress.end_offset >= bounds.high_watermark {
         led.watch.lock().needs_nothing();
     }

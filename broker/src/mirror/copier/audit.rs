@@ -16,7 +16,7 @@ use crate::mirror::source::Isolation;
 use crate::spawn;
 
 /// The bytes of one read from either log.
-const READ_BYTES: usize = 1 << 20;
+pub(super) const READ_BYTES: usize = 1 << 20;
 
 /// The audit of one partition.
 pub(super) struct Auditor {
@@ -44,7 +44,7 @@ impl Auditor {
         if spawn::blocking(move || led.partition.log().has_open_transaction_before(end)).await.map_err(retry)? {
             return Err(Next::Continue);
         }
-        if !self.has_local_gap(end).await? {
+        if !self.has_local_gap(0, end).await? {
             return Ok(());
         }
         let mut previous = None;
@@ -58,9 +58,8 @@ impl Auditor {
         }
     }
 
-    /// A log without a gap has every tombstone, so the source need not be read.
-    async fn has_local_gap(&self, end: i64) -> Result<bool, Next> {
-        let mut offset = 0;
+    /// A log without a gap has every tombstone and marker, so the source need not be read.
+    pub(super) async fn has_local_gap(&self, mut offset: i64, end: i64) -> Result<bool, Next> {
         while self.reader.led.is_current() {
             let log = Arc::clone(&self.reader.led.partition.log());
             offset = log.log_start_offset().max(offset);
@@ -89,14 +88,19 @@ impl Auditor {
         let mut offset = self.reader.led.partition.log().log_start_offset().max(source_start);
         while offset < i64::MAX && !audit.is_decided(offset) {
             let data = self.reader.fetch(offset, READ_BYTES, Isolation::ReadCommitted).await.map_err(retry)?;
-            let (led, bytes) = (self.reader.led.clone(), data.records.as_ref().map_or(0, Bytes::len) as u64);
+            let (led, bytes) = (self.reader.led.clone(), data.records.as_ref().map_or(0, Bytes::len));
             let step = move || compare(&led, &mut audit, offset, data).map(|next| (audit, next));
             (audit, offset) = spawn::blocking(step).await.map_err(retry)??;
-            if let Some(ms) = (bytes * 1000).checked_div(self.rate) {
-                tokio::time::sleep(Duration::from_millis(ms)).await;
-            }
+            self.throttle(bytes).await;
         }
         Ok(audit)
+    }
+
+    /// Waits for as long as `bytes` take at the mirror's rate.
+    pub(super) async fn throttle(&self, bytes: usize) {
+        if let Some(ms) = (bytes as u64 * 1000).checked_div(self.rate) {
+            tokio::time::sleep(Duration::from_millis(ms)).await;
+        }
     }
 }
 
@@ -129,16 +133,16 @@ fn compare(led: &Led, audit: &mut Audit, mut offset: i64, data: PartitionData) -
     Ok(next)
 }
 
-fn split(records: Bytes) -> Result<Vec<Batch>, Next> {
+pub(super) fn split(records: Bytes) -> Result<Vec<Batch>, Next> {
     Batch::split_all(records).collect::<Result<_, _>>().map_err(retry)
 }
 
-fn end_of(batches: &[Batch]) -> Option<i64> {
+pub(super) fn end_of(batches: &[Batch]) -> Option<i64> {
     batches.last().map(|batch| batch.header().last_offset().saturating_add(1))
 }
 
-fn retry(error: impl std::fmt::Display) -> Next {
-    Next::Retry(format!("cannot check for missing tombstones: {error}"))
+pub(super) fn retry(error: impl std::fmt::Display) -> Next {
+    Next::Retry(format!("cannot check for missing tombstones and markers: {error}"))
 }
 
 fn failure(led: &Led, finding: &Finding) -> Next {

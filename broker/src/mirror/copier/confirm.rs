@@ -6,10 +6,12 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 use jackdaw_broker_core::metadata::mirrors::Cause;
 use jackdaw_broker_core::mirroring::batches::{Bounds, Checked};
+use jackdaw_broker_core::mirroring::gaps;
 use jackdaw_broker_core::mirroring::markers::{self, OpenTransaction};
 use jackdaw_broker_core::mirroring::probes::{self, Mismatch, Probe};
 use jackdaw_protocol::records::Batch;
 
+use super::announce::Announcer;
 use super::outcome::Next;
 use super::reader::Reader;
 use crate::mirror::led::Led;
@@ -25,6 +27,8 @@ pub(super) struct Fetched {
     pub(super) bounds: Bounds,
     /// The source's log start offset.
     pub(super) log_start: i64,
+    /// The offsets in its gaps that were announced as lost.
+    pub(super) lost: i64,
 }
 
 /// A response with a gap or after one, and what the source has to confirm.
@@ -32,11 +36,13 @@ pub(super) struct Unconfirmed {
     fetched: Fetched,
     probes: Vec<Probe>,
     at_risk: Vec<OpenTransaction>,
+    /// Those that an earlier check has not found at the source. A less compacted leader does not change that.
+    removed: Vec<OpenTransaction>,
 }
 
 impl Unconfirmed {
     /// May wait for the disk.
-    pub(super) fn new(led: &Led, fetched: Fetched) -> Result<Unconfirmed, Next> {
+    pub(super) fn new(led: &Led, fetched: Fetched, removed: Vec<OpenTransaction>) -> Result<Unconfirmed, Next> {
         let (end, batches) = (fetched.bounds.end.offset, &fetched.checked.batches);
         let mut last_local = None;
         if !fetched.bounds.is_empty && batches.first().is_some_and(|first| first.header().base_offset() > end) {
@@ -44,8 +50,8 @@ impl Unconfirmed {
             last_local = Batch::split_all(records).next().and_then(Result::ok);
         }
         let probes = probes::plan(last_local.as_ref(), end, batches, fetched.log_start);
-        let at_risk = markers::at_risk(led.open_transactions(), end, batches, led.has_unchecked_gap());
-        Ok(Unconfirmed { fetched, probes, at_risk })
+        let at_risk = markers::at_risk(led.open_transactions(), end, batches, &removed);
+        Ok(Unconfirmed { fetched, probes, at_risk, removed })
     }
 
     /// The bytes that its probes request.
@@ -54,8 +60,13 @@ impl Unconfirmed {
     }
 
     /// Returns what to append. The error is how the partition continues otherwise.
-    pub(super) async fn confirm(self, led: Arc<Led>, connection: Arc<SourceConnection>) -> Result<Fetched, Next> {
-        let Unconfirmed { mut fetched, probes, at_risk } = self;
+    pub(super) async fn confirm(
+        self,
+        led: Arc<Led>,
+        connection: Arc<SourceConnection>,
+        announcer: Announcer,
+    ) -> Result<Fetched, Next> {
+        let Unconfirmed { mut fetched, probes, mut at_risk, mut removed } = self;
         let reader = Reader { led, connection, source_epoch: fetched.bounds.source_epoch };
         let mut calls = Vec::new();
         for probe in &probes {
@@ -63,16 +74,23 @@ impl Unconfirmed {
         }
         try_join_all(calls).await?;
         let end = fetched.bounds.end.offset;
-        let removed = removed_transactions(&reader, at_risk, fetched.log_start, end).await?;
-        fetched.checked.batches = markers::abort(&removed, end, fetched.checked.batches).map_err(|transaction| {
+        let unknown = at_risk.iter().filter(|it| !removed.contains(it)).copied().collect();
+        removed.extend(removed_transactions(&reader, unknown, fetched.log_start, end).await?);
+        at_risk.retain(|it| removed.contains(it));
+        let gaps = gaps::between(end.max(fetched.log_start), &fetched.checked.batches);
+        fetched.checked.batches = markers::abort(&at_risk, end, fetched.checked.batches).map_err(|transaction| {
             let reason = format!(
                 "partition {}: the source's compaction has removed the records of the transaction at offset {}, and \
-                 possibly its marker; `jackdaw mirror rewind` copies the topic again",
+                 possibly its marker; `jackdaw mirror rewind` copies the topic again, and `jackdaw mirror failover` \
+                 aborts the transaction",
                 reader.led.partition.index(),
                 transaction.first_offset
             );
             Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: None }
         })?;
+        if fetched.checked.has_gap {
+            fetched.lost = announcer.announce(&reader.led, &gaps).await?;
+        }
         Ok(fetched)
     }
 }
@@ -106,11 +124,7 @@ async fn removed_transactions(
         let data = reader.fetch(offset, max_bytes, Isolation::ReadUncommitted).await.map_err(retry)?;
         let split = move || Batch::split_all(data.records.unwrap_or_default()).collect::<Result<Vec<_>, _>>();
         let batches = spawn::blocking(split).await.map_err(retry)?.map_err(retry)?;
-        for header in batches.iter().map(Batch::header) {
-            missing.retain(|it| {
-                it.producer_id != header.producer_id() || !(it.first_offset..end).contains(&header.last_offset())
-            });
-        }
+        missing.retain(|it| !batches.iter().any(|batch| it.has_batch(batch, end)));
         let next = batches.last().map(|batch| batch.header().last_offset().saturating_add(1));
         offset = next
             .filter(|next| *next > offset)

@@ -18,6 +18,7 @@ use jackdaw_protocol::messages::{FetchRequest, ResponseError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use uuid::Uuid;
 
+use super::announce::Announcer;
 use super::append::{self, Step, Work};
 use super::outcome::{Next, Outcome};
 use super::quota_limit::QuotaLimit;
@@ -320,16 +321,21 @@ impl Fetcher {
     }
 
     /// The next job, unless one is running. Its result must be passed to [`Fetcher::finish`].
-    pub(super) fn next_job(&mut self, now_ms: i64) -> Option<impl Future<Output = Finished> + Send + use<>> {
+    pub(super) fn next_job(
+        &mut self,
+        announcer: &Announcer,
+        now_ms: i64,
+    ) -> Option<impl Future<Output = Finished> + Send + use<>> {
         if self.running.is_some() {
             return None;
         }
         let job = self.queued.pop_front()?;
         self.running = Some(job.returns_partitions);
         let (awaited, connection) = (self.take_overdue(), self.probe_connection.clone());
+        let announcer = announcer.clone();
         Some(async move {
             let (work, mut outcomes) = without_stalled(job.work, awaited).await;
-            let probe_bytes = run_all(work, &connection, &mut outcomes, now_ms).await;
+            let probe_bytes = run_all(work, &connection, &announcer, &mut outcomes, now_ms).await;
             Finished { outcomes, received_ms: job.received_ms, probe_bytes }
         })
     }
@@ -393,6 +399,7 @@ fn is_session_error(error: ResponseError) -> bool {
 async fn run_all(
     mut work: Vec<(Arc<Led>, Work)>,
     connection: &Arc<SourceConnection>,
+    announcer: &Announcer,
     outcomes: &mut Vec<Outcome>,
     now_ms: i64,
 ) -> usize {
@@ -403,7 +410,8 @@ async fn run_all(
                 Step::Done(outcome) => outcomes.push(outcome),
                 Step::Confirm(led, unconfirmed) => {
                     probe_bytes += unconfirmed.probe_bytes();
-                    let confirmed = spawn::boxed(unconfirmed.confirm(led.clone(), connection.clone()));
+                    let confirmed =
+                        spawn::boxed(unconfirmed.confirm(led.clone(), connection.clone(), announcer.clone()));
                     waiting.push(async move { (led, confirmed.await) });
                 }
             }

@@ -20,6 +20,8 @@ pub(super) enum Next {
     Rewound,
     /// Once an audit from the source's log start offset has shown that a gap hides nothing.
     Audit { source_start: i64 },
+    /// Once the open transactions are compared with the source's, whose log starts at this offset.
+    CheckTransactions { source_start: i64 },
     /// The replicas have not acknowledged earlier records.
     Stalled,
     /// After a pause, for this reason.

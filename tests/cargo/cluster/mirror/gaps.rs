@@ -1,15 +1,17 @@
 //! A gap in the source's offsets neither exposes aborted records nor skips any.
 
 use bytes::Bytes;
+use jackdaw_protocol::messages::TransactionalId;
 use jackdaw_protocol::records::{EndTransactionMarker, Header};
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::transactions::{self, COMMITTED};
-use jackdaw_test_support::{Broker, DATA_LOSS};
+use jackdaw_test_support::transactions::{self, COMMITTED, UNVERIFIED};
+use jackdaw_test_support::{Broker, DATA_LOSS, requests};
 
+use super::following::setting;
 use super::guards::failure_before;
 use super::records::mirror_of;
 use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, stored, ten};
-use super::support::{Destination, request};
+use super::support::{Destination, create_request, options, request};
 
 const PRODUCER: i64 = 7;
 
@@ -26,7 +28,11 @@ fn commit(producer_epoch: i16, offset: i64) -> Bytes {
 }
 
 fn commit_of(producer_id: i64, producer_epoch: i16, offset: i64) -> Bytes {
-    let marker = EndTransactionMarker { committed: true, producer_id, producer_epoch, coordinator_epoch: 0 };
+    marker(true, producer_id, producer_epoch, offset)
+}
+
+fn marker(committed: bool, producer_id: i64, producer_epoch: i16, offset: i64) -> Bytes {
+    let marker = EndTransactionMarker { committed, producer_id, producer_epoch, coordinator_epoch: 0 };
     let mut bytes = marker.to_batch(0).to_vec();
     bytes[..8].copy_from_slice(&offset.to_be_bytes());
     bytes[12..16].fill(0);
@@ -102,6 +108,101 @@ fn a_commit_marker_is_confirmed_after_a_restart_that_follows_a_gap() {
     mirror.start_again();
     mirror.wait_end(TOPIC, 0, 4);
     assert_eq!(decided(&mirror, 0), (4, vec![0]), "{DATA_LOSS}");
+}
+
+/// A mirror whose log ends after a gap with an open transaction, as a partial append leaves it. It restarts when the
+/// source's next leader has `replica`.
+fn restarted_after_gap(replica: Vec<Bytes>) -> (Scripted, Broker) {
+    let source = compacted(vec![record("a", 0, 0), plain("b", 2)]);
+    let mut mirror = mirror_of(&source, 3);
+    mirror.kill();
+    source.change(|log| (log.leader_epoch, log.batches) = (1, replica));
+    mirror.start_again();
+    (source, mirror)
+}
+
+#[test]
+fn a_transaction_whose_marker_was_in_a_passed_gap_is_not_committed_with_the_next_one() {
+    let aborted = vec![record("a", 0, 0), marker(false, PRODUCER, 0, 1)];
+    for (kept, finding) in [(aborted, "marker for it at offset 1"), (vec![], "has removed the records")] {
+        let (_source, mirror) =
+            restarted_after_gap([kept, vec![plain("b", 2), record("a", 0, 3), commit(0, 4)]].concat());
+        let reason = failure_before(&mirror, 5);
+        assert_eq!(decided(&mirror, 0), (0, vec![]), "{DATA_LOSS}");
+        assert!(reason.unwrap().contains(finding));
+        mirror.alter(&request("rewind"));
+        mirror.wait_end(TOPIC, 0, 5);
+    }
+}
+
+#[test]
+fn a_transaction_that_is_open_across_a_gap_in_both_logs_is_committed_after_a_restart() {
+    let (_source, mirror) = restarted_after_gap(vec![record("a", 0, 0), plain("b", 1), plain("b", 2), commit(0, 3)]);
+    assert_eq!(failure_before(&mirror, 4), None);
+    assert_eq!(decided(&mirror, 0), (4, vec![]), "{DATA_LOSS}");
+}
+
+#[test]
+fn a_failback_fails_if_it_leaves_a_transaction_open_that_the_standby_never_had() {
+    for is_id_reused in [true, false] {
+        let start = || options().set(UNVERIFIED.0, UNVERIFIED.1).start();
+        let (primary, standby) = (start(), start());
+        requests::create_topic_with(&mut primary.client(), TOPIC, 1, &[("cleanup.policy", "compact")]);
+        let produce = |broker: &Broker, batch: &Batch| {
+            let request = requests::produce_request(TOPIC, 0, -1, batch.bytes());
+            let request = request.with_transactional_id(Some(TransactionalId(requests::text("id"))));
+            assert_eq!(broker.client().call(11, &request).responses[0].partition_responses[0].error_code, 0);
+        };
+        let transactional = Batch::of(["value"]).key("a").producer(PRODUCER, 0, 0).transactional();
+        produce(&primary, &transactional);
+        produce(&primary, &Batch::of(["value"]).key("b"));
+        // The standby copies a replica whose cleaner has removed the transaction.
+        let cleaned = Scripted::replica_of(&primary, &batches_from(&mut primary.client(), 1));
+        standby.create_mirror(cleaned.address(), TOPIC);
+        standby.wait_end(TOPIC, 0, 2);
+        standby.alter(&request("failover"));
+        standby.wait_state(TOPIC, "stopped");
+        if is_id_reused {
+            produce(&standby, &transactional);
+        }
+        let end = 3 + i64::from(is_id_reused);
+        primary.alter(&create_request(standby.address(), TOPIC).with_failback(true));
+        assert!(failure_before(&primary, end).expect(DATA_LOSS).contains("transaction at offset 0"));
+        primary.alter(&request("rewind"));
+        primary.wait_end(TOPIC, 0, end);
+        assert_eq!(decided(&primary, 0), (3, vec![]));
+    }
+}
+
+#[test]
+fn a_recheck_survives_a_restart_after_the_topic_is_no_longer_compacted() {
+    let source = compacted(vec![plain("a", 0)]);
+    let mut mirror = mirror_of(&source, 1);
+    source.change(|log| (log.batches, log.high_watermark) = (vec![plain("b", 2)], Some(4)));
+    mirror.wait_end(TOPIC, 0, 3);
+    requests::alter_topic(&mut source.broker.client(), TOPIC, &[("cleanup.policy", "delete")]);
+    mirror.until("the setting", || setting(&mirror, TOPIC, "cleanup.policy").filter(|it| it == "delete"));
+    mirror.kill();
+    source.change(|log| log.batches.push(plain("c", 3)));
+    mirror.start_again();
+    assert!(recheck_failure(&mirror, 4).expect(DATA_LOSS).contains("deleted the key of offset 0"));
+}
+
+#[test]
+fn the_offsets_of_a_gap_are_reported_as_lost_unless_the_topic_is_compacted() {
+    for (policy, expected) in [("delete", [5, 15, 17]), ("compact", [0; 3])] {
+        let source = Scripted::start(SourceLog::default(), &[("cleanup.policy", policy)]);
+        let mut mirror = mirror_of(&source, 0);
+        for (offset, lost) in [5, 25, 37].into_iter().zip(expected) {
+            if offset == 37 {
+                mirror.kill();
+                mirror.start_again();
+            }
+            source.change(|log| log.batches.push(ten(offset, 0)));
+            mirror.wait_end(TOPIC, 0, offset + 10);
+            assert_eq!(mirror.mirror_topic(TOPIC).unwrap().partitions[0].lost_offsets, lost, "{DATA_LOSS}");
+        }
+    }
 }
 
 #[test]

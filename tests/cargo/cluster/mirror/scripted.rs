@@ -92,7 +92,12 @@ impl Scripted {
 
     /// A broker of the same cluster that has these batches, and leads in the leader epoch of the last one.
     pub(crate) fn another_broker(&self, batches: &[Bytes]) -> Proxy {
-        Scripted::serve(&self.broker, &Arc::new(Mutex::new(SourceLog::of(batches))))
+        Scripted::replica_of(&self.broker, batches)
+    }
+
+    /// The same for the cluster of any broker that has the topic.
+    pub(crate) fn replica_of(broker: &Broker, batches: &[Bytes]) -> Proxy {
+        Scripted::serve(broker, &Arc::new(Mutex::new(SourceLog::of(batches))))
     }
 
     fn serve(broker: &Broker, log: &Arc<Mutex<SourceLog>>) -> Proxy {

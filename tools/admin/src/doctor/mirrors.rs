@@ -67,12 +67,13 @@ fn lost(mirror: &Mirror) -> Option<Finding> {
     let (first, names) = topics(mirror, |topic| !topic.is(MirrorState::Stopped) && topic.lost_offsets() > 0)?;
     let finding = finding(mirror, Severity::Warning, "mirror-lost-records", &format!("has missed records of {names}"))
         .with_evidence(format!(
-            "the source deleted {} offsets of {} before they were copied",
+            "the source deleted or lost {} offsets of {} before they were copied",
             first.lost_offsets(),
             first.name
         ))
         .with_consequence("Consumers of this cluster never see those records.")
-        .with_fix("Raise the retention at the source, or the mirror's throttle.");
+        .with_fix("If they expired, raise the retention at the source, or the mirror's throttle. Otherwise check the source's log \
+             for corruption, unless the topic is or was compacted.");
     Some(finding)
 }
 

@@ -83,7 +83,8 @@ fn print_problems(mirror: &Mirror) -> Result<(), CliError> {
         }
         let lost = topic.lost_offsets();
         if lost > 0 {
-            let what = format!("topic {}: the source deleted {lost} offsets before they were copied", topic.name);
+            let what =
+                format!("topic {}: the source deleted or lost {lost} offsets before they were copied", topic.name);
             output::field("problem   ", what)?;
         }
     }

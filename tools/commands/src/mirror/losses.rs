@@ -62,7 +62,7 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
             losses.push(Loss::of_topic("unchecked", &topic.name, warning));
         }
         for it in topic.partitions.iter().filter(|it| it.lost_offsets > 0) {
-            let text = format!("the source deleted {} offsets before they were copied", it.lost_offsets);
+            let text = format!("the source deleted or lost {} offsets before they were copied", it.lost_offsets);
             losses.push(Loss::of_partition("expired", &topic.name, it.partition, &text));
         }
     }

@@ -18,7 +18,7 @@ fn record(producer: i64, offset: i64) -> Batch {
 
 /// The producer and the offset of each marker that is added to a log that ends at 10, if the source has no earlier record.
 fn added(producers: &[i64], batches: &[Batch]) -> Result<Vec<(i64, i64)>, OpenTransaction> {
-    let removed = at_risk(producers.iter().copied().map(open).collect(), 10, batches, false);
+    let removed = at_risk(producers.iter().copied().map(open).collect(), 10, batches, &[]);
     let result = abort(&removed, 10, batches.to_vec())?;
     assert!(result.iter().all(|batch| batch.header().leader_epoch() == 3));
     let markers = result.iter().filter(|batch| fills_gap(batch));
@@ -28,8 +28,8 @@ fn added(producers: &[i64], batches: &[Batch]) -> Result<Vec<(i64, i64)>, OpenTr
 #[test]
 fn a_transaction_that_continues_before_the_gap_or_is_aborted_after_it_is_not_at_risk() {
     let batches = [record(1, 10), abort_marker(&open(2), 12, &record(2, 13)), record(3, 13)];
-    assert_eq!(at_risk([4, 3, 2, 1].map(open).to_vec(), 10, &batches, false), [3, 4].map(open));
-    assert_eq!(at_risk(vec![open(4)], 10, &batches[..1], false), []);
+    assert_eq!(at_risk([4, 3, 2, 1].map(open).to_vec(), 10, &batches, &[]), [3, 4].map(open));
+    assert_eq!(at_risk(vec![open(4)], 10, &batches[..1], &[]), []);
 }
 
 #[test]
