@@ -10,6 +10,7 @@
 mod closed;
 mod discard;
 mod epochs;
+mod gaps;
 mod listing;
 mod lost;
 mod progress;
@@ -138,6 +139,9 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     loader.load_segments(&listing)?;
     if loader.damage.is_none() && listing.expected.last().map(|last| &last.base) > listing.logs.keys().next_back() {
         loader.mark_suspect("its last segment is missing")?;
+    }
+    if loader.damage.is_none() {
+        loader.warn_of_unlisted_gaps(&listing);
     }
     let loaded = loader.finish(topic_id, stored_epochs.as_ref(), remote)?;
     if let Some(base) = listing.marked_base {

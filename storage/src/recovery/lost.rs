@@ -43,7 +43,7 @@ fn start_after_deletions(
 ) -> Result<i64, StorageError> {
     let Some((&base, &len)) = listing.deleted.range(..missing.end).next_back() else { return Ok(missing.start) };
     let file = request.disk.open_read(&deleted_path(&request.path, base, "log"))?;
-    Ok(match end_of_file(&file, base, len)? {
+    Ok(match end_of_batches(&file, base, 0..len)? {
         Some(end) if base < missing.start && end <= missing.start => missing.start,
         // The last offsets of a compacted segment may have no batch.
         Some(end) if base >= request.cleaned && end > base => end.min(missing.end),
@@ -52,8 +52,8 @@ fn start_after_deletions(
 }
 
 /// The offset after the last batch; `None` if one is corrupt.
-fn end_of_file(file: &DataFile, base: i64, len: u64) -> Result<Option<i64>, StorageError> {
-    let mut walker = Walker::new(file, 0, len, base);
+pub(super) fn end_of_batches(file: &DataFile, base: i64, bytes: Range<u64>) -> Result<Option<i64>, StorageError> {
+    let mut walker = Walker::new(file, bytes.start, bytes.end, base);
     loop {
         match walker.next(|_| Want::Header) {
             Ok(Some(_)) => {}
@@ -105,6 +105,6 @@ impl Loader<'_> {
     fn end_of_segment_at(&self, offset: i64, listing: &Listing) -> Result<Option<i64>, StorageError> {
         let Some((&base, &len)) = listing.logs.range(..=offset).next_back() else { return Ok(None) };
         let file = self.segment_at(base, End { offset: base, size: 0 }).open_read()?;
-        end_of_file(&file, base, len)
+        end_of_batches(&file, base, 0..len)
     }
 }
