@@ -57,6 +57,7 @@ mod fetcher;
 mod fetchers;
 mod isr;
 pub(crate) mod leader_offsets;
+mod log_starts;
 mod progress;
 mod replicas;
 mod round;

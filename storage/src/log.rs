@@ -113,6 +113,10 @@ pub struct Log {
     is_list_due: AtomicBool,
     /// The base offset in the name of the start marker, if that file exists.
     marked_base: AtomicI64,
+    /// The log start offset in the directory's checkpoint on the disk; 0 if unknown.
+    pub(crate) checkpointed_start: AtomicI64,
+    /// The log start offset at the last [`Log::sync_log_start`].
+    synced_start: AtomicI64,
     /// Retention has been told that something happened here, and has not looked yet.
     pub(crate) stirred: AtomicBool,
     /// When retention will look in any case; `i64::MAX` for never.
@@ -239,6 +243,8 @@ impl Log {
             shared: parts.shared,
             config: ArcSwap::new(parts.config),
             tiering: ArcSwapOption::empty(),
+            checkpointed_start: AtomicI64::new(0),
+            synced_start: AtomicI64::new(0),
             marked_base: AtomicI64::new(parts.segments[0].base()),
             segments: ArcSwap::from_pointee(parts.segments),
             start: AtomicI64::new(start),

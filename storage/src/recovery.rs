@@ -88,6 +88,7 @@ pub(crate) struct Loaded {
 /// Loads one partition.
 pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let disk = request.disk;
+    let checkpointed_start = request.log_start.unwrap_or(0);
     let mut listing = list(disk, &request.path)?;
     if listing.log_start > request.log_start && !listing.logs.is_empty() {
         request.log_start = listing.log_start;
@@ -144,6 +145,7 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
         loader.warn_of_unlisted_gaps(&listing);
     }
     let loaded = loader.finish(topic_id, stored_epochs.as_ref(), remote)?;
+    loaded.log.checkpointed_start.store(checkpointed_start, Ordering::Release);
     if let Some(base) = listing.marked_base {
         loaded.log.adopt_start_marker(base);
     }

@@ -16,6 +16,7 @@ mod keys;
 mod limits;
 mod local_start;
 mod log;
+mod log_start;
 mod lookup;
 mod lost_segments;
 mod model;

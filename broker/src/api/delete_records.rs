@@ -1,8 +1,9 @@
 //! DeleteRecords, 0 to 2: moves the log start offset forward; -1 means up to the high watermark (KIP-107).
 //!
-//! It is answered when every replica in sync has followed: the next leader has deleted the records too. Kafka waits for
-//! every replica whose broker lives, and in vain for one that has lost its disk. Here, a replica that is not in sync
-//! has to delete the records before it joins.
+//! It succeeds when the deletion is durable on every replica that a clean election can choose: the ISR and the ELR. Any other
+//! replica has to delete the records before it joins the ISR. Kafka waits for the replicas whose brokers are online instead.
+//! An error does not undo the deletion, and a retry succeeds once it is durable. An offline replica in the ELR fails the request
+//! without a wait, because the later requests of the connection would wait too.
 //!
 //! The log start offset of a tiered partition is committed to its head first, so the request needs the controller, but not the
 //! object store.
@@ -20,7 +21,6 @@ use super::errors;
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::partition::Partition;
-use crate::partition::View;
 use crate::spawn;
 use crate::tiering::heads::{self, NotCommitted};
 
@@ -28,14 +28,18 @@ const HIGH_WATERMARK: i64 = -1;
 const NO_WATERMARK: i64 = -1;
 /// A replica that is gone, or a new leader, is noticed so soon.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
+/// How often a request retries to store log start offsets on a full disk, which may free its blocks only after a moment.
+const FULL_DISK_RETRIES: u128 = 20;
 
 /// A partition whose log start offset is to move, or has moved here and not on the whole ISR yet.
 struct Pending {
     /// Its place in the response: topic and partition.
     at: (usize, usize),
     partition: Arc<Partition>,
-    /// The requested offset; after the deletion, the log start offset.
+    /// The requested offset.
     start: i64,
+    /// This request has moved the log start offset, so it is not a retry.
+    has_moved: bool,
 }
 
 impl Handler for DeleteRecordsRequest {
@@ -55,7 +59,7 @@ impl Handler for DeleteRecordsRequest {
                                 HIGH_WATERMARK => partition.log().high_watermark(),
                                 offset => offset,
                             };
-                            pending.push(Pending { at: (topic_at, at), partition, start });
+                            pending.push(Pending { at: (topic_at, at), partition, start, has_moved: false });
                             // Replaced by the result of the deletion.
                             ResponseError::UnknownServerError
                         }
@@ -83,7 +87,7 @@ fn check_writable(ctx: &Context<'_>, topic: &str) -> Result<(), ResponseError> {
     if is_mirror { Err(ResponseError::PolicyViolation) } else { Ok(()) }
 }
 
-/// Deletes the records on this broker, and then waits at most `within` for the ISR.
+/// Deletes the records on this broker, and then waits at most `within` for the other replicas.
 async fn delete_all(
     broker: Arc<Broker>,
     requested: Vec<Pending>,
@@ -93,17 +97,19 @@ async fn delete_all(
     let requested = commit_heads(&broker, requested, &mut response).await;
     let mut pending = Vec::with_capacity(requested.len());
     for one in requested {
+        let has_moved = one.start > one.partition.log().log_start_offset();
         let deleted = one.partition.on_disk_thread(|| delete(&one.partition, one.start)).await;
         let result = result_of(&one, &mut response);
         match deleted {
             Ok(start) => {
                 (result.low_watermark, result.error_code) = (start, 0);
-                pending.push(Pending { start, ..one });
+                pending.push(Pending { has_moved, ..one });
             }
             Err(error) => result.error_code = error.code(),
         }
     }
-    if tokio::time::timeout(within, settle_all(broker.topics.view(), &mut pending, &mut response)).await.is_err() {
+    let mut pending = sync_all(pending, &mut response, within).await;
+    if tokio::time::timeout(within, settle_all(&broker, &mut pending, &mut response)).await.is_err() {
         for pending in &pending {
             result_of(pending, &mut response).error_code = ResponseError::RequestTimedOut.code();
         }
@@ -167,24 +173,49 @@ fn check(partition: &Partition, offset: i64) -> Result<(), ResponseError> {
 fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
     check(partition, offset)?;
     let log = partition.log();
-    let before = log.log_start_offset();
     let start = log.delete_records_before(offset).map_err(|error| errors::delete_records(&error).error)?;
     // A reader below the new start must learn that it is out of range, and followers that they have to delete too.
     partition.wake_fetches();
-    if start > before {
-        log.sync_log_start().map_err(|error| errors::delete_records(&error.into()).error)?;
-    }
     Ok(start)
 }
 
+/// Syncs the log start offsets, after all deletions have freed their disk space. Returns the partitions that have not failed.
+async fn sync_all(deleted: Vec<Pending>, response: &mut DeleteRecordsResponse, within: Duration) -> Vec<Pending> {
+    let mut retries = FULL_DISK_RETRIES.min(within.as_millis() / LOOK_AGAIN.as_millis());
+    let mut synced = Vec::with_capacity(deleted.len());
+    for one in deleted {
+        let result = loop {
+            match one.partition.on_disk_thread(|| one.partition.log().sync_log_start()).await {
+                Err(error) if error.is_full_disk() && retries > 0 => retries -= 1,
+                result => break result,
+            }
+            tokio::time::sleep(LOOK_AGAIN).await;
+        };
+        let Err(error) = result else {
+            synced.push(one);
+            continue;
+        };
+        if one.has_moved && error.is_full_disk() {
+            tracing::warn!(
+                topic = %one.partition.topic(), partition = one.partition.index(), offset = one.start, %error,
+                "DeleteRecords is not durable: the disk is full, so a crash could make the records readable again; \
+                 delete at least one whole segment or free other disk space, and retry"
+            );
+        }
+        let result = result_of(&one, response);
+        (result.low_watermark, result.error_code) = (NO_WATERMARK, errors::delete_records(&error.into()).error.code());
+    }
+    synced
+}
+
 /// Returns once nothing is pending any more.
-async fn settle_all(view: &View, pending: &mut Vec<Pending>, response: &mut DeleteRecordsResponse) {
+async fn settle_all(broker: &Broker, pending: &mut Vec<Pending>, response: &mut DeleteRecordsResponse) {
     loop {
-        let told = view.log_starts.notified();
+        let told = broker.topics.view().log_starts.notified();
         tokio::pin!(told);
         // Before the look, so that nothing after it is missed.
         told.as_mut().enable();
-        pending.retain(|pending| !settle(pending, response));
+        pending.retain(|pending| !settle(broker, pending, response));
         if pending.is_empty() {
             return;
         }
@@ -192,8 +223,8 @@ async fn settle_all(view: &View, pending: &mut Vec<Pending>, response: &mut Dele
     }
 }
 
-/// Whether all replicas in sync have followed, or it is known that this broker will not see it.
-fn settle(pending: &Pending, response: &mut DeleteRecordsResponse) -> bool {
+/// Whether all electable replicas have followed, or it is known that this request will not see it.
+fn settle(broker: &Broker, pending: &Pending, response: &mut DeleteRecordsResponse) -> bool {
     let result = result_of(pending, response);
     if pending.partition.log().is_deleted() {
         (result.low_watermark, result.error_code) = (NO_WATERMARK, ResponseError::UnknownTopicOrPartition.code());
@@ -201,12 +232,45 @@ fn settle(pending: &Pending, response: &mut DeleteRecordsResponse) -> bool {
     }
     match pending.partition.low_watermark() {
         Ok(low_watermark) if low_watermark < pending.start => return false,
-        Ok(low_watermark) => result.low_watermark = low_watermark,
+        Ok(low_watermark) => match offline_holders(broker, pending) {
+            None => return false,
+            Some(replicas) if replicas.is_empty() => result.low_watermark = low_watermark,
+            Some(replicas) => {
+                if pending.has_moved {
+                    tracing::warn!(
+                        topic = %pending.partition.topic(), partition = pending.partition.index(), offset = pending.start,
+                        "DeleteRecords is incomplete: the offline brokers {replicas:?} are eligible leaders (ELR), and \
+                         would serve the records if elected; start them, or restore min.insync.replicas with other replicas"
+                    );
+                }
+                (result.low_watermark, result.error_code) =
+                    (NO_WATERMARK, ResponseError::NotEnoughReplicasAfterAppend.code());
+            }
+        },
         Err(error) => {
             (result.low_watermark, result.error_code) = (NO_WATERMARK, errors::not_served(&error).code());
         }
     }
     true
+}
+
+/// The offline replicas in the ELR that may still have the records. `None` while another electable replica has yet to follow,
+/// or the metadata is behind the leader's ISR.
+fn offline_holders(broker: &Broker, pending: &Pending) -> Option<Vec<i32>> {
+    let (partition, image) = (&pending.partition, broker.topics.image());
+    if image.tiered.head(partition.topic_id(), partition.index()).is_some_and(|head| head.log_start >= pending.start) {
+        return Some(Vec::new()); // every leader applies the start of the head
+    }
+    let state = image.topic_by_id(partition.topic_id())?.partitions.get(usize::try_from(partition.index()).ok()?)?;
+    if partition.with_leader(|leader| leader.partition_epoch() > state.partition_epoch) == Some(true) {
+        return None;
+    }
+    let reported = |id: i32| partition.with_leader(|leader| leader.log_start_of(id)).flatten().unwrap_or(0).max(0);
+    let brokers = broker.topics.view().brokers();
+    let is_offline = |id: i32| state.elr().contains(&id) && !brokers.get(&id).is_some_and(|other| other.is_active);
+    let electable = state.isr.iter().chain(state.elr()).copied();
+    let holders = electable.filter(|id| *id != broker.node_id() && reported(*id) < pending.start);
+    holders.map(|id| is_offline(id).then_some(id)).collect()
 }
 
 fn result_of<'a>(pending: &Pending, response: &'a mut DeleteRecordsResponse) -> &'a mut DeleteRecordsPartitionResult {

@@ -452,6 +452,14 @@ impl Leader {
         deleted
     }
 
+    /// Precedes a fetch of follower `id`, when this log starts at `own`. An earlier leader may have acknowledged a deletion up
+    /// to there, so a follower that is new to this leader must have followed it before it joins the ISR.
+    pub(super) fn inherit_deletions(&mut self, id: i32, own: i64) {
+        if own < self.deleted || self.followers.iter().any(|follower| follower.id == id && follower.end.is_none()) {
+            self.deleted = own;
+        }
+    }
+
     /// The offset below which every assigned replica has the log; 0 until each has fetched in this leader epoch.
     pub(crate) fn replicated_offset(&self) -> i64 {
         self.followers.iter().map(|follower| follower.end.unwrap_or(0)).min().unwrap_or(i64::MAX)

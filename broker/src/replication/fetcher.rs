@@ -18,6 +18,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use uuid::Uuid;
 
 use super::assigned::{Assigned, DirId, dir_of};
+use super::log_starts::LogStarts;
 use super::progress::Progress;
 use super::replicas::{FIRST_PAUSE, Pause, Replica, Replicas};
 use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult, Truncation};
@@ -70,6 +71,7 @@ pub(super) struct Fetcher {
     /// The append jobs that a round has stopped waiting for, by log directory. Each directory has at most one.
     late_jobs: Vec<(DirId, AbortHandle)>,
     truncation_permits: Arc<Semaphore>,
+    log_starts: LogStarts,
     /// Some partition is out of the session and waits for something that sends no notice.
     has_deferred: bool,
     pause: Pause,
@@ -110,6 +112,7 @@ impl Fetcher {
             jobs: JoinSet::new(),
             late_jobs: Vec::new(),
             truncation_permits: Arc::new(Semaphore::new(TRUNCATIONS_MAX)),
+            log_starts: LogStarts::default(),
             has_deferred: false,
             pause: Pause::default(),
             jitter: rand::random(),
@@ -160,6 +163,7 @@ impl Fetcher {
         for (key, followed) in self.assigned.take_changes() {
             if followed.is_none() {
                 self.progress.forget(&key);
+                self.log_starts.forget(&key);
             }
             if let Some(followed) = &followed {
                 // A move before this assignment has notified another fetcher.
@@ -190,6 +194,9 @@ impl Fetcher {
     async fn update_session(&mut self) {
         self.has_deferred = false;
         let now = self.broker.clock.monotonic();
+        for key in self.log_starts.take_ended(now) {
+            self.replicas.mark_stale(key);
+        }
         let (mut unsynced, mut slow) = (Vec::new(), Vec::new());
         for key in self.replicas.take_stale(now) {
             match self.check(key, now) {
@@ -204,6 +211,7 @@ impl Fetcher {
                 self.sync(logs, timeout).await;
             }
         }
+        self.log_starts.start_if_due(now);
     }
 
     async fn sync(&mut self, logs: Vec<(Key, Arc<Partition>)>, timeout: Duration) {
@@ -230,7 +238,7 @@ impl Fetcher {
             self.session.remove(&key);
             return None;
         };
-        let followed = replica.followed.clone();
+        let (followed, is_accepted) = (replica.followed.clone(), replica.is_accepted);
         let is_throttled = is_throttled(&self.broker, &key, replica);
         if !followed.turn.has_come() {
             self.defer(key);
@@ -248,6 +256,15 @@ impl Fetcher {
         let max_bytes = |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers));
         match round::position(&followed, max_bytes) {
             Position::Synced(params) => {
+                let start = followed.partition.log().log_start_offset();
+                if params.log_start_offset < start {
+                    self.log_starts.request_sync(key, followed.partition.clone());
+                    // A new leader must recognize an empty log, which it does by the reported start.
+                    if start >= params.fetch_offset && !is_accepted {
+                        self.defer(key);
+                        return None;
+                    }
+                }
                 self.session.set(key, params);
                 self.replicas.get(&key)?.has_slow_sync = false;
             }
@@ -270,6 +287,7 @@ impl Fetcher {
             self.replicas.next_pause_end().map(|end| end.saturating_sub(now)),
             self.has_deferred.then_some(FIRST_PAUSE),
             (!self.jobs.is_empty()).then_some(JOB_POLL),
+            self.log_starts.next_check(now),
         ];
         let configured = Duration::from_millis(self.broker.config().replica_fetch_wait_max_ms);
         limits.into_iter().flatten().fold(configured, Duration::min)
@@ -499,6 +517,7 @@ impl Fetcher {
                     self.throttle.spend(bytes);
                 }
                 (replica.pause, replica.caught_up) = (Pause::default(), lag == 0);
+                replica.is_accepted = true;
                 self.progress.note(&followed.partition, lag, now);
             }
             // The next check adds it again, so the next request names it even at the same offset.

@@ -38,6 +38,8 @@ pub(super) struct Replica {
     pub(super) caught_up: bool,
     /// A round has stopped waiting for its sync. Later rounds do not wait for that sync either.
     pub(super) has_slow_sync: bool,
+    /// The leader has accepted a fetch since the partition was assigned.
+    pub(super) is_accepted: bool,
     pub(super) pause: Pause,
 }
 
@@ -75,7 +77,7 @@ impl Replicas {
             let caught_up = before.as_ref().is_some_and(|before| before.caught_up);
             let pause = before.filter(|before| before.followed.epoch == followed.epoch).map(|before| before.pause);
             let (followed, pause) = (Arc::new(followed), pause.unwrap_or_default());
-            self.all.insert(key, Replica { followed, caught_up, has_slow_sync: false, pause });
+            self.all.insert(key, Replica { followed, caught_up, has_slow_sync: false, is_accepted: false, pause });
         }
         self.stale.insert(key);
     }

@@ -153,7 +153,7 @@ fn ask(log: &Log, epoch: i32, max_bytes: i32) -> Params {
     let (start, end) = (log.log_start_offset(), log.log_end_offset());
     Params {
         fetch_offset: end,
-        log_start_offset: start,
+        log_start_offset: log.durable_log_start(),
         max_bytes,
         current_leader_epoch: epoch,
         // Of the last record; a log without records parts from none.

@@ -243,6 +243,7 @@ impl Shared {
     fn write_checkpoints(&self) -> Result<(), StorageError> {
         let (mut recovery_points, mut high_watermarks, mut starts) =
             <(OffsetLines, OffsetLines, OffsetLines)>::default();
+        let mut moved_starts = Vec::new();
         for ((topic, partition), log) in self.logs.lock().iter() {
             let flushed = log.flushed_offset();
             recovery_points.push(topic, *partition, flushed);
@@ -252,13 +253,20 @@ impl Shared {
             if start > 0 {
                 starts.push(topic, *partition, start);
             }
+            if log.checkpointed_start.fetch_min(start, Ordering::AcqRel) < start {
+                moved_starts.push((Arc::clone(log), start));
+            }
         }
         let root = self.disk.root();
         for (name, lines) in [(RECOVERY_POINT, recovery_points), (HIGH_WATERMARK, high_watermarks), (LOG_START, starts)]
         {
             self.disk.replace_file(&root.join(name), &lines.finish())?;
         }
-        self.disk.sync_dir(root)
+        self.disk.sync_dir(root)?;
+        for (log, start) in moved_starts {
+            log.checkpointed_start.store(start, Ordering::Release);
+        }
+        Ok(())
     }
 }
 

@@ -1,6 +1,7 @@
-//! Keeps the [file of the log start offset](crate::log_start) up to date.
+//! Keeps the [file of the log start offset](crate::log_start) up to date, and tracks which start is durable.
 
 use std::io::IoSlice;
+use std::sync::atomic::Ordering;
 
 use super::Log;
 use crate::disk::unless_full;
@@ -8,29 +9,51 @@ use crate::error::StorageError;
 use crate::log_start::{LOG_START_FILE, encode_log_start};
 
 impl Log {
+    /// Records below this offset stay deleted after a power failure. It reaches the log start offset with the next checkpoint
+    /// or [`Log::sync_log_start`]. Internal.
+    #[doc(hidden)]
+    pub fn durable_log_start(&self) -> i64 {
+        let stored = self.checkpointed_start.load(Ordering::Acquire).max(self.synced_start.load(Ordering::Acquire));
+        stored.min(self.log_start_offset())
+    }
+
     /// Makes the result of [`Log::delete_records_before`] survive a power failure. Internal.
+    ///
+    /// # Errors
+    /// A full disk fails it if the start is within a segment, and removing the deleted segments frees no block for it.
     #[doc(hidden)]
     pub fn sync_log_start(&self) -> Result<(), StorageError> {
         let _flushing = self.flush_lock.lock();
+        let start = self.log_start_offset();
+        if self.durable_log_start() >= start {
+            return Ok(());
+        }
         self.check_writable()?;
+        if !unless_full(self.write_start_file())? {
+            self.disk.empty_trash(None);
+            self.write_start_file()?;
+        }
         self.disk.sync_path(&self.path.join(LOG_START_FILE))?;
-        self.disk.sync_dir(&self.path)
+        self.disk.sync_dir(&self.path)?;
+        self.synced_start.store(start, Ordering::Release);
+        Ok(())
     }
 
-    /// Stores a start that the first segment's name does not show, without a sync. The caller holds the flush lock.
+    /// Stores a start that neither the first segment's name nor the head of a tiered partition shows, without a sync. The caller
+    /// holds the flush lock.
     pub(super) fn write_start_file(&self) -> Result<(), StorageError> {
         let (start, path) = (self.log_start_offset(), self.path.join(LOG_START_FILE));
         if start > self.segments.load()[0].base() && !self.has_remote_part() {
             // In place, so that a power failure leaves the previous start or this one.
-            let (file, bytes) = (self.disk.open_data(&path, !self.disk.exists(&path)?), encode_log_start(start));
-            // A deletion must succeed on a full disk, because it frees space.
-            unless_full(file.and_then(|file| file.write_all_at(&self.disk, &mut [IoSlice::new(&bytes)], 0)))?;
+            let file = self.disk.open_data(&path, !self.disk.exists(&path)?)?;
+            file.write_all_at(&self.disk, &mut [IoSlice::new(&encode_log_start(start))], 0)?;
         }
         Ok(())
     }
 
     /// Precedes a restart of the log, which may lower its start.
     pub(super) fn remove_start_file(&self) -> Result<(), StorageError> {
+        self.synced_start.store(0, Ordering::Release);
         self.disk.remove_file(&self.path.join(LOG_START_FILE))
     }
 }

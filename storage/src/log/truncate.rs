@@ -16,7 +16,7 @@ use super::discard::tail_part;
 use super::rollback::producers_at;
 use super::{Log, Writer};
 use crate::discard::{Part, Permit, Reason, Records};
-use crate::disk::DataFile;
+use crate::disk::{DataFile, unless_full};
 use crate::epochs::Epochs;
 use crate::error::{DeleteRecordsError, StorageError};
 use crate::index::{AbortedTxn, OffsetIndex, TimeIndex};
@@ -100,7 +100,8 @@ impl Log {
         for segment in gone {
             segment.remove(delay_ms)?;
         }
-        self.write_start_file()?;
+        // A deletion must succeed on a full disk, because it frees space.
+        unless_full(self.write_start_file())?;
         Ok(wanted)
     }
 

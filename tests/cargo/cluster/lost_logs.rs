@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, write_partition_values};
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::messages::{BrokerId, ListOffsetsRequest};
 use jackdaw_test_support::{Cluster, ClusterOptions, requests};
@@ -221,4 +222,86 @@ fn eligible_log_replaces_only_an_uncommitted_tail_and_deletes_nothing_for_an_emp
     assert!(!succeeds(0, 14, 14, 0), "[DATA_LOSS] a committed tail would be replaced");
     assert!(succeeds(5, 5, 5, -1));
     assert!(!cluster.data_dir(follower).join("orders-0/log-start.tmp").exists(), "[DATA_LOSS] the log start has moved");
+}
+
+const TRIM: [&str; 6] = ["topic", "trim", "orders", "--offset", "5", "--yes"];
+
+#[test]
+fn deleted_records_stay_deleted_when_a_follower_loses_its_unsynced_file() {
+    let mut cluster = cluster_after_a_crash();
+    for id in [2, 3] {
+        cluster.configure(id, "replica.high.watermark.checkpoint.interval.ms", 3_600_000);
+        cluster.start_node(id);
+    }
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster.wait_for("the deletion", |cluster| cluster.try_jackdaw(&TRIM).ok());
+    let follower = if cluster.leader("orders", 0) == 2 { 3 } else { 2 };
+    cluster.kill_all(&[2, 3]);
+    fs::remove_file(cluster.data_dir(follower).join("orders-0/log-start.tmp")).unwrap();
+    cluster.start_node(follower);
+    cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(follower, "orders", 0));
+    assert_eq!(requests::texts(&mut cluster.client(follower), "orders", 0), expected(COUNT)[5..]);
+}
+
+#[test]
+fn deletion_is_not_acknowledged_while_an_eligible_replica_is_offline() {
+    let mut cluster = cluster_after_a_crash();
+    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster.produce("orders", 0, &Producer::new(&cluster).batch(0, 1));
+    let leader = cluster.leader("orders", 0);
+    let follower = if leader == 2 { 3 } else { 2 };
+    cluster.stop(follower);
+    for _attempt in 0..2 {
+        let error = cluster.try_jackdaw(&TRIM).unwrap_err();
+        assert!(error.contains("an offline replica"), "{error}");
+    }
+    assert_eq!(requests::texts(&mut cluster.client(leader), "orders", 0)[0], expected(COUNT)[5]);
+    cluster.start_node(follower);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster.jackdaw(&TRIM);
+    assert_eq!(cluster.said(leader).matches("DeleteRecords is incomplete").count(), 1);
+}
+
+#[test]
+fn segment_that_was_lost_before_it_was_listed_is_reported_once() {
+    let mut cluster = Cluster::start(1);
+    // The topic, its cleanup policy, the files that its second segment loses, and the number of warnings.
+    let cases: [(&str, &str, &[&str], usize); 4] = [
+        ("intact", "delete", &[], 0),
+        ("lost", "delete", &["log", "index", "timeindex"], 1),
+        ("compacted", "compact", &["log", "index", "timeindex"], 0),
+        ("orphaned", "compact", &["log"], 1),
+    ];
+    for (topic, policy, ..) in cases {
+        cluster.create_topic(
+            topic,
+            1,
+            1,
+            &[("segment.bytes", "1048576"), ("cleanup.policy", policy), ("min.compaction.lag.ms", "3600000")],
+        );
+        for _ in 0..7 {
+            cluster.produce(topic, 0, &Batch::of([vec![0_u8; 400_000]]).key("key"));
+        }
+    }
+    cluster.stop(1);
+    for (topic, _, lost, _) in cases {
+        let partition = cluster.data_dir(1).join(format!("{topic}-0"));
+        fs::remove_file(partition.join("segment-list.tmp")).unwrap();
+        lost.iter().for_each(|suffix| fs::remove_file(partition.join(format!("{:020}.{suffix}", 2))).unwrap());
+    }
+    fs::write(cluster.data_dir(1).join("cleaner-offset-checkpoint"), "0\n2\ncompacted 0 4\norphaned 0 4\n").unwrap();
+    cluster.start_node(1);
+    cluster.produce("lost", 0, &Producer::new(&cluster).batch(0, 1));
+    cluster.stop(1);
+    let first_output = cluster.said(1);
+    cluster.start_node(1);
+    cluster.stop(1);
+    let output = first_output + &cluster.said(1);
+    for (topic, .., count) in cases {
+        let is_warning = |line: &&str| line.contains("a segment may be lost") && line.contains(&format!("/{topic}-0"));
+        let warnings: Vec<_> = output.lines().filter(is_warning).collect();
+        assert_eq!(warnings.len(), count, "{topic}: {output}");
+        assert!(warnings.iter().all(|line| line.contains("offsets 2 to 3, so")), "{output}");
+    }
 }

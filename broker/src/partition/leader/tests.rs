@@ -479,3 +479,15 @@ fn the_stall_time_is_a_setting() {
     fetch(&mut leader, 2, 120, 120, 2);
     assert_eq!(look(&mut leader, 2000, 9000, 100).unwrap().0, 7000);
 }
+
+#[test]
+fn follower_joins_only_after_the_deletions_of_earlier_leaders() {
+    let mut leader = leader(&[1, 2]);
+    fetch(&mut leader, 2, 120, 120, 1);
+    // Retention moves the leader's start meanwhile, which the follower need not reach.
+    for (own, log_start, joins) in [(50, 0, false), (60, 50, true)] {
+        leader.inherit_deletions(3, own);
+        leader.fetched(3, 30, 120, log_start, 120, at(1)).unwrap();
+        assert_eq!(leader.propose(&around(1, 120, 120)).is_some(), joins);
+    }
+}

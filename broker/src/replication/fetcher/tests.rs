@@ -356,3 +356,25 @@ async fn records_of_a_later_leader_epoch_than_the_request_are_discarded() {
         assert_eq!(own.partition.log().log_end_offset(), end);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_start_is_reported_once_it_is_durable_and_fetching_continues_meanwhile() {
+    let settings = [("replica.high.watermark.checkpoint.interval.ms", "3600000")];
+    let (broker, key, own) = broker_and_topic(&settings, &[]).await;
+    let mut fetcher = fetcher_of(&broker, [(key, own.clone())]);
+    fetcher.take(one_record(key.0)).await;
+    fetcher.prepare().await;
+    // Without a session, every request names the partition.
+    fetcher.session.forget();
+    own.partition.log().set_high_watermark(1);
+    own.partition.log().delete_records_before(1).unwrap();
+    fetcher.replicas.mark_stale(key);
+    assert_eq!(fetcher.prepare().await.partitions[0].1.log_start_offset, 0);
+    let reported = async {
+        while fetcher.prepare().await.partitions[0].1.log_start_offset == 0 {
+            fetcher.rest(Some(FIRST_PAUSE)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(20), reported).await.unwrap();
+    assert_eq!(own.partition.log().durable_log_start(), 1);
+}

@@ -50,9 +50,23 @@ pub(super) async fn trim(client: &Client, args: &TrimArgs, report: &mut Report) 
     let trimmed = |(&partition, &after): (&i32, &i64)| {
         let before = bounds.starts.get(&partition).copied().unwrap_or(after);
         let result = if args.dry_run { "would delete" } else { "deleted" };
-        (after > before).then_some(Trimmed { topic: &args.name, partition, before, after, result })
+        (after > 0).then_some(Trimmed { topic: &args.name, partition, before, after, result })
     };
-    let due: Vec<Trimmed<'_>> = places.iter().filter_map(trimmed).collect();
+    let (due, earlier): (Vec<_>, Vec<_>) = places.iter().filter_map(trimmed).partition(|it| it.after > it.before);
+    if !args.dry_run {
+        // An earlier run may have deleted records on the leader only. Repeating its request deletes no more, and reports that.
+        let mut by_leader: BTreeMap<i32, Vec<&Trimmed<'_>>> = BTreeMap::new();
+        for it in earlier.iter().filter(|it| bounds.starts.contains_key(&it.partition)) {
+            if let Ok(leader) = topic.leader(it.partition) {
+                by_leader.entry(leader).or_default().push(it);
+            }
+        }
+        for (leader, earlier) in by_leader {
+            if let Err(error) = delete(client, leader, &earlier, report).await {
+                report.failed(&error);
+            }
+        }
+    }
     if due.is_empty() {
         return report.say(format!("topic {} has no records before that position", args.name));
     }
@@ -100,9 +114,13 @@ async fn delete(client: &Client, leader: i32, due: &[&Trimmed<'_>], report: &mut
     let mut deleted = 0;
     for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
         let Some(it) = due.iter().find(|it| it.partition == result.partition_index) else { continue };
-        let why = (result.error_code == ResponseError::PolicyViolation.code()).then_some(
+        let incomplete = why_incomplete(result.error_code);
+        if it.after <= it.before && incomplete.is_none() {
+            continue;
+        }
+        let why = incomplete.or((result.error_code == ResponseError::PolicyViolation.code()).then_some(
             "its cleanup.policy does not include delete, so only compaction removes records, or it is a mirror topic",
-        );
+        ));
         match ClientError::check(format!("{}[{}]", it.topic, it.partition), result.error_code, why) {
             Ok(()) => {
                 deleted += it.after - it.before;
@@ -112,4 +130,19 @@ async fn delete(client: &Client, leader: i32, due: &[&Trimmed<'_>], report: &mut
         }
     }
     Ok(deleted)
+}
+
+/// Explains an error after which the leader may have deleted the records, although they can still become readable again.
+fn why_incomplete(code: i16) -> Option<&'static str> {
+    match ResponseError::try_from_code(code)? {
+        ResponseError::NotEnoughReplicasAfterAppend => Some(
+            "the leader has deleted the records, but an offline replica that can become the leader may still have them; \
+             start its broker, and retry",
+        ),
+        ResponseError::KafkaStorageError => {
+            Some("the leader cannot store the deletion; check its disk with `jackdaw log-dir list`, and retry")
+        }
+        ResponseError::RequestTimedOut => Some("a replica or the controller has not confirmed the deletion yet; retry"),
+        _ => None,
+    }
 }

@@ -1,0 +1,90 @@
+//! A log start offset counts as durable only if it survives a power failure.
+
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::Arc;
+
+use jackdaw_storage::{Log, LogConfig, Operation};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+
+use crate::support::faulty::Faulty;
+use crate::support::*;
+
+/// The base offset of the second segment that [`fill`] writes.
+const SECOND: i64 = 13;
+
+fn fill(log: &Log) {
+    while log.segment_count() < 4 {
+        append(log, &batch(&["record"])).unwrap();
+    }
+    log.set_high_watermark(log.log_end_offset());
+    log.flush().unwrap();
+}
+
+#[test]
+fn durable_start_survives_a_power_failure_even_on_a_full_disk() {
+    let temp = fast_temp();
+    let disk = Arc::new(Faulty::new(temp.path()));
+    let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+    let log = create(&dir, &tiny());
+    fill(&log);
+    let assert_durable = |start: i64| {
+        assert_eq!(log.durable_log_start(), start);
+        for seed in 0..8 {
+            let after = fast_temp();
+            disk.materialize(after.path(), &mut StdRng::seed_from_u64(seed));
+            assert!(only_log(&open(after.path(), &tiny())).log_start_offset() >= start);
+        }
+    };
+    log.delete_records_before(2).unwrap();
+    assert_durable(0);
+    dir.checkpoint().unwrap();
+    assert_durable(2);
+
+    disk.set_room(Some(0));
+    log.delete_records_before(SECOND).unwrap();
+    log.sync_log_start().unwrap();
+    assert_durable(SECOND);
+    log.delete_records_before(SECOND + 1).unwrap();
+    assert!(log.sync_log_start().unwrap_err().is_full_disk());
+    assert!(dir.checkpoint().is_err());
+    assert_durable(SECOND);
+    disk.set_room(None);
+    log.sync_log_start().unwrap();
+    assert_durable(SECOND + 1);
+}
+
+#[test]
+fn deleted_segments_free_the_space_for_the_start() {
+    let temp = fast_temp();
+    let full_until_removal = |_: Operation, path: &Path| {
+        let is_full = path.ends_with("log-start.tmp") && path.with_file_name(format!("{:020}.log.deleted", 0)).exists();
+        if is_full { Err(std::io::Error::from(ErrorKind::StorageFull)) } else { Ok(()) }
+    };
+    let mut config: LogConfig = tiny();
+    config.file_delete_delay_ms = 60_000;
+    let dir = open_with(temp.path(), &config, |options| options.faults = Some(Arc::new(full_until_removal)));
+    let log = create(&dir, &config);
+    fill(&log);
+    log.delete_records_before(SECOND + 1).unwrap();
+    assert!(!partition_path(temp.path()).join("log-start.tmp").exists());
+    log.sync_log_start().unwrap();
+    drop(dir);
+    assert_eq!(only_log(&open(temp.path(), &config)).log_start_offset(), SECOND + 1);
+}
+
+#[test]
+fn restart_at_a_lower_offset_lowers_the_durable_start() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    let log = create(&dir, &tiny());
+    fill(&log);
+    log.delete_records_before(20).unwrap();
+    log.sync_log_start().unwrap();
+    dir.checkpoint().unwrap();
+    log.restart_at(3, 3).unwrap();
+    fill(&log);
+    log.delete_records_before(5).unwrap();
+    assert_eq!(log.durable_log_start(), 3);
+}
