@@ -30,7 +30,7 @@ use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{growth, join, lifecycle, log_elections, log_reports, members};
+use crate::control_plane::{crash_check, growth, join, lifecycle, log_elections, log_reports, members};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::health::Phase;
@@ -438,9 +438,10 @@ impl Running {
         tasks.extend(bound.into_iter().map(|bound| spawn::task(serve(bound, broker.clone()))));
         if broker.cluster.roles().broker {
             let checked = broker.clone();
-            let report = self.liveness.spawn(async move { lifecycle::report_incomplete_replicas(&checked).await });
+            let report = self.liveness.spawn(async move { crash_check::run(&checked).await });
             report.await.map_err(std::io::Error::other)??;
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
+            tasks.push(spawn::task(crash_check::suspensions::run(broker.clone())));
         }
         monitor.enter(Phase::Serving);
         Ok(())

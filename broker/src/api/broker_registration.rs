@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::awaits_recovery;
-use jackdaw_broker_core::controller::registration::successors::Successor;
+use jackdaw_broker_core::controller::registration::successors::{Successor, resumptions, suspensions, transfers};
 use jackdaw_broker_core::controller::registration::{Application, Extras};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
@@ -17,7 +17,10 @@ use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationRe
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
+use crate::broker::Broker;
+use crate::control_plane::crash_check::suspensions::{RESUME_TAG, SUSPEND_TAG};
 use crate::control_plane::members;
+use crate::topics::ChangeError;
 
 /// What our own field of a request may have.
 const EXTRAS_MAX: usize = 1 << 20;
@@ -33,8 +36,8 @@ impl Handler for BrokerRegistrationRequest {
         let suspects = self.unknown_tagged_fields.get(&SUSPECTS_TAG).map_or_else(Vec::new, read_partitions);
         let result = ctx.broker.blocking(|| {
             let granted = members::register_with_suspects(ctx.broker, &wish, &suspects, connection)?;
-            if let (Ok(epoch), Some(reported)) = (&granted, self.unknown_tagged_fields.get(&SUCCESSORS_TAG)) {
-                members::transfer_eligibility(ctx.broker, (wish.broker, *epoch), &successors(reported))?;
+            if let Ok(epoch) = &granted {
+                apply_crash_check(ctx.broker, &self, *epoch)?;
             }
             Ok(granted)
         });
@@ -54,6 +57,41 @@ impl Handler for BrokerRegistrationRequest {
         let refused = response.with_error_code(failure.error.code()).with_broker_epoch(-1);
         Reply::Now(refused.with_unknown_tagged_field(REGISTRATION_TAG, why))
     }
+}
+
+fn apply_crash_check(broker: &Broker, request: &BrokerRegistrationRequest, epoch: i64) -> Result<(), ChangeError> {
+    let (from, tags) = (request.broker_id.0, &request.unknown_tagged_fields);
+    if let Some(reported) = tags.get(&SUCCESSORS_TAG).map(successors) {
+        let message = "replicas with longer logs replace a crashed broker in the ELR";
+        members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
+            transfers(image, from, &reported, defaults)
+        })?;
+    }
+    if let Some(reported) = tags.get(&SUSPEND_TAG).map(read_partitions) {
+        let message = "a crashed broker leaves the ELR until another replica confirms its logs";
+        members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
+            suspensions(image, from, &reported, defaults)
+        })?;
+    }
+    if let Some(reported) = tags.get(&RESUME_TAG).map(resumed) {
+        let message = "the logs of a crashed broker were compared, and the best replicas join the ELR";
+        members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
+            resumptions(image, &reported, defaults)
+        })?;
+    }
+    Ok(())
+}
+
+fn resumed(reported: &Bytes) -> Vec<(Successor, i32)> {
+    let entries = read_partition_values(reported).into_iter();
+    entries
+        .filter_map(|(partition, [broker, broker_epoch, partition_epoch])| {
+            Some((
+                Successor { partition, broker: broker.try_into().ok()?, broker_epoch },
+                partition_epoch.try_into().ok()?,
+            ))
+        })
+        .collect()
 }
 
 fn successors(reported: &Bytes) -> Vec<Successor> {

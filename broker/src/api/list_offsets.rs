@@ -116,8 +116,7 @@ impl Handler for ListOffsetsRequest {
         if let Some(requested) = self.unknown_tagged_fields.get(&LONGER_LOGS_TAG)
             && ctx.check_cluster(Operation::ClusterAction).is_ok()
         {
-            let longer = ctx.broker.blocking(|| longer_logs(ctx.broker, requested));
-            return Reply::Now(ListOffsetsResponse::default().with_unknown_tagged_field(LONGER_LOGS_TAG, longer));
+            return Reply::Now(ctx.broker.blocking(|| longer_logs(ctx.broker, requested)));
         }
         let visible = match (self.replica_id.0, self.isolation_level) {
             (CONSUMER, READ_COMMITTED) => Visible::Stable,

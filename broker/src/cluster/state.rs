@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::Liveness;
-use jackdaw_broker_core::controller::log_election::LogElections;
+use jackdaw_broker_core::controller::log_election::{LogElections, PartitionId};
+use jackdaw_broker_core::controller::registration::successors::Suspension;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{Notify, watch};
 
@@ -30,6 +31,8 @@ pub struct Lifecycle {
     pub(crate) refused: watch::Sender<Option<Refused>>,
     /// Counts the heartbeats: not each can name every partition on a failed or full disk.
     pub(crate) turn: AtomicUsize,
+    /// The partitions whose ELR this broker has left after a crash, and may rejoin.
+    pub(crate) suspensions: Mutex<BTreeMap<PartitionId, Suspension>>,
 }
 
 impl Default for Lifecycle {
@@ -41,6 +44,7 @@ impl Default for Lifecycle {
             news: Notify::new(),
             refused: watch::Sender::new(None),
             turn: AtomicUsize::new(0),
+            suspensions: Mutex::default(),
         }
     }
 }

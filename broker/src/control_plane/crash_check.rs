@@ -5,27 +5,38 @@
 //! can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
 //!
 //! The check runs after the listeners are open and before the broker is unfenced, so brokers that start together can respond to
-//! each other. A broker that is down is awaited only briefly, because an ordinary crash loses nothing.
+//! each other. A broker that is down delays startup only briefly; the partitions that need it wait longer (`suspensions`).
 
 mod longer_logs;
+pub(crate) mod suspensions;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::log_election::PartitionId;
-use jackdaw_broker_core::controller::registration::successors::Successor;
+use jackdaw_broker_core::controller::registration::successors::{Successor, Suspension};
 use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
-use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_protocol::extensions::{COMMITTED_ENDS_TAG, read_longs, read_partitions, write_longs, write_partitions};
+use jackdaw_broker_core::metadata::election::{least, rules};
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::record::ElectionDefaults;
+use jackdaw_protocol::extensions::{
+    COMMITTED_ENDS_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, read_longs, read_partitions, write_longs, write_partition_values,
+    write_partitions,
+};
 use jackdaw_protocol::messages::ListOffsetsRequest;
 use jackdaw_storage::Log;
 
+use super::lifecycle::register_with;
 use crate::broker::Broker;
+use crate::cluster::state::Refused;
 use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
 
 pub(crate) use longer_logs::longer_logs;
+use longer_logs::{Comparison, Relation};
 
 /// How long a fenced broker that does not respond delays startup.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -41,15 +52,55 @@ pub(super) fn is_needed(image: &Image, node: i32, previous_epoch: i64) -> bool {
     previous_epoch < 0 && image.topics().any(|topic| topic.partitions.iter().any(|it| is_counted_on(it, node)))
 }
 
-/// The eligible replicas of this broker that should not lead.
-pub(super) struct Findings {
-    /// They lack committed records.
-    pub(super) incomplete: Vec<PartitionId>,
-    /// For those that may lack some.
-    pub(super) successors: Vec<Successor>,
+/// The result of the check for one replica.
+enum Verdict {
+    /// Another replica confirms it, or no eligible one is left to wait for.
+    Trusted,
+    /// It lacks committed records.
+    Incomplete,
+    /// It may lack some, which this replica has.
+    Succeeded(Successor),
+    /// It may lack some, which an eligible replica that is down would have.
+    Unconfirmed,
 }
 
-pub(super) async fn run(broker: &Broker) -> Findings {
+/// Runs the check if it is needed, and reports the results to the controller. Precedes the first heartbeat.
+///
+/// # Errors
+/// The controller rejects the broker's registration.
+pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
+    let previous_epoch = broker.flushers().iter().map(|flusher| flusher.dir().previous_broker_epoch()).min();
+    if !is_needed(&broker.topics.image(), broker.node_id(), previous_epoch.unwrap_or(-1)) {
+        return Ok(());
+    }
+    // A directory that was just added has no mark of a clean shutdown either.
+    let has_crashed = broker.flushers().iter().any(|it| !it.dir().is_fresh() && it.dir().previous_broker_epoch() < 0);
+    let eligible = eligible_replicas(broker).await;
+    let verdicts = verdicts(broker, &eligible).await;
+    let (image, mut incomplete, mut successors, mut unconfirmed) =
+        (broker.topics.image(), Vec::new(), Vec::new(), Vec::new());
+    for (id, verdict) in verdicts {
+        match verdict {
+            Verdict::Trusted => {}
+            Verdict::Unconfirmed if !has_crashed => {}
+            Verdict::Incomplete => incomplete.push(id),
+            Verdict::Succeeded(it) => successors.push((id, [i64::from(it.broker), it.broker_epoch])),
+            Verdict::Unconfirmed => unconfirmed.extend(
+                locate(broker, &image, id)
+                    .and_then(|(it, rules)| Some((id, Suspension::new(it, broker.node_id(), rules)?))),
+            ),
+        }
+    }
+    for report in incomplete.chunks(REPORTED_AT_ONCE) {
+        register_with(broker, SUSPECTS_TAG, write_partitions(report)).await?;
+    }
+    for report in successors.chunks(REPORTED_AT_ONCE) {
+        register_with(broker, SUCCESSORS_TAG, write_partition_values(report.iter().copied())).await?;
+    }
+    suspensions::suspend(broker, &unconfirmed).await
+}
+
+async fn eligible_replicas(broker: &Broker) -> Vec<PartitionId> {
     let (node, deadline) = (broker.node_id(), broker.clock.monotonic() + TIMEOUT);
     // The registration ends the eligibility of most replicas, and those need no check.
     while broker.topics.image().broker_of_epoch(node, broker.lifecycle.epoch()).is_none()
@@ -57,31 +108,82 @@ pub(super) async fn run(broker: &Broker) -> Findings {
     {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    let (image, mut by_broker) = (broker.topics.image(), BTreeMap::<i32, Vec<PartitionId>>::new());
+    let (image, mut eligible) = (broker.topics.image(), Vec::new());
     for topic in image.topics() {
-        for (index, partition) in (0..).zip(&topic.partitions).filter(|(_, it)| is_counted_on(it, node)) {
-            for other in partition.replicas.iter().filter(|replica| **replica != node) {
-                by_broker.entry(*other).or_default().push((topic.id, index));
-            }
+        let counted = (0..).zip(&topic.partitions).filter(|(_, it)| is_counted_on(it, node));
+        eligible.extend(counted.map(|(index, _)| (topic.id, index)));
+    }
+    eligible
+}
+
+/// Compares these replicas with all others. One whose log cannot be compared gets no verdict.
+async fn verdicts(broker: &Broker, partitions: &[PartitionId]) -> Vec<(PartitionId, Verdict)> {
+    let (image, mut by_broker) = (broker.topics.image(), BTreeMap::<i32, Vec<PartitionId>>::new());
+    for id in partitions {
+        let Some(partition) = partition_image(&image, *id) else { continue };
+        for other in partition.replicas.iter().filter(|replica| **replica != broker.node_id()) {
+            by_broker.entry(*other).or_default().push(*id);
         }
     }
-    let mut comparisons = Vec::new();
+    let mut requests = Vec::new();
     for (other, partitions) in &by_broker {
         for partitions in partitions.chunks(REPORTED_AT_ONCE) {
-            comparisons.push(async move {
+            requests.push(async move {
                 let incomplete = compare(broker, *other, partitions).await?;
-                Some((incomplete, longer_logs::candidates(broker, *other, partitions).await.unwrap_or_default()))
+                Some((incomplete, longer_logs::comparisons(broker, *other, partitions).await.unwrap_or_default()))
             });
         }
     }
-    let (mut incomplete, mut candidates) = (BTreeSet::new(), Vec::new());
-    for (partitions, longer) in join_all(comparisons).await.into_iter().flatten() {
+    let (mut incomplete, mut compared) = (BTreeSet::new(), BTreeMap::<PartitionId, Vec<Comparison>>::new());
+    for (partitions, comparisons) in join_all(requests).await.into_iter().flatten() {
         incomplete.extend(partitions);
-        candidates.extend(longer);
+        for comparison in comparisons {
+            compared.entry(comparison.replica.partition).or_default().push(comparison);
+        }
     }
-    let mut successors = longer_logs::best(&broker.topics.image(), candidates);
-    successors.retain(|partition, _| !incomplete.contains(partition));
-    Findings { incomplete: incomplete.into_iter().collect(), successors: successors.into_values().collect() }
+    let image = broker.topics.image();
+    let verdict_of = |&id: &PartitionId| {
+        if incomplete.contains(&id) {
+            return Some((id, Verdict::Incomplete));
+        }
+        let (partition, rules) = locate(broker, &image, id).filter(|_| longer_logs::is_comparable(broker, id))?;
+        Some((id, verdict(partition, rules, broker.node_id(), &compared.remove(&id).unwrap_or_default())))
+    };
+    partitions.iter().filter_map(verdict_of).collect()
+}
+
+/// Judges the replica of `node` by the `others` that have responded.
+fn verdict(partition: &PartitionImage, rules: ElectionDefaults, node: i32, others: &[Comparison]) -> Verdict {
+    // A committed tail would be on a second replica.
+    let is_tail_uncommitted = rules.min_insync_replicas > 1
+        && others.len() + 1 == partition.replicas.len()
+        && others.iter().all(|it| matches!(it.relation, Relation::Replaces | Relation::Behind | Relation::Level));
+    let can_succeed = |it: &&Comparison| {
+        it.relation == Relation::Continues || (it.relation == Relation::Replaces && is_tail_uncommitted)
+    };
+    // An eligible one comes first, because a later epoch alone does not show that a log has every committed record.
+    let rank = |it: &&Comparison| (is_counted_on(partition, it.replica.broker), it.last_epoch, it.end);
+    if let Some(best) = others.iter().filter(can_succeed).max_by_key(rank) {
+        return Verdict::Succeeded(best.replica);
+    }
+    let has_witness = others.iter().any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps));
+    let is_absent = |replica: &i32| *replica != node && others.iter().all(|it| it.replica.broker != *replica);
+    let is_one_absent = partition.isr.iter().chain(partition.elr()).any(is_absent);
+    if is_one_absent && !has_witness && !rules.unclean { Verdict::Unconfirmed } else { Verdict::Trusted }
+}
+
+fn partition_image(image: &Image, (id, index): PartitionId) -> Option<&PartitionImage> {
+    image.topic_by_id(id)?.partitions.get(usize::try_from(index).ok()?)
+}
+
+fn is_eligible(image: &Image, id: PartitionId, broker: i32) -> bool {
+    partition_image(image, id).is_some_and(|partition| is_counted_on(partition, broker))
+}
+
+/// A partition and the rules of its elections.
+fn locate<'a>(broker: &Broker, image: &'a Image, id: PartitionId) -> Option<(&'a PartitionImage, ElectionDefaults)> {
+    let (topic, defaults) = (image.topic_by_id(id.0)?, least(image, election_defaults(&broker.config())));
+    Some((partition_image(image, id)?, rules(topic, &image.cluster_configs, defaults)))
 }
 
 /// The partitions of which broker `other` has committed records that this one lacks; none without a response.
@@ -97,12 +199,12 @@ async fn compare(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Opt
         };
         let timeout = if broker.topics.image().is_active(other) { ACTIVE_TIMEOUT } else { TIMEOUT };
         if broker.clock.monotonic() >= began + timeout {
-            tracing::warn!(other_broker = other, %error, "cannot compare logs after an unclean shutdown; trusting the local ones");
+            tracing::warn!(other_broker = other, %error, "cannot compare logs after an unclean shutdown");
             return None;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     };
-    let ends = read_longs(response.unknown_tagged_fields.get(&COMMITTED_ENDS_TAG)?);
+    let ends = response.unknown_tagged_fields.get(&COMMITTED_ENDS_TAG).map(read_longs).unwrap_or_default();
     let mut incomplete = Vec::new();
     for (&(id, index), &[high_watermark, epoch]) in partitions.iter().zip(ends.as_chunks().0) {
         let Some(partition) = broker.topics.partition_by_id(id, index) else { continue };

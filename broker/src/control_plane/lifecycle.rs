@@ -21,8 +21,8 @@ use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record_versions;
 use jackdaw_broker_core::stall::MetadataWatch;
 use jackdaw_protocol::extensions::{
-    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, HUNG_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG,
-    SUCCESSORS_TAG, SURE_TAG, SUSPECTS_TAG, VERSION_TAG, write_brokers, write_partition_values, write_partitions,
+    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, HUNG_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG,
+    SUSPECTS_TAG, VERSION_TAG, write_brokers, write_partitions,
 };
 use jackdaw_protocol::messages::broker_registration_request::Listener;
 use jackdaw_protocol::messages::{
@@ -31,7 +31,6 @@ use jackdaw_protocol::messages::{
 use uuid::Uuid;
 
 use super::call::{ChannelError, call_controller};
-use super::crash_check;
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::partition::{Flusher, Partition};
@@ -57,31 +56,12 @@ pub(crate) async fn join(broker: &Arc<Broker>) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Reports the replicas that the [`crash_check`] finds. Precedes the first heartbeat.
-///
-/// # Errors
-/// As [`join`].
-pub(crate) async fn report_incomplete_replicas(broker: &Arc<Broker>) -> Result<(), Refused> {
-    let previous_epoch = broker.flushers().iter().map(|flusher| flusher.dir().previous_broker_epoch()).min();
-    if crash_check::is_needed(&broker.topics.image(), broker.node_id(), previous_epoch.unwrap_or(-1)) {
-        let findings = crash_check::run(broker).await;
-        for report in findings.incomplete.chunks(REPORTED_AT_ONCE) {
-            register(broker, report).await?;
-        }
-        for report in findings.successors.chunks(REPORTED_AT_ONCE) {
-            let entries = report.iter().map(|it| (it.partition, [i64::from(it.broker), it.broker_epoch]));
-            register_with(broker, SUCCESSORS_TAG, write_partition_values(entries)).await?;
-        }
-    }
-    Ok(())
-}
-
 /// One registration, which reports these suspect replicas. Repeating it keeps the broker epoch.
 async fn register(broker: &Arc<Broker>, suspects: &[(Uuid, i32)]) -> Result<(), Refused> {
     register_with(broker, SUSPECTS_TAG, write_partitions(suspects)).await
 }
 
-async fn register_with(broker: &Arc<Broker>, tag: i32, report: Bytes) -> Result<(), Refused> {
+pub(super) async fn register_with(broker: &Arc<Broker>, tag: i32, report: Bytes) -> Result<(), Refused> {
     let patience = broker.config().get("initial.broker.registration.timeout.ms").and_then(|ms| ms.parse().ok());
     let until = broker.clock.monotonic() + Duration::from_millis(patience.unwrap_or(60_000));
     let mut told = String::new();

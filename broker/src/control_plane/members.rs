@@ -9,13 +9,14 @@ use futures_util::future::select_ok;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
 use jackdaw_broker_core::controller::registration::{
-    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError, successors, suspects,
+    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError, suspects,
 };
 use jackdaw_broker_core::controller::{election_defaults, features};
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;
-use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
@@ -119,23 +120,22 @@ pub(crate) fn register_with_suspects(
     Ok(granted)
 }
 
-/// Transfers the eligibility of broker `from`, which has registered in `epoch`, to the successors of its replicas.
-pub(crate) fn transfer_eligibility(
+/// Commits the changes of the ELR that broker `from`, which has registered in `epoch`, requests after a crash.
+pub(crate) fn change_eligibility(
     broker: &Broker,
     (from, epoch): (i32, i64),
-    reported: &[successors::Successor],
+    message: &str,
+    changes: impl Fn(&Image, ElectionDefaults) -> Vec<Record>,
 ) -> Result<(), ChangeError> {
     let defaults = election_defaults(&broker.config());
     let partitions = broker.topics.store().change(|catalog: &Catalog| {
         let image = catalog.image();
-        let records = image
-            .broker_of_epoch(from, epoch)
-            .map_or_else(Vec::new, |_| successors::transfers(image, from, reported, defaults));
+        let records = image.broker_of_epoch(from, epoch).map_or_else(Vec::new, |_| changes(image, defaults));
         let count = records.len();
         (records, count)
     })?;
     if partitions > 0 {
-        tracing::info!(broker = from, partitions, "replicas with longer logs replace a crashed broker in the ELR");
+        tracing::info!(broker = from, partitions, "{message}");
     }
     Ok(())
 }

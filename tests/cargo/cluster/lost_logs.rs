@@ -1,5 +1,7 @@
 //! A replica that has lost records does not lead while a better one can return.
 
+mod snapshots;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -87,6 +89,12 @@ fn best_log_leads_when_all_replicas_are_suspect() {
 #[test]
 fn replica_on_an_old_copy_of_one_of_two_disks_waits_for_the_intact_one() {
     let mut cluster = cluster_after_a_crash();
+    // Broker 3 needs a witness of its crash, and then leads alone.
+    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    for id in [2, 3] {
+        cluster.stop(id);
+    }
     let first = cluster.data_dir(3).to_owned();
     cluster.configure(3, "log.dirs", format!("{0},{0}-second", first.display()));
     let mark = first.join(".kafka_cleanshutdown");

@@ -1,73 +1,121 @@
 //! Finds the [successors](jackdaw_broker_core::controller::registration::successors) of this broker's replicas: both sides of
 //! [`LONGER_LOGS_TAG`].
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::controller::registration::successors::Successor;
-use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
-use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::metadata::rewinds;
 use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, read_partition_values, write_partition_values};
-use jackdaw_protocol::messages::ListOffsetsRequest;
+use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use jackdaw_storage::Log;
 
-use super::{ACTIVE_TIMEOUT, UNKNOWN, epoch_before};
+use super::{ACTIVE_TIMEOUT, UNKNOWN, epoch_before, is_eligible, suspensions};
 use crate::broker::Broker;
 use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
 
-/// A replica that has the whole log of this broker and more, or an eligible one that has replaced its tail.
-pub(super) struct Candidate {
-    successor: Successor,
-    last_epoch: i64,
-    end: i64,
+/// In the response to [`LONGER_LOGS_TAG`]: the other logs that were compared, each with the same values and its [`Relation`].
+const RELATIONS_TAG: i32 = LONGER_LOGS_TAG + 1;
+
+/// How another replica's log relates to that of the crashed broker.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Relation {
+    /// It is offline, empty, or diverges without being able to take over.
+    Unknown = 0,
+    /// It ends below the high watermark.
+    Behind = 1,
+    /// It ends at the high watermark.
+    Level = 2,
+    /// It ends above the high watermark, and cannot take over.
+    Overlaps = 3,
+    /// It is not eligible, and has replaced the tail in a later leader epoch.
+    Replaces = 4,
+    /// It has the whole log and more, or is eligible and has replaced the tail.
+    Continues = 5,
 }
 
-/// The candidates on broker `other`, which is running.
-pub(super) async fn candidates(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Option<Vec<Candidate>> {
+impl Relation {
+    fn from_code(code: i64) -> Relation {
+        let coded = [Relation::Behind, Relation::Level, Relation::Overlaps, Relation::Replaces];
+        coded.into_iter().find(|it| *it as i64 == code).unwrap_or(Relation::Unknown)
+    }
+}
+
+/// The response of another replica.
+pub(super) struct Comparison {
+    pub(super) replica: Successor,
+    pub(super) relation: Relation,
+    pub(super) last_epoch: i64,
+    pub(super) end: i64,
+}
+
+/// Whether this broker's log can be compared. A mirror copies its tail again, and a longer log would undo a rewind.
+pub(super) fn is_comparable(broker: &Broker, (id, index): PartitionId) -> bool {
+    let partition = broker.topics.partition_by_id(id, index);
+    partition.is_some_and(|it| {
+        !it.mirror().is_read_only() && it.log().quarantine().is_none() && it.flusher().dir().is_online()
+    })
+}
+
+/// One comparison for each partition with broker `other`; none without a response.
+pub(super) async fn comparisons(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Option<Vec<Comparison>> {
     let position = |&(id, index): &PartitionId| {
-        // A mirror copies its tail again, and a longer log would undo a rewind.
-        let log = broker.topics.partition_by_id(id, index).filter(|it| !it.mirror().is_read_only())?.log();
+        let log = broker.topics.partition_by_id(id, index)?.log();
         let (start, end, committed) = (log.log_start_offset(), log.log_end_offset(), log.high_watermark());
         let position = [start, end, epoch_before(&log, end), committed, epoch_before(&log, committed)];
-        log.quarantine().is_none().then_some(((id, index), position))
+        is_comparable(broker, (id, index)).then_some(((id, index), position))
     };
     let positions = write_partition_values(partitions.iter().filter_map(position));
     let request = ListOffsetsRequest::default().with_unknown_tagged_field(LONGER_LOGS_TAG, positions);
     let peer = broker.channel.broker(&broker.topics.image(), other)?;
     let response = peer.call(&request, LIST_OFFSETS_VERSION, ACTIVE_TIMEOUT).await.inspect_err(|error| {
-        tracing::warn!(other_broker = other, %error, "cannot compare log ends after an unclean shutdown; trusting the local logs");
+        tracing::warn!(other_broker = other, %error, "cannot compare log ends after an unclean shutdown");
     });
-    let longer = read_partition_values(response.ok()?.unknown_tagged_fields.get(&LONGER_LOGS_TAG)?);
-    let candidate = |(partition, [broker_epoch, last_epoch, end]): (PartitionId, [i64; 3])| Candidate {
-        successor: Successor { partition, broker: other, broker_epoch },
-        last_epoch,
-        end,
+    let (tags, mut reported) = (response.ok()?.unknown_tagged_fields, BTreeMap::new());
+    for (id, [broker_epoch, last_epoch, end, code]) in
+        tags.get(&RELATIONS_TAG).map(read_partition_values::<4>).unwrap_or_default()
+    {
+        reported.insert(id, (Relation::from_code(code), [broker_epoch, last_epoch, end]));
+    }
+    for (id, values) in tags.get(&LONGER_LOGS_TAG).map(read_partition_values::<3>).unwrap_or_default() {
+        reported.insert(id, (Relation::Continues, values));
+    }
+    let comparison = |&partition: &PartitionId| {
+        let (relation, [broker_epoch, last_epoch, end]) =
+            reported.remove(&partition).unwrap_or((Relation::Unknown, [UNKNOWN; 3]));
+        Comparison { replica: Successor { partition, broker: other, broker_epoch }, relation, last_epoch, end }
     };
-    Some(longer.into_iter().map(candidate).collect())
-}
-
-/// One successor for each partition. An eligible one comes first, because a later epoch alone does not show that a log has
-/// every committed record.
-pub(super) fn best(image: &Image, mut candidates: Vec<Candidate>) -> BTreeMap<PartitionId, Successor> {
-    candidates
-        .sort_by_key(|it| (is_eligible(image, it.successor.partition, it.successor.broker), it.last_epoch, it.end));
-    candidates.into_iter().map(|it| (it.successor.partition, it.successor)).collect()
-}
-
-fn is_eligible(image: &Image, (id, index): PartitionId, broker: i32) -> bool {
-    let partition = image.topic_by_id(id).and_then(|topic| topic.partitions.get(usize::try_from(index).ok()?));
-    partition.is_some_and(|partition| is_counted_on(partition, broker))
+    Some(partitions.iter().map(comparison).collect())
 }
 
 /// The response to [`LONGER_LOGS_TAG`]. A log that continues the caller's adopts its log start offset, if that is later.
 /// May wait for a sync.
-pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> Bytes {
-    let requested = read_partition_values(requested).into_iter().take(REPORTED_AT_ONCE);
-    write_partition_values(requested.filter_map(|(id, position)| Some((id, continuation(broker, id, position)?))))
+pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResponse {
+    let (broker_epoch, mut longer, mut others) = (broker.lifecycle.epoch(), Vec::new(), Vec::new());
+    for (id, position) in read_partition_values(requested).into_iter().take(REPORTED_AT_ONCE) {
+        match relation(broker, id, position) {
+            Some((Relation::Continues, epoch, end)) => longer.push((id, [broker_epoch, epoch, end])),
+            Some((relation, epoch, end)) => others.push((id, [broker_epoch, epoch, end, relation as i64])),
+            None => {}
+        }
+    }
+    ListOffsetsResponse::default()
+        .with_unknown_tagged_field(LONGER_LOGS_TAG, write_partition_values(longer.into_iter()))
+        .with_unknown_tagged_field(RELATIONS_TAG, write_partition_values(others.into_iter()))
 }
 
-fn continuation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<[i64; 3]> {
+/// Whether this broker's own retention may have set the log start offset. It deletes whole segments, so an offset within a segment
+/// is from a leader.
+fn may_start_by_retention(log: &Log) -> bool {
+    let start = log.log_start_offset();
+    !log.local_segments().is_ok_and(|all| all.iter().any(|it| it.base_offset < start && start < it.end_offset))
+}
+
+/// The relation of this broker's log to the one at `position`, its last leader epoch, and its end offset.
+fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Relation, i64, i64)> {
     let [start, end, last_epoch, committed, committed_epoch] = position;
     let partition = broker.topics.partition_by_id(id.0, id.1)?;
     let (log, flusher, node, image) = (partition.log(), partition.flusher(), broker.node_id(), broker.topics.image());
@@ -75,7 +123,8 @@ fn continuation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<
         return None;
     }
     let (own_start, own_end) = (log.log_start_offset(), log.log_end_offset());
-    let (own_epoch, is_eligible) = (epoch_before(&log, own_end), is_eligible(&image, id, node));
+    let own_epoch = epoch_before(&log, own_end);
+    let is_eligible = is_eligible(&image, id, node) || suspensions::can_resume(broker, &image, id);
     let has_prefix =
         |end: i64, epoch: i64| epoch != UNKNOWN && (1..=own_end).contains(&end) && epoch_before(&log, end) == epoch;
     let next_epoch = if end < own_end { epoch_before(&log, end + 1) } else { UNKNOWN };
@@ -87,27 +136,43 @@ fn continuation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<
         has_prefix(end, last_epoch)
     };
     let (leader, leader_epoch) = partition.leader_and_epoch();
+    let is_replaced = !is_prefix && (0..own_epoch).contains(&last_epoch);
+    let undoes_rewind = |epoch: i64| {
+        let rewound = epoch.try_into().ok().and_then(|epoch| rewinds::truncated_since_epoch(&image, id.0, id.1, epoch));
+        !is_eligible && rewound.is_some_and(|offset| offset <= end)
+    };
     let is_better = if is_prefix {
         // A leader knows which records of its own epoch are committed, and has reported its high watermark.
         let is_uncommitted = leader == node && next_epoch == i64::from(leader_epoch);
-        let rewound = rewinds::truncated_since_epoch(&image, id.0, id.1, next_epoch.try_into().ok()?);
-        end < own_end && !is_uncommitted && (is_eligible || rewound.is_none_or(|offset| offset > end))
+        end < own_end && !is_uncommitted && !undoes_rewind(next_epoch)
     } else {
-        // The caller's tail was replaced in a later epoch. Only eligibility shows that it was not committed after that.
-        is_eligible
-            && (0..own_epoch).contains(&last_epoch)
-            && (committed <= start || has_prefix(committed, committed_epoch))
+        is_replaced && (committed <= start || has_prefix(committed, committed_epoch)) && !undoes_rewind(own_epoch)
     };
+    let otherwise = match own_end.cmp(&committed) {
+        _ if is_replaced => Relation::Unknown,
+        // An empty log may have replaced a lost one.
+        Ordering::Less if own_end == 0 => Relation::Unknown,
+        Ordering::Less => Relation::Behind,
+        Ordering::Equal => Relation::Level,
+        Ordering::Greater => Relation::Overlaps,
+    };
+    let no_successor = Some((otherwise, own_epoch, own_end));
     if !is_better {
-        return None;
+        return no_successor;
     }
     if log.tiering().is_some() || log.local_start_offset() > own_start {
         // A leader adopts the start of the head. A later one may be that of a replica that has lost track of its remote part.
         let is_in_head = image.tiered.head(id.0, id.1).is_some_and(|head| own_start.max(start) <= head.log_start);
         if own_start != start && !is_eligible && !is_in_head {
-            return None;
+            return no_successor;
         }
-    } else if own_start < start && start < end && has_prefix(end, last_epoch) && leader != node {
+    } else if own_start > start && !is_eligible && may_start_by_retention(&log) {
+        // As the leader, it would erase the records in between on every replica.
+        return no_successor;
+    } else if own_start < start
+        && ((start < end && has_prefix(end, last_epoch)) || (is_replaced && start < committed))
+        && leader != node
+    {
         // Otherwise this replica would serve deleted records. An empty log has no epoch to show that they are the same.
         log.set_high_watermark(start);
         log.follow_log_start(start).ok()?;
@@ -115,5 +180,6 @@ fn continuation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<
     if !is_eligible && log.flushed_offset() < end {
         flusher.dir().finish_recovery().ok()?;
     }
-    Some([broker.lifecycle.epoch(), own_epoch, own_end])
+    // Eligibility shows that a replaced tail was not committed afterwards.
+    Some((if is_replaced && !is_eligible { Relation::Replaces } else { Relation::Continues }, own_epoch, own_end))
 }

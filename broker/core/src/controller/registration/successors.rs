@@ -3,14 +3,16 @@
 //! The additional records are usually an uncommitted tail, but they are acknowledged ones if the crashed broker's disk went back in
 //! time. No replica can tell which. The successor has every record of the eligible replica, so it is safe to elect in both cases,
 //! and no absent replica has to be awaited. Internal to Jackdaw.
+//!
+//! A crashed replica that cannot be compared leaves the ELR to an absent member. It can reverse this [`Suspension`] later.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use uuid::Uuid;
 
-use super::suspects::{REPORTED_AT_ONCE, is_counted_on};
+use super::suspects::{REPORTED_AT_ONCE, has_other_eligible, is_counted_on, without};
 use crate::metadata::election::{Election, Goal, least, rules, settle};
-use crate::metadata::image::Image;
+use crate::metadata::image::{Image, PartitionImage};
 use crate::metadata::record::{ElectionDefaults, Record};
 
 /// The replica that continues the log of a registering broker.
@@ -50,6 +52,83 @@ fn transfer(image: &Image, broker: i32, successor: &Successor, defaults: Electio
     // While a replica is eligible, this lists only brokers that lack a disk.
     state.last_known_elr.retain(|replica| *replica != broker);
     Some(Record::PartitionChanged { id, partition: index, state })
+}
+
+/// The state of a partition in which a replica was last known to be in its ELR.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Suspension {
+    partition_epoch: i32,
+    /// The leader epoch, if the partition had no leader.
+    leaderless_epoch: Option<i32>,
+    min_insync_replicas: i32,
+}
+
+impl Suspension {
+    /// None if `broker` is not in the ELR.
+    pub fn new(partition: &PartitionImage, broker: i32, rules: ElectionDefaults) -> Option<Suspension> {
+        partition.elr().contains(&broker).then_some(Suspension {
+            partition_epoch: partition.partition_epoch,
+            leaderless_epoch: (partition.leader == PartitionImage::NO_LEADER).then_some(partition.leader_epoch),
+            min_insync_replicas: rules.min_insync_replicas,
+        })
+    }
+
+    /// Whether the eligibility can never be resumed.
+    pub fn has_expired(&self, partition: &PartitionImage, rules: ElectionDefaults) -> bool {
+        // The suspension and the fencing of a leader are two changes. A commit needs a third, which expands the ISR.
+        let may_have_committed = partition.partition_epoch - self.partition_epoch > 2
+            || rules.min_insync_replicas < self.min_insync_replicas;
+        may_have_committed && self.leaderless_epoch != Some(partition.leader_epoch)
+    }
+
+    /// Whether the partition needs a leader, and has committed nothing since the suspension.
+    pub fn can_resume(&self, partition: &PartitionImage, rules: ElectionDefaults) -> bool {
+        partition.leader == PartitionImage::NO_LEADER && !self.has_expired(partition, rules)
+    }
+}
+
+/// The records that remove `broker` from the ELR of these partitions. The last eligible replica stays.
+pub fn suspensions(image: &Image, broker: i32, partitions: &[(Uuid, i32)], defaults: ElectionDefaults) -> Vec<Record> {
+    let defaults = least(image, defaults);
+    let suspension = |&(id, partition): &(Uuid, i32)| {
+        let (topic, index) = (image.topic_by_id(id)?, usize::try_from(partition).ok()?);
+        topic.partitions.get(index).filter(|it| it.elr().contains(&broker) && has_other_eligible(it, broker))?;
+        Some(Record::PartitionChanged { id, partition, state: without(image, topic, index, broker, false, defaults)? })
+    };
+    let distinct: BTreeSet<_> = partitions.iter().take(REPORTED_AT_ONCE).collect();
+    distinct.into_iter().filter_map(suspension).collect()
+}
+
+/// The records that add suspended replicas, or their successors, to the ELR. Each comes with the partition epoch in which
+/// [`Suspension::can_resume`] held, and is ignored in any other.
+pub fn resumptions(image: &Image, reported: &[(Successor, i32)], defaults: ElectionDefaults) -> Vec<Record> {
+    let defaults = least(image, defaults);
+    let resumption = |&(successor, partition_epoch): &(Successor, i32)| {
+        let (id, index) = successor.partition;
+        let topic = image.topic_by_id(id)?;
+        let mut partition = topic.partitions.get(usize::try_from(index).ok()?)?.clone();
+        image.broker_of_epoch(successor.broker, successor.broker_epoch)?;
+        if partition.partition_epoch != partition_epoch
+            || partition.leader != PartitionImage::NO_LEADER
+            || !partition.replicas.contains(&successor.broker)
+            || is_counted_on(&partition, successor.broker)
+        {
+            return None;
+        }
+        if !has_other_eligible(&partition, successor.broker) {
+            // From the brokers that have their disks, back to those that lack one.
+            let lacks_disk = |replica: &i32| !partition.last_known_elr().contains(replica);
+            let listed = partition.replicas.iter().copied().filter(lacks_disk).collect();
+            partition.rare.get_or_insert_default().last_known_elr = listed;
+        }
+        partition.rare.get_or_insert_default().elr.push(successor.broker);
+        let goal = Goal::elect(Election::Online, rules(topic, &image.cluster_configs, defaults).min_insync_replicas);
+        let mut state = settle(&partition, &goal, &|replica| image.is_active(replica)).unwrap_or(partition).state();
+        state.partition_epoch = partition_epoch + 1;
+        Some(Record::PartitionChanged { id, partition: index, state })
+    };
+    let distinct: BTreeMap<_, _> = reported.iter().take(REPORTED_AT_ONCE).map(|it| (it.0.partition, it)).collect();
+    distinct.into_values().filter_map(resumption).collect()
 }
 
 #[cfg(test)]

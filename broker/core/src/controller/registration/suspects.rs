@@ -92,7 +92,7 @@ pub fn removals(
     records
 }
 
-fn has_other_eligible(partition: &PartitionImage, broker: i32) -> bool {
+pub(super) fn has_other_eligible(partition: &PartitionImage, broker: i32) -> bool {
     partition.isr.iter().chain(partition.elr()).any(|replica| *replica != broker)
 }
 
@@ -135,7 +135,7 @@ fn with_missing_disk(partition: &PartitionImage, broker: i32, min_isr: i32) -> O
     }
 }
 
-fn without(
+pub(super) fn without(
     image: &Image,
     topic: &TopicImage,
     index: usize,

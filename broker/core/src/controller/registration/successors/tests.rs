@@ -42,3 +42,29 @@ fn successor_must_be_another_replica_in_its_current_broker_epoch() {
         assert_eq!(transfers(cluster.image(), 3, &[reported], DEFAULTS), [], "[DATA_LOSS] {reported:?}");
     }
 }
+
+#[test]
+fn last_eligible_replica_is_not_suspended() {
+    let cluster = cluster();
+    assert_eq!(suspensions(cluster.image(), 3, &[successor(&cluster, 3).partition], DEFAULTS), []);
+}
+
+#[test]
+fn eligibility_resumes_only_in_the_expected_partition_epoch() {
+    let mut cluster = cluster();
+    let (replica, epoch) = (successor(&cluster, 2), cluster.partition("t", 0).partition_epoch);
+    assert_eq!(resumptions(cluster.image(), &[(replica, epoch - 1)], DEFAULTS), [], "[DATA_LOSS]");
+    let records = resumptions(cluster.image(), &[(replica, epoch)], DEFAULTS);
+    cluster.apply(&records[0]);
+    assert_eq!(cluster.partition("t", 0).elr(), [3, 2]);
+}
+
+#[test]
+fn suspension_expires_once_a_leader_may_have_committed() {
+    let mut partition = cluster().image().topic("t").unwrap().partitions[0].clone();
+    let suspension = Suspension::new(&partition, 3, DEFAULTS).unwrap();
+    partition.partition_epoch += 3;
+    assert!(suspension.can_resume(&partition, DEFAULTS));
+    partition.leader_epoch += 1;
+    assert!(!suspension.can_resume(&partition, DEFAULTS), "[DATA_LOSS]");
+}

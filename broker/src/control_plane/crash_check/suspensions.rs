@@ -1,0 +1,109 @@
+//! A crashed replica that no other one confirms *suspends* its eligibility while another eligible replica is down.
+//!
+//! It leaves the ELR, so the absent replica leads when it returns. Until some replica leads, nothing can be committed, and this
+//! one has as much as before. So the broker repeats the comparison, and resumes the eligibility if a witness returns first.
+//! Suspensions are not stored: after a restart, the replica is simply not eligible.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::controller::log_election::PartitionId;
+use jackdaw_broker_core::controller::registration::successors::{Successor, Suspension};
+use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_protocol::extensions::{SUCCESSORS_TAG, write_partition_values, write_partitions};
+
+use super::{Verdict, is_eligible, locate, verdicts};
+use crate::broker::Broker;
+use crate::cluster::state::Refused;
+use crate::control_plane::lifecycle::register_with;
+
+/// BrokerRegistration: the partitions whose ELR the broker leaves, if another replica is eligible.
+pub(crate) const SUSPEND_TAG: i32 = SUCCESSORS_TAG + 1;
+/// BrokerRegistration: partitions, each with the id and epoch of the broker that joins the ELR, and the expected partition epoch.
+pub(crate) const RESUME_TAG: i32 = SUCCESSORS_TAG + 2;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The time between two comparisons while no broker returns.
+const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+
+pub(super) async fn suspend(broker: &Arc<Broker>, suspensions: &[(PartitionId, Suspension)]) -> Result<(), Refused> {
+    broker.lifecycle.suspensions.lock().extend(suspensions.iter().copied());
+    for report in suspensions.chunks(REPORTED_AT_ONCE) {
+        let partitions: Vec<PartitionId> = report.iter().map(|(id, _)| *id).collect();
+        tracing::warn!(
+            partitions = partitions.len(),
+            "no other replica confirms these logs after an unclean shutdown, and an eligible replica is down; they do not lead \
+             until a replica returns. If none will, run `jackdaw topic elect --unclean`"
+        );
+        register_with(broker, SUSPEND_TAG, write_partitions(&partitions)).await?;
+    }
+    Ok(())
+}
+
+/// Whether this broker has suspended its eligibility, and nothing was committed since.
+pub(super) fn can_resume(broker: &Broker, image: &Image, id: PartitionId) -> bool {
+    let suspension = broker.lifecycle.suspensions.lock().get(&id).copied();
+    suspension.is_some_and(|suspension| {
+        locate(broker, image, id).is_some_and(|(partition, rules)| suspension.can_resume(partition, rules))
+    })
+}
+
+/// Repeats the comparison whenever a broker returns, until no suspension is left.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let (node, mut compared, mut retry_at) = (broker.node_id(), None, Duration::ZERO);
+    let mut version = None;
+    while !broker.lifecycle.suspensions.lock().is_empty() && !broker.lifecycle.is_stopping() {
+        let (image, is_retry_due) = (broker.topics.image(), broker.clock.monotonic() >= retry_at);
+        if version.replace(image.version) != Some(image.version) || is_retry_due {
+            let mut due = remaining(&broker, &image);
+            due.retain(|id, _| can_resume(&broker, &image, *id) && !is_eligible(&image, *id, node));
+            let brokers: Vec<_> = image.brokers.values().map(|it| (it.registration.epoch, it.fenced)).collect();
+            let state = (due, brokers);
+            if compared.as_ref() != Some(&state) || is_retry_due {
+                if let Err(refused) = resume(&broker, &state.0).await {
+                    broker.lifecycle.refused.send_replace(Some(refused));
+                    return;
+                }
+                (compared, retry_at) = (Some(state), broker.clock.monotonic() + RETRY_INTERVAL);
+            }
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Forgets the suspensions that have ended, and returns the partition epochs of the others.
+fn remaining(broker: &Broker, image: &Image) -> BTreeMap<PartitionId, i32> {
+    let mut epochs = BTreeMap::new();
+    broker.lifecycle.suspensions.lock().retain(|id, suspension| {
+        let current = locate(broker, image, *id).filter(|(partition, rules)| {
+            !partition.isr.contains(&broker.node_id()) && !suspension.has_expired(partition, *rules)
+        });
+        epochs.extend(current.map(|(partition, _)| (*id, partition.partition_epoch)));
+        current.is_some()
+    });
+    epochs
+}
+
+async fn resume(broker: &Arc<Broker>, due: &BTreeMap<PartitionId, i32>) -> Result<(), Refused> {
+    let (partitions, mut entries): (Vec<PartitionId>, _) = (due.keys().copied().collect(), Vec::new());
+    for (partition, verdict) in verdicts(broker, &partitions).await {
+        let successor = match verdict {
+            Verdict::Trusted => {
+                Successor { partition, broker: broker.node_id(), broker_epoch: broker.lifecycle.epoch() }
+            }
+            Verdict::Succeeded(successor) => successor,
+            Verdict::Unconfirmed => continue,
+            Verdict::Incomplete => {
+                broker.lifecycle.suspensions.lock().remove(&partition);
+                continue;
+            }
+        };
+        entries.push((partition, [i64::from(successor.broker), successor.broker_epoch, i64::from(due[&partition])]));
+    }
+    for report in entries.chunks(REPORTED_AT_ONCE) {
+        register_with(broker, RESUME_TAG, write_partition_values(report.iter().copied())).await?;
+    }
+    Ok(())
+}

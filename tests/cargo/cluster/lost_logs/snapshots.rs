@@ -1,0 +1,170 @@
+//! A snapshot of a running broker looks like a crash, so a crashed replica needs the evidence of other replicas.
+
+use std::fs;
+use std::process::Command;
+
+use jackdaw_test_support::messages::BrokerId;
+use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
+use jackdaw_test_support::{Cluster, ClusterOptions, requests};
+
+use super::{COUNT, forget_high_watermarks, leader};
+use crate::{Producer, expected, texts};
+
+/// A controller, and a topic with `COUNT` records on `replicas`, which are numbered from 2.
+fn cluster_of(replicas: &[i32]) -> Cluster {
+    let mut cluster = ClusterOptions::nodes(1).and_brokers(replicas.len() as i32).set("min.insync.replicas", 2).start();
+    replicas.iter().for_each(|id| cluster.launch(*id));
+    replicas.iter().for_each(|id| wait_active(&cluster, *id, true));
+    let mut create = requests::create_request("orders", -1, &[]);
+    create.topics[0].replication_factor = -1;
+    let ids = replicas.iter().copied().map(BrokerId).collect();
+    create.topics[0].assignments = vec![CreatableReplicaAssignment::default().with_broker_ids(ids)];
+    assert_eq!(cluster.client(1).call(7, &create).topics[0].error_code, 0);
+    cluster.wait_isr("orders", 0, replicas);
+    produce(&cluster);
+    cluster
+}
+
+fn produce(cluster: &Cluster) {
+    let producer = Producer::new(cluster);
+    for number in 0..COUNT {
+        cluster.produce("orders", 0, &producer.batch(number, 1));
+    }
+}
+
+fn produce_uncommitted(cluster: &Cluster) {
+    let batch = Producer::new(cluster).batch(0, 1);
+    cluster
+        .wait_for("an append", |cluster| cluster.try_produce("orders", 0, 1, &batch).filter(|it| it.error_code == 0));
+}
+
+fn wait_active(cluster: &Cluster, id: i32, is_active: bool) {
+    cluster.wait_for("the broker's state", |cluster| {
+        (cluster.metadata_of(1, None)?.brokers.iter().any(|it| it.node_id.0 == id) == is_active).then_some(())
+    });
+}
+
+fn start(cluster: &mut Cluster, id: i32) {
+    cluster.start_node(id);
+    wait_active(cluster, id, true);
+}
+
+fn stop(cluster: &mut Cluster, id: i32) {
+    cluster.stop(id);
+    wait_active(cluster, id, false);
+}
+
+fn crash(cluster: &mut Cluster, id: i32) {
+    cluster.kill(id);
+    wait_active(cluster, id, false);
+}
+
+/// Stops the broker, and copies its disk without the mark of the clean shutdown.
+fn take_snapshot(cluster: &mut Cluster, id: i32) {
+    stop(cluster, id);
+    let snapshot = cluster.data_dir(id).with_extension("snapshot");
+    assert!(Command::new("cp").arg("-a").arg(cluster.data_dir(id)).arg(&snapshot).status().unwrap().success());
+    fs::remove_file(snapshot.join(".kafka_cleanshutdown")).unwrap();
+}
+
+fn start_on_snapshot(cluster: &mut Cluster, id: i32) {
+    fs::remove_dir_all(cluster.data_dir(id)).unwrap();
+    fs::rename(cluster.data_dir(id).with_extension("snapshot"), cluster.data_dir(id)).unwrap();
+    start(cluster, id);
+}
+
+fn assert_records(cluster: &Cluster, isr: &[i32], rounds: usize) {
+    cluster.wait_isr("orders", 0, isr);
+    // Commits whatever the leader has.
+    produce(cluster);
+    let served = requests::texts(&mut cluster.client(cluster.leader("orders", 0)), "orders", 0);
+    assert_eq!(served, vec![expected(COUNT); rounds + 1].concat(), "[DATA_LOSS]");
+}
+
+#[test]
+fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_runs() {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    stop(&mut cluster, 4);
+    produce(&cluster);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    produce(&cluster);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    start(&mut cluster, 4);
+    start_on_snapshot(&mut cluster, 2);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 3);
+}
+
+#[test]
+fn two_of_three_crashed_replicas_recover_although_the_eligible_one_starts_alone() {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    [4, 3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    start(&mut cluster, 3);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
+    start(&mut cluster, 4);
+    assert_records(&cluster, &[3, 4], 1);
+}
+
+#[test]
+fn unconfirmed_replica_leads_when_the_awaited_one_returns_without_its_disk() {
+    let mut cluster = cluster_of(&[2, 3]);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    start(&mut cluster, 3);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
+    fs::remove_dir_all(cluster.data_dir(2)).unwrap();
+    start(&mut cluster, 2);
+    assert_records(&cluster, &[2, 3], 1);
+}
+
+#[test]
+fn operator_elects_an_unconfirmed_replica() {
+    let mut cluster = cluster_of(&[2, 3]);
+    stop(&mut cluster, 3);
+    take_snapshot(&mut cluster, 2);
+    start_on_snapshot(&mut cluster, 2);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
+    cluster.wait_for("the election", |cluster| {
+        cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--yes"]).ok()
+    });
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");
+}
+
+#[test]
+fn snapshot_with_a_replaced_tail_yields_to_a_replica_that_is_not_eligible() {
+    let mut cluster = cluster_of(&[2, 3]);
+    stop(&mut cluster, 3);
+    produce_uncommitted(&cluster);
+    take_snapshot(&mut cluster, 2);
+    [3, 2].into_iter().for_each(|id| start(&mut cluster, id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    crash(&mut cluster, 2);
+    forget_high_watermarks(cluster.data_dir(3));
+    fs::write(cluster.data_dir(3).join("suspect-logs"), "").unwrap();
+    start(&mut cluster, 3);
+    start_on_snapshot(&mut cluster, 2);
+    assert_records(&cluster, &[2, 3], 2);
+}
+
+#[test]
+fn longer_log_that_its_own_retention_has_shortened_does_not_take_over() {
+    let mut cluster = cluster_of(&[2, 3]);
+    crash(&mut cluster, 3);
+    stop(&mut cluster, 2);
+    cluster.configure(2, "log.retention.ms", 1);
+    cluster.configure(2, "log.retention.check.interval.ms", 50);
+    cluster.configure(2, "log.initial.task.delay.ms", 0);
+    start(&mut cluster, 2);
+    let first_segment = cluster.data_dir(2).join("orders-0/00000000000000000000.log");
+    cluster.wait_for("retention", |_| (!first_segment.exists()).then_some(()));
+    produce_uncommitted(&cluster);
+    stop(&mut cluster, 2);
+    cluster.configure(2, "log.retention.ms", -1);
+    fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
+    [2, 3].into_iter().for_each(|id| start(&mut cluster, id));
+    assert_records(&cluster, &[2, 3], 1);
+}
