@@ -122,6 +122,8 @@ fn share_state_topic(config: &Config, is_alone: bool) -> CreateTopic {
             set("retention.bytes", -1),
             set("retention.ms", -1),
             segments_of(settings.segment_bytes),
+            // An outdated replica can lack a reset, and then a group skips records of a topic that has lost none.
+            set("unclean.leader.election.enable", false),
         ],
     }
 }

@@ -1,5 +1,7 @@
 //! Share groups whose group coordinator and share coordinators fail.
 
+use std::process::Command;
+
 use jackdaw_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use jackdaw_protocol::messages::{
     DeleteGroupsRequest, DescribeShareGroupOffsetsRequest, FindCoordinatorRequest, GroupId,
@@ -8,7 +10,7 @@ use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::requests::{list_offsets_request, text};
 use jackdaw_test_support::share_group::{alter_offsets, assigned, heartbeat};
 use jackdaw_test_support::wire::Request;
-use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS};
+use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, broker, commands};
 
 const GROUP: &str = "workers";
 const TOPIC: &str = "jobs";
@@ -89,4 +91,52 @@ fn a_share_group_keeps_its_members_and_its_state_through_failovers() {
     call(&cluster, 2, &delete, |response| response.results[0].error_code == 0);
     call(&cluster, 1, &heartbeat(GROUP, "b", 0, &[TOPIC]), |response| assigned(response) == 6);
     assert_eq!(offsets(&cluster), [(-1, -1); 6]);
+}
+
+#[test]
+fn a_reset_is_lost_only_in_an_unclean_election_that_a_command_has_announced() {
+    const STATE: &str = "__share_group_state";
+    let mut cluster = ClusterOptions::nodes(1)
+        .and_brokers(2)
+        .set("share.coordinator.state.topic.num.partitions", 1)
+        .set("share.coordinator.state.topic.replication.factor", 2)
+        .set("share.coordinator.state.topic.min.isr", 1)
+        .set("offsets.topic.replication.factor", 3)
+        .set("min.insync.replicas", 1)
+        .set("unclean.leader.election.enable", true)
+        .set("unclean.leader.election.wait.ms", 0)
+        .start();
+    cluster.start_node(2);
+    cluster.start_node(3);
+    cluster.create_topic(TOPIC, 1, 3, &[]);
+    cluster.create_topic("witness", 1, 3, &[]);
+    cluster.produce(TOPIC, 0, &Batch::of(["job"; 10]));
+    let reset = |cluster: &Cluster, offset: i64| {
+        call(cluster, 0, &alter_offsets(GROUP, TOPIC, &[offset]), |response| {
+            response.error_code == 0 && response.responses[0].partitions[0].error_code == 0
+        });
+    };
+    reset(&cluster, 10);
+    for topic in [STATE, "witness"] {
+        cluster.jackdaw(&["topic", "reassign", topic, "--replicas", "2,3", "--yes"]);
+        cluster.wait_isr(topic, 0, &[2, 3]);
+    }
+    cluster.stop(3);
+    cluster.wait_isr(STATE, 0, &[2]);
+    reset(&cluster, 4);
+    cluster.kill(2);
+    cluster.start_node(3);
+    cluster.wait_leader("witness", 0, |id| id == 3);
+    let leader = cluster.wait_for("the metadata", |cluster| cluster.partition(STATE, 0)).leader_id.0;
+    assert_eq!(leader, -1, "{DATA_LOSS} the group was reset to 4, and is at {:?}", offsets(&cluster));
+
+    for flag in ["--dry-run", "--yes"] {
+        let mut elect = Command::new(broker::binary());
+        elect.args(["topic", "elect", "--unclean", "--json", flag, "-b", &cluster.address(1).to_string()]);
+        let warnings = commands::run(&mut elect, "").expect(0).err;
+        assert!(warnings.contains("share groups may skip records"), "{warnings}");
+    }
+    assert_eq!(offsets(&cluster), [(10, 0)]);
+    reset(&cluster, 4);
+    assert_eq!(offsets(&cluster), [(4, 6)]);
 }

@@ -265,6 +265,10 @@ fn show(summary: &Summary, report: &Report) -> Result<(), CliError> {
          have reported their logs, and then the best log leads. The wait ends earlier after recovery.leader.election.wait.ms \
          (30 minutes by default), or with `jackdaw topic elect --unclean`.",
     )?;
+    report.say(
+        "- Recent resets and deletions of offsets, if __consumer_offsets or __share_group_state loses records. Groups may \
+         then skip records: repeat each recent `jackdaw group reset` afterwards.",
+    )?;
     report.say(format!(
         "- Records of partitions that were created or reassigned after index {index}. Brokers set the logs that this metadata \
          does not assign to them aside, as TOPIC-PARTITION.ID-stray, and those logs are not compared."

@@ -144,6 +144,9 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
     if let Some(overview) = &overview {
         show_logs(overview, &due, args.replica, report)?;
     }
+    if args.unclean {
+        warn_of_lost_resets(&due);
+    }
     if args.dry_run {
         let listed = overview.iter().flat_map(|overview| &overview.listed);
         let listed: BTreeMap<_, _> = listed.map(|it| ((it.topic.clone(), it.partition), it)).collect();
@@ -169,6 +172,19 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
     let changed = moves::elect(client, election, Some(&due), report.tally()).await?;
     changed.iter().try_for_each(|partition| report.entry(entry(partition, "elected")))?;
     report.say(format!("elected leaders of {} of {} partitions", changed.len(), due.len()))
+}
+
+/// Announces that groups may skip records, if `due` has partitions that store their positions. It uses standard error, so
+/// that `--json` does not suppress it.
+fn warn_of_lost_resets(due: &[(String, i32)]) {
+    for (topic, groups) in [("__consumer_offsets", "consumer groups"), ("__share_group_state", "share groups")] {
+        if due.iter().any(|(name, _)| name == topic) {
+            output::complain(&format_args!(
+                "an unclean election of {topic} can undo recent resets and deletions of offsets, so {groups} may skip \
+                 records: repeat each recent `jackdaw group reset` afterwards"
+            ));
+        }
+    }
 }
 
 /// Keeps the partitions that have no leader, or one whose log the controller knows to be offline. Returns their elections.
