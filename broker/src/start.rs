@@ -240,7 +240,6 @@ impl Broker {
         opened: Opened,
     ) -> Result<(Arc<Broker>, Option<Store>), StartError> {
         let Opened { flushers, failed, has_kafkas, cluster_id } = opened;
-        let tiering = Tiering::open(&config, &cluster_id)?;
         let log_dirs: Vec<_> = flushers.iter().map(|flusher| flusher.dir().clone()).collect();
         let find = if config.process_roles.controller || has_kafkas { Place::find } else { Place::of_observer };
         let place = find(config.metadata_log_dir.as_deref(), &log_dirs, &failed)?;
@@ -248,6 +247,7 @@ impl Broker {
             place.check_is_mounted(&log_dirs)?;
         }
         let Place { folder, earlier } = place;
+        let tiering = Tiering::open(&config, &cluster_id, &folder)?;
         let quorum = Arc::new(join::join(&config, &tls, threads, &folder, &log_dirs, &cluster_id, earlier.as_ref())?);
         let budget = config.queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
         let cluster = Arc::new(Cluster::new(&config, quorum.clone()));

@@ -22,12 +22,14 @@ mod replica;
 pub(crate) mod state;
 pub(crate) mod tasks;
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_tiered::copy_marker::CopyMarker;
 use jackdaw_tiered::{Error, PartitionId, Remote, Store, StoreConfig, View};
 use uuid::Uuid;
 
@@ -40,6 +42,7 @@ pub(crate) struct Tiering {
     pub(crate) remote: Remote,
     pub(crate) progress: Progress,
     pub(crate) checkpoints: CheckpointStatus,
+    pub(crate) copy_marker: CopyMarker,
     /// The bytes of the batches in committed uploads.
     pub(crate) uploaded_bytes: AtomicU64,
     /// The segment objects in committed uploads.
@@ -54,13 +57,14 @@ pub(crate) struct Tiering {
 
 impl Tiering {
     /// Sends no request, so a store that is down does not delay startup.
-    pub(crate) fn open(config: &Config, cluster_id: &str) -> Result<Option<Arc<Tiering>>, Error> {
+    pub(crate) fn open(config: &Config, cluster_id: &str, quorum_dir: &Path) -> Result<Option<Arc<Tiering>>, Error> {
         let Some(store) = store_config(config) else { return Ok(None) };
         Ok(Some(Arc::new(Tiering {
             remote: Remote::new(Store::open(&store)?.within(cluster_id), config.remote.cache_bytes)
                 .with_upload_memory(config.remote.upload_buffer_bytes),
             progress: Progress::default(),
             checkpoints: CheckpointStatus::default(),
+            copy_marker: CopyMarker::of(quorum_dir),
             uploaded_bytes: AtomicU64::default(),
             uploaded_objects: AtomicU64::default(),
             upload_errors: AtomicU64::default(),

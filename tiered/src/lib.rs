@@ -8,6 +8,7 @@
 //! - `remote`: [`Remote`], the remote part of all partitions: uploads, reads, read-ahead, lookups by time, verification.
 //! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the objects that a restore reads, and garbage collection.
 //! - `stamps`, `probe`: the renewals of a claim, and the check of a cluster before it gets the bucket.
+//! - `copy_marker`: recognizes a backup of a node's directory.
 //! - [`mock`]: an S3 server in memory with scripted faults, for tests and chaos runs.
 //!
 //! # Objects
@@ -38,6 +39,8 @@
 
 mod cache;
 pub mod checkpoint;
+#[doc(hidden)]
+pub mod copy_marker;
 mod error;
 #[doc(hidden)]
 pub mod fuzzing;

@@ -24,6 +24,7 @@
 //!   This covers controllers of earlier releases, which write no stamps.
 //! - A broker uploads only after a checkpoint has its registration. A backup lacks every later registration, so it is
 //!   recognized even if no checkpoint lists those uploads.
+//! - A controller on a copied directory commits the hold before that checkpoint, which retention waits for too.
 //! - A broker's settings are in the bucket before its first record, so a restore knows the inherited retention.
 //! - A checkpoint contains no password, key or token (`broker/core/src/metadata/checkpoint.rs`).
 
@@ -60,6 +61,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
     tokio::join!(
         checkpoints(&broker, &tiering),
         claim::run(&broker, &tiering),
+        hold::mark_directory(&broker, &tiering),
         renewal::run(&broker, &tiering),
         offsets::run(&broker, &tiering),
         sweeper::run(&broker, &tiering)
@@ -118,7 +120,7 @@ async fn upload_checkpoint(
 ) -> Result<(), String> {
     let store = tiering.remote.store();
     let owner = ownership.check(uploaded.map(|(id, _)| id)).await?;
-    hold::start(broker).await?;
+    hold::start(broker, tiering).await?;
     let (now_ms, catalog) = (broker.clock.now_ms(), broker.topics.quorum().catalog());
     let id = CheckpointId { owner: owner.number, version: stamps::content_version(catalog.image()) };
     if uploaded.is_none_or(|(last, at)| last != id || at + REFRESH <= broker.clock.monotonic()) {

@@ -6,13 +6,16 @@ use std::time::{Duration, Instant};
 use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::{Broker, DATA_LOSS, commands, requests};
+use jackdaw_tiered::copy_marker::{CopyMarker, Origin};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
 use super::ownership::copy_dir;
-use super::restore::{end_offset, options, wait_restorable, wait_served};
-use super::support::{Bucket, assert_history, fill, record, tiered_topic, until, wait_local_start, with_store};
+use super::restore::{end_offset, jackdaw, options, wait_restorable, wait_served};
+use super::support::{
+    Bucket, EARLIEST, TIERED, assert_history, fill, listed, record, tiered_topic, until, wait_local_start, with_store,
+};
 
 /// Copies the directory of a running broker at one instant, as a snapshot of its disk does.
 fn snapshot(broker: &Broker) -> TempDir {
@@ -168,6 +171,8 @@ fn the_original_gets_its_history_back_from_a_backup_that_ran_while_it_was_down()
     manifests.retain(|path| path.extension().is_some_and(|it| it == "manifest"));
     let mut copy = options(&bucket).set("remote.log.sweep.grace.ms", 20).data_dir(backup.path()).start();
     wait_served(&mut copy.client(), "orders");
+    copy.wait_for_log("confirm-restore");
+    jackdaw(&copy, &["cluster", "confirm-restore", "--yes"]);
     for _ in 0..12 {
         requests::produce(&mut copy.client(), "orders", 0, &record(0));
     }
@@ -184,4 +189,52 @@ fn the_original_gets_its_history_back_from_a_backup_that_ran_while_it_was_down()
     fill(client, "orders", 0, 30..60);
     wait_local_start(client, "orders", 0, 45);
     assert_history(client, "orders", 0, 0..60);
+}
+
+#[test]
+fn a_backup_with_a_shorter_retention_deletes_nothing_until_it_is_confirmed() {
+    let (bucket, backup) = (Bucket::new(), TempDir::new().unwrap());
+    let mut live = options(&bucket).set("log.retention.ms", -1).start();
+    let inheriting: Vec<_> = TIERED.iter().copied().filter(|(name, _)| *name != "retention.ms").collect();
+    requests::create_topic_with(&mut live.client(), "orders", 1, &inheriting);
+    fill(&mut live.client(), "orders", 0, 0..30);
+    wait_local_start(&mut live.client(), "orders", 0, 15);
+    assert!(live.stop().success());
+    copy_dir(live.data_dir(), backup.path());
+
+    let mut copy = options(&bucket).set("remote.log.sweep.grace.ms", 10).data_dir(backup.path()).start();
+    let log_start = |broker: &Broker| listed(&mut broker.client(), "orders", 0, EARLIEST).offset;
+    for topic in ["first", "second"] {
+        tiered_topic(&mut copy.client(), topic, 30);
+    }
+    assert_eq!(log_start(&copy), 0, "{DATA_LOSS}");
+    assert_history(&mut copy.client(), "orders", 0, 0..30);
+
+    jackdaw(&copy, &["cluster", "confirm-restore", "--yes"]);
+    copy.wait_for("retention", || log_start(&copy) > 0);
+    assert!(copy.stop().success());
+    copy.start_again();
+    tiered_topic(&mut copy.client(), "third", 30);
+    assert!(jackdaw(&copy, &["cluster", "confirm-restore"]).contains("no restore awaits"));
+}
+
+#[test]
+fn a_node_that_moves_to_another_disk_in_a_running_cluster_causes_no_hold() {
+    let (bucket, moved) = (Bucket::new(), TempDir::new().unwrap());
+    let mut cluster = bucket.cluster(3).start();
+    cluster.create_topic("orders", 1, 3, TIERED);
+    let client = &mut cluster.client(cluster.leader("orders", 0));
+    fill(client, "orders", 0, 0..30);
+    wait_local_start(client, "orders", 0, 15);
+    let node = crate::another(&cluster, cluster.controller());
+    cluster.stop(node);
+    let dir = cluster.data_dir(node).to_owned();
+    let marker = CopyMarker::of(&dir.join("quorum"));
+    // The old marker stays, so that the new one cannot reuse its inode.
+    std::fs::rename(marker.path(), moved.path().join("marker")).unwrap();
+    std::fs::copy(moved.path().join("marker"), marker.path()).unwrap();
+    assert_eq!(marker.origin().unwrap(), Origin::Copy);
+    cluster.start_node(node);
+    until("the copy to count as an original", || marker.origin().ok().filter(|it| *it == Origin::Original));
+    assert!(cluster.jackdaw(&["cluster", "confirm-restore"]).contains("no restore awaits"));
 }
