@@ -247,6 +247,12 @@ fn deleted_records_stay_deleted_when_a_follower_loses_its_unsynced_file() {
     cluster.kill_all(&[2, 3]);
     fs::remove_file(cluster.data_dir(follower).join("orders-0/log-start.tmp")).unwrap();
     cluster.start_node(follower);
+    cluster.wait_for("the election", |cluster| {
+        cluster
+            .try_jackdaw(&["topic", "elect", "orders", "--unclean", "--yes"])
+            .ok()
+            .filter(|_| leader(cluster) == Some(follower))
+    });
     cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(follower, "orders", 0));
     assert_eq!(requests::texts(&mut cluster.client(follower), "orders", 0), expected(COUNT)[5..]);
 }
