@@ -154,10 +154,18 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId]) -> Vec<(Partition
 
 /// Judges the replica of `node` by the `others` that have responded.
 fn verdict(partition: &PartitionImage, rules: ElectionDefaults, node: i32, others: &[Comparison]) -> Verdict {
-    // A committed tail would be on a second replica.
+    let is_suspended = !is_counted_on(partition, node);
+    let response_of = |replica: i32| others.iter().find(|it| it.replica.broker == replica);
+    let is_leader_offline = response_of(partition.leader).is_some_and(|it| it.end == UNKNOWN);
+    if is_suspended && partition.leader != PartitionImage::NO_LEADER && !is_leader_offline {
+        return Verdict::Unconfirmed; // it joins the ISR as a follower instead
+    }
+    // A committed tail would be on a second replica. An empty log may have replaced that one.
     let is_tail_uncommitted = rules.min_insync_replicas > 1
         && others.len() + 1 == partition.replicas.len()
-        && others.iter().all(|it| matches!(it.relation, Relation::Replaces | Relation::Behind | Relation::Level));
+        && others
+            .iter()
+            .all(|it| it.end > 0 && matches!(it.relation, Relation::Replaces | Relation::Behind | Relation::Level));
     let can_succeed = |it: &&Comparison| {
         it.relation == Relation::Continues || (it.relation == Relation::Replaces && is_tail_uncommitted)
     };
@@ -166,8 +174,13 @@ fn verdict(partition: &PartitionImage, rules: ElectionDefaults, node: i32, other
     if let Some(best) = others.iter().filter(can_succeed).max_by_key(rank) {
         return Verdict::Succeeded(best.replica);
     }
-    let has_witness = others.iter().any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps));
-    let is_absent = |replica: &i32| *replica != node && others.iter().all(|it| it.replica.broker != *replica);
+    // While a replica is eligible, the last known ELR lists the brokers that have returned without a disk.
+    let is_recreated = |it: &Comparison| it.end == 0 && partition.last_known_elr().contains(&it.replica.broker);
+    let has_witness =
+        others.iter().any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps) && !is_recreated(it));
+    // An awaited replica whose log is offline has not returned: its disk may only need to be mounted.
+    let is_absent =
+        |replica: &i32| *replica != node && response_of(*replica).is_none_or(|it| is_suspended && it.end == UNKNOWN);
     let is_one_absent = partition.isr.iter().chain(partition.elr()).any(is_absent);
     if is_one_absent && !has_witness && !rules.unclean { Verdict::Unconfirmed } else { Verdict::Trusted }
 }

@@ -49,6 +49,7 @@ pub(super) struct Comparison {
     pub(super) replica: Successor,
     pub(super) relation: Relation,
     pub(super) last_epoch: i64,
+    /// [`UNKNOWN`] if the log is offline, or the broker runs an earlier release.
     pub(super) end: i64,
 }
 

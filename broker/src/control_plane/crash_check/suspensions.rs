@@ -2,6 +2,7 @@
 //!
 //! It leaves the ELR, so the absent replica leads when it returns. Until some replica leads, nothing can be committed, and this
 //! one has as much as before. So the broker repeats the comparison, and resumes the eligibility if a witness returns first.
+//! The same holds if the absent replica is elected with an offline log; the controller then moves the leadership to the ELR.
 //! Suspensions are not stored: after a restart, the replica is simply not eligible.
 
 use std::collections::BTreeMap;
@@ -80,7 +81,10 @@ fn remaining(broker: &Broker, image: &Image) -> BTreeMap<PartitionId, i32> {
         let current = locate(broker, image, *id).filter(|(partition, rules)| {
             !partition.isr.contains(&broker.node_id()) && !suspension.has_expired(partition, *rules)
         });
-        epochs.extend(current.map(|(partition, _)| (*id, partition.partition_epoch)));
+        if let Some((partition, rules)) = current {
+            suspension.renew(partition, rules);
+            epochs.insert(*id, partition.partition_epoch);
+        }
         current.is_some()
     });
     epochs

@@ -12,6 +12,12 @@ use crate::{Producer, expected, texts};
 
 /// A controller, and a topic with `COUNT` records on `replicas`, which are numbered from 2.
 fn cluster_of(replicas: &[i32]) -> Cluster {
+    let cluster = empty_cluster_of(replicas);
+    produce(&cluster);
+    cluster
+}
+
+fn empty_cluster_of(replicas: &[i32]) -> Cluster {
     let mut cluster = ClusterOptions::nodes(1).and_brokers(replicas.len() as i32).set("min.insync.replicas", 2).start();
     replicas.iter().for_each(|id| cluster.launch(*id));
     replicas.iter().for_each(|id| wait_active(&cluster, *id, true));
@@ -21,7 +27,6 @@ fn cluster_of(replicas: &[i32]) -> Cluster {
     create.topics[0].assignments = vec![CreatableReplicaAssignment::default().with_broker_ids(ids)];
     assert_eq!(cluster.client(1).call(7, &create).topics[0].error_code, 0);
     cluster.wait_isr("orders", 0, replicas);
-    produce(&cluster);
     cluster
 }
 
@@ -117,6 +122,39 @@ fn unconfirmed_replica_leads_when_the_awaited_one_returns_without_its_disk() {
     fs::remove_dir_all(cluster.data_dir(2)).unwrap();
     start(&mut cluster, 2);
     assert_records(&cluster, &[2, 3], 1);
+}
+
+#[test]
+fn two_intact_replicas_recover_although_the_awaited_one_is_elected_with_a_failed_disk() {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    let disk = cluster.data_dir(2).to_owned();
+    stop(&mut cluster, 2);
+    cluster.configure(2, "log.dirs", format!("{0},{0}-second", disk.display()));
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    [4, 3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    start(&mut cluster, 3);
+    fs::remove_dir_all(&disk).unwrap();
+    fs::write(&disk, "").unwrap();
+    cluster.configure(2, "log.dirs", format!("{0}-second,{0}", disk.display()));
+    [2, 4].into_iter().for_each(|id| start(&mut cluster, id));
+    assert_records(&cluster, &[3, 4], 1);
+}
+
+#[test]
+fn replica_without_its_disk_does_not_confirm_the_snapshot_of_an_empty_log() {
+    let mut cluster = empty_cluster_of(&[2, 3, 4]);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    produce(&cluster);
+    [4, 3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    fs::remove_dir_all(cluster.data_dir(4)).unwrap();
+    start(&mut cluster, 4);
+    start_on_snapshot(&mut cluster, 2);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 1);
 }
 
 #[test]

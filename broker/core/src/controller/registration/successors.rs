@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 use super::suspects::{REPORTED_AT_ONCE, has_other_eligible, is_counted_on, without};
-use crate::metadata::election::{Election, Goal, least, rules, settle};
+use crate::metadata::election::{Election, Goal, is_enough, least, rules, settle};
 use crate::metadata::image::{Image, PartitionImage};
 use crate::metadata::record::{ElectionDefaults, Record};
 
@@ -54,7 +54,7 @@ fn transfer(image: &Image, broker: i32, successor: &Successor, defaults: Electio
     Some(Record::PartitionChanged { id, partition: index, state })
 }
 
-/// The state of a partition in which a replica was last known to be in its ELR.
+/// The state of a partition in which a replica was last known to have every committed record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Suspension {
     partition_epoch: i32,
@@ -75,15 +75,29 @@ impl Suspension {
 
     /// Whether the eligibility can never be resumed.
     pub fn has_expired(&self, partition: &PartitionImage, rules: ElectionDefaults) -> bool {
-        // The suspension and the fencing of a leader are two changes. A commit needs a third, which expands the ISR.
+        // To commit, the ISR must expand, and to resume, it must shrink again. The suspension or an election is a third change.
         let may_have_committed = partition.partition_epoch - self.partition_epoch > 2
             || rules.min_insync_replicas < self.min_insync_replicas;
         may_have_committed && self.leaderless_epoch != Some(partition.leader_epoch)
     }
 
-    /// Whether the partition needs a leader, and has committed nothing since the suspension.
+    /// Counts changes from this state on, if it has no leader and nothing was committed before it.
+    pub fn renew(&mut self, partition: &PartitionImage, rules: ElectionDefaults) {
+        // With a minimum of 1, an election alone allows a commit.
+        if partition.leader == PartitionImage::NO_LEADER
+            && self.min_insync_replicas > 1
+            && !self.has_expired(partition, rules)
+        {
+            (self.partition_epoch, self.leaderless_epoch) = (partition.partition_epoch, Some(partition.leader_epoch));
+        }
+    }
+
+    /// Whether the partition has committed nothing since the suspension: it has no leader, or a new one below the minimum ISR.
     pub fn can_resume(&self, partition: &PartitionImage, rules: ElectionDefaults) -> bool {
-        partition.leader == PartitionImage::NO_LEADER && !self.has_expired(partition, rules)
+        let has_new_lone_leader = self.leaderless_epoch.is_some()
+            && self.min_insync_replicas > 1
+            && !is_enough(partition.isr.len(), rules.min_insync_replicas, partition.replicas.len());
+        (partition.leader == PartitionImage::NO_LEADER || has_new_lone_leader) && !self.has_expired(partition, rules)
     }
 }
 
@@ -108,8 +122,10 @@ pub fn resumptions(image: &Image, reported: &[(Successor, i32)], defaults: Elect
         let topic = image.topic_by_id(id)?;
         let mut partition = topic.partitions.get(usize::try_from(index).ok()?)?.clone();
         image.broker_of_epoch(successor.broker, successor.broker_epoch)?;
+        let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
         if partition.partition_epoch != partition_epoch
-            || partition.leader != PartitionImage::NO_LEADER
+            || (partition.leader != PartitionImage::NO_LEADER
+                && is_enough(partition.isr.len(), min_isr, partition.replicas.len()))
             || !partition.replicas.contains(&successor.broker)
             || is_counted_on(&partition, successor.broker)
         {
@@ -122,7 +138,7 @@ pub fn resumptions(image: &Image, reported: &[(Successor, i32)], defaults: Elect
             partition.rare.get_or_insert_default().last_known_elr = listed;
         }
         partition.rare.get_or_insert_default().elr.push(successor.broker);
-        let goal = Goal::elect(Election::Online, rules(topic, &image.cluster_configs, defaults).min_insync_replicas);
+        let goal = Goal::elect(Election::Online, min_isr);
         let mut state = settle(&partition, &goal, &|replica| image.is_active(replica)).unwrap_or(partition).state();
         state.partition_epoch = partition_epoch + 1;
         Some(Record::PartitionChanged { id, partition: index, state })

@@ -68,3 +68,20 @@ fn suspension_expires_once_a_leader_may_have_committed() {
     partition.leader_epoch += 1;
     assert!(!suspension.can_resume(&partition, DEFAULTS), "[DATA_LOSS]");
 }
+
+#[test]
+fn suspension_outlasts_an_election_only_until_the_isr_can_commit() {
+    let rules = ElectionDefaults { min_insync_replicas: 2, ..DEFAULTS };
+    let mut partition = cluster().image().topic("t").unwrap().partitions[0].clone();
+    let mut suspension = Suspension::new(&partition, 3, rules).unwrap();
+    partition.partition_epoch += 5;
+    suspension.renew(&partition, rules);
+    partition.leader_epoch += 1;
+    for (leader, isr, resumes) in [(1, vec![1], true), (1, vec![1, 2], false), (1, vec![1], false), (-1, vec![], false)]
+    {
+        (partition.leader, partition.isr) = (leader, isr.into());
+        partition.partition_epoch += 1;
+        suspension.renew(&partition, rules);
+        assert_eq!(suspension.can_resume(&partition, rules), resumes, "[DATA_LOSS] {:?}", partition.isr);
+    }
+}
