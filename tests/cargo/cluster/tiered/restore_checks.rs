@@ -126,7 +126,7 @@ fn the_retention_of_the_brokers_is_restored_and_not_that_of_a_dedicated_controll
     cluster.start_node(2);
     wait_unfenced(&mut cluster.client(2), 2);
     let inheriting: Vec<_> = TIERED.iter().copied().filter(|(name, _)| *name != "retention.ms").collect();
-    requests::create_topic_with(&mut cluster.client(2), "orders", 1, &inheriting);
+    cluster.create_topic("orders", 1, 1, &inheriting);
     wait_served(&mut cluster.client(2), "orders");
     fill(&mut cluster.client(2), "orders", 0, 0..30);
     wait_restorable(&bucket, "the records", |it| end_offset(it, "orders") >= Some(15));
