@@ -33,7 +33,7 @@
 //!   the leader puts an abort marker into the gap (`broker/core/src/mirroring/markers.rs`).
 //! - A transaction that is open across a gap, or in an adopted log, is compared with the source before the first append of a
 //!   leadership, and after a partial one (`mirror/copier/transactions.rs`).
-//! - A gap is appended only after the metadata has it, in `lost_offsets` (`mirror/copier/announce.rs`).
+//! - A log passes a gap or expired offsets only after the metadata has them, in `lost_offsets` (`mirror/copier/announce.rs`).
 //! - A gap at either end of a response is appended only after further fetches have confirmed it.
 //! - An append names the offset that it was fetched from and its leader epoch, and is rejected if either has changed.
 //! - Nothing from a response that identifies topics by name is used before Metadata has confirmed their ids.

@@ -9,7 +9,7 @@
 //! - `append`: applies that to the log.
 //! - `confirm`: checks that a gap is no corruption, and hides no transaction marker.
 //! - `audit`: checks that it hides no tombstone. Both fetch through a `reader`.
-//! - `announce`: stores a gap in the metadata before it is appended.
+//! - `announce`: stores a gap or an expiry in the metadata before the log passes it.
 //! - `transactions`: checks the transactions that an earlier leader or a partial append has left open.
 //! - `recheck`: repeats the audit after the log has caught up.
 //! - `compare`: finds where the two logs diverge.
@@ -169,7 +169,7 @@ impl Copier {
     ) -> Copier {
         Copier {
             review_at: broker.clock.monotonic() + REVIEW_EVERY,
-            announcer: Announcer { broker: broker.clone(), reports: reports.clone() },
+            announcer: Announcer::new(broker.clone(), reports.clone()),
             broker,
             name: name.to_owned(),
             source: Source::of(name, mirror).map(Arc::new),
@@ -517,7 +517,7 @@ impl Copier {
         let (audited, check) = (auditor.reader.led.clone(), check(auditor));
         self.tasks.spawn(spawn::boxed(async move {
             let _permit = permits.acquire().await;
-            Done::Audit(audited, check.await.err().unwrap_or(Next::Moved { lost: 0 }))
+            Done::Audit(audited, check.await.err().unwrap_or(Next::Moved))
         }));
         led.partition.mirror().track(|tracker| tracker.set_error(Some(AUDIT_STATUS.into())));
         self.pause(led.key(), REVIEW_EVERY, Resume::AwaitAudit);
@@ -551,13 +551,7 @@ impl Copier {
             // The job before this one has failed, and paused the partition.
             Next::Superseded if entry.pause.is_some() => {}
             Next::Superseded => self.pause(key, FIRST_PAUSE, Resume::Fetch),
-            Next::Moved { lost } => {
-                if lost > 0 {
-                    let total = led.lost.lock().pass(lost);
-                    self.reports.send(led, Event::Lost(total));
-                }
-                self.pause(key, Duration::ZERO, Resume::Fetch);
-            }
+            Next::Moved => self.pause(key, Duration::ZERO, Resume::Fetch),
             Next::Rewound => self.pause(key, Duration::ZERO, Resume::ReportRewind),
             Next::Audit { source_start } => {
                 self.start_audit(led, self.audits.clone(), |it| async move { it.run(source_start).await });

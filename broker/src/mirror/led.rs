@@ -54,7 +54,7 @@ pub(super) struct Led {
 pub(super) struct LostOffsets {
     /// Those below the log end offset.
     pub(super) passed: i64,
-    /// The count that was last reported ahead of an append.
+    /// The count that was last reported before the log passed it.
     pub(super) announced: Option<i64>,
 }
 
@@ -63,10 +63,9 @@ impl LostOffsets {
         LostOffsets { passed: stored.lost_offsets.unwrap_or(0), announced: None }
     }
 
-    /// The log has passed `count` more. Returns the total.
-    pub(super) fn pass(&mut self, count: i64) -> i64 {
+    /// The log has passed `count` more.
+    pub(super) fn pass(&mut self, count: i64) {
         self.passed = self.passed.saturating_add(count);
-        self.passed
     }
 }
 

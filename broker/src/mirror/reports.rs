@@ -25,6 +25,7 @@ type Pending = HashMap<(Key, Discriminant<Event>), (Arc<Led>, Event)>;
 pub(super) struct Reports {
     pending: Mutex<Pending>,
     added: Notify,
+    waiting_since: Mutex<Option<Duration>>,
 }
 
 impl Reports {
@@ -34,18 +35,28 @@ impl Reports {
         self.added.notify_one();
     }
 
+    /// When the oldest event that the controller has not acknowledged was first sent, by the monotonic clock.
+    pub(super) fn waiting_since(&self) -> Option<Duration> {
+        *self.waiting_since.lock()
+    }
+
     pub(super) async fn run(self: Arc<Self>, broker: Arc<Broker>) {
         let mut unsent = Pending::new();
         loop {
             unsent.extend(std::mem::take(&mut *self.pending.lock()));
             unsent.retain(|_, (led, _)| led.is_current());
             if unsent.is_empty() {
+                *self.waiting_since.lock() = None;
                 self.added.notified().await;
                 continue;
             }
+            self.waiting_since.lock().get_or_insert(broker.clock.monotonic());
             let reports: Vec<Report> = unsent.values().map(|(led, event)| report(led, event)).collect();
             match report_request::send(&broker, &reports).await {
-                Ok(()) => unsent = Pending::new(),
+                Ok(()) => {
+                    unsent = Pending::new();
+                    *self.waiting_since.lock() = None;
+                }
                 Err(error) => {
                     tracing::debug!(%error, "reports of mirror partitions are waiting for the active controller");
                     tokio::time::sleep(RETRY_AFTER).await;

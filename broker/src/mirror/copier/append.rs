@@ -1,5 +1,6 @@
 //! Applies the source's reply for one partition to its log. Everything here may wait for the disk.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::mirrors::Cause;
@@ -28,6 +29,8 @@ pub(super) enum Work {
     Apply { from: i64, source_epoch: i32, reply: Reply },
     /// Append batches whose gaps the source has confirmed.
     Append(Fetched),
+    /// Restart the log after these offsets, which the metadata counts as lost.
+    Skip(Range<i64>),
     /// Advance the log start offset.
     Trim(i64),
 }
@@ -38,6 +41,8 @@ struct Effects {
     /// Set only for a log that agrees with the source's, because the log start offset then follows the source's.
     copied: Option<(Copied, i64)>,
     unconfirmed: Option<Unconfirmed>,
+    /// The offsets that the source has deleted before they were copied.
+    expired: Option<Range<i64>>,
 }
 
 /// The result of [`run`].
@@ -45,6 +50,8 @@ pub(super) enum Step {
     Done(Outcome),
     /// Continues with [`Work::Append`].
     Confirm(Arc<Led>, Unconfirmed),
+    /// Continues with [`Work::Skip`].
+    Announce(Arc<Led>, Range<i64>),
 }
 
 pub(super) fn run(led: Arc<Led>, work: Work, now_ms: i64) -> Step {
@@ -54,7 +61,12 @@ pub(super) fn run(led: Arc<Led>, work: Work, now_ms: i64) -> Step {
         Work::Apply { from, .. } if from != led.position().offset => Ok(Next::Superseded),
         Work::Apply { from, source_epoch, reply } => apply(&led, from, source_epoch, reply, &mut effects, now_ms),
         Work::Append(fetched) => copy(&led, fetched, &mut effects, now_ms),
+        Work::Skip(expired) if expired.start != led.partition.log().log_end_offset() => Ok(Next::Superseded),
+        Work::Skip(expired) => skip(&led, &expired),
     };
+    if let Some(expired) = effects.expired {
+        return Step::Announce(led, expired);
+    }
     match effects.unconfirmed {
         Some(unconfirmed) => Step::Confirm(led, unconfirmed),
         None => Step::Done(Outcome { led, copied: effects.copied, next: next.unwrap_or_else(Next::from) }),
@@ -94,7 +106,7 @@ fn apply(
     if led.task == Task::Compare {
         return conclude(led);
     }
-    let Some((checked, bounds)) = fetched else { return restart(led, log_start) };
+    let Some((checked, bounds)) = fetched else { return restart(led, log_start, effects) };
     let unchanged = Copied { high_watermark: bounds.high_watermark, end_offset: from, ..Copied::default() };
     effects.copied = Some((unchanged, log_start));
     let fetched = Fetched { checked, bounds, log_start, lost: 0 };
@@ -151,17 +163,23 @@ fn copy(led: &Led, fetched: Fetched, effects: &mut Effects, now_ms: i64) -> Resu
 }
 
 /// The source's log starts at `offset`, beyond the end of this one.
-fn restart(led: &Led, offset: i64) -> Result<Next, MirrorError> {
-    let partition = &led.partition;
-    let (topic, index, end) = (partition.topic(), partition.index(), partition.log().log_end_offset());
-    led.leader().restart_at(offset)?;
-    let is_new = end == 0 && led.stored.caught_up_ms.or(partition.mirror().track(|it| it.caught_up_ms())).is_none();
+fn restart(led: &Led, offset: i64, effects: &mut Effects) -> Result<Next, MirrorError> {
+    let end = led.partition.log().log_end_offset();
+    let is_new = end == 0 && led.stored.caught_up_ms.or(led.partition.mirror().track(|it| it.caught_up_ms())).is_none();
     // After the rewind of an adopted log that could not be compared, this is a first copy too.
-    if is_new || (led.task == Task::Rewind && !led.stored.is_matched()) {
-        return Ok(Next::Moved { lost: 0 });
+    if is_new || offset <= end || (led.task == Task::Rewind && !led.stored.is_matched()) {
+        return led.leader().restart_at(offset).map(|()| Next::Moved);
     }
-    tracing::warn!(%topic, partition = index, end, offset, "the source deleted records before they were mirrored; resuming at its log start offset");
-    Ok(Next::Moved { lost: offset - end })
+    effects.expired = Some(end..offset);
+    Ok(Next::Continue)
+}
+
+fn skip(led: &Led, expired: &Range<i64>) -> Result<Next, MirrorError> {
+    let (topic, partition, end, offset) = (led.partition.topic(), led.partition.index(), expired.start, expired.end);
+    led.leader().restart_at(offset)?;
+    led.lost.lock().pass(offset - end);
+    tracing::warn!(%topic, partition, end, offset, "the source deleted records before they were mirrored; resuming at its log start offset");
+    Ok(Next::Moved)
 }
 
 fn append(led: &Led, checked: Checked, bounds: &Bounds, copied: &mut Copied, now_ms: i64) -> Result<Next, MirrorError> {
@@ -171,7 +189,7 @@ fn append(led: &Led, checked: Checked, bounds: &Bounds, copied: &mut Copied, now
         // No log can span this gap, but an empty one can start after it.
         Err(MirrorError::Append(AppendError::NotNext { base_offset, end })) => {
             if partition.log().log_start_offset() == end {
-                return led.leader().restart_at(base_offset).map(|()| Next::Moved { lost: 0 });
+                return led.leader().restart_at(base_offset).map(|()| Next::Moved);
             }
             return Ok(Next::Corrupt(format!("the source's offsets jump from {end} to {base_offset}")));
         }

@@ -56,7 +56,7 @@ pub(super) fn diverge(led: &Led, offset: i64) -> Result<Next, MirrorError> {
     if led.task == Task::Compare {
         // One response covers one leader epoch, so the logs may diverge even earlier.
         *led.diverged_at.lock() = Some(offset);
-        return Ok(Next::Moved { lost: 0 });
+        return Ok(Next::Moved);
     }
     discard_from(led, offset, || not_at_source(led, offset))
 }
@@ -97,5 +97,5 @@ fn discard_from(led: &Led, offset: i64, reason: impl FnOnce() -> String) -> Resu
     tracing::warn!(%topic, partition = index, end, offset, "rewinding the mirror: truncating to the offset where the log diverges from the source's");
     partition.mirror().track(|tracker| tracker.unchecked.rewind());
     led.leader().rewind(offset)?;
-    Ok(Next::Moved { lost: 0 })
+    Ok(Next::Moved)
 }

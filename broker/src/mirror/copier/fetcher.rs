@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::{HashMap, HashSet};
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::mirroring::batches::Position;
 use jackdaw_broker_core::mirroring::fetch_size;
@@ -405,21 +405,27 @@ async fn run_all(
 ) -> usize {
     let (mut waiting, mut probe_bytes) = (Vec::new(), 0);
     while !work.is_empty() || !waiting.is_empty() {
+        let mut announcing = Vec::new();
         for step in run_blocking(std::mem::take(&mut work), now_ms).await {
             match step {
                 Step::Done(outcome) => outcomes.push(outcome),
+                Step::Announce(led, expired) => announcing.push(async move {
+                    let stored = announcer.store(&led, expired.end - expired.start).await;
+                    (led, stored.map(|_| Work::Skip(expired)))
+                }),
                 Step::Confirm(led, unconfirmed) => {
                     probe_bytes += unconfirmed.probe_bytes();
                     let confirmed =
                         spawn::boxed(unconfirmed.confirm(led.clone(), connection.clone(), announcer.clone()));
-                    waiting.push(async move { (led, confirmed.await) });
+                    waiting.push(async move { (led, confirmed.await.map(Work::Append)) });
                 }
             }
         }
         let next = waiting.split_off(waiting.len().saturating_sub(CONFIRMATIONS));
-        for (led, confirmed) in join_all(next).await {
-            match confirmed {
-                Ok(fetched) => work.push((led, Work::Append(fetched))),
+        let (announced, confirmed) = join(join_all(announcing), join_all(next)).await;
+        for (led, result) in announced.into_iter().chain(confirmed) {
+            match result {
+                Ok(more) => work.push((led, more)),
                 Err(next) => outcomes.push(Outcome { led, copied: None, next }),
             }
         }

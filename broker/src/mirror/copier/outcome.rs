@@ -14,8 +14,8 @@ pub(super) enum Next {
     Continue,
     /// The log does not end where the request assumed.
     Superseded,
-    /// The partition has a new position. The source had deleted `lost` offsets before they were copied.
-    Moved { lost: i64 },
+    /// The partition has a new position.
+    Moved,
     /// The log is a prefix of the source's, which ends a rewind or a comparison.
     Rewound,
     /// Once an audit from the source's log start offset has shown that a gap hides nothing.

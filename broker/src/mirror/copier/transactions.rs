@@ -5,12 +5,16 @@
 
 use jackdaw_broker_core::metadata::mirrors::Cause;
 use jackdaw_broker_core::mirroring::markers::OpenTransaction;
+use jackdaw_protocol::messages::fetch_response::PartitionData;
 
 use super::audit::{Auditor, READ_BYTES, end_of, retry, split};
 use super::outcome::Next;
 use crate::mirror::led::Led;
 use crate::mirror::source::Isolation;
 use crate::spawn;
+
+/// A transaction that spans more offsets may be hanging. One request to the source then saves reading the log since it began.
+const LONG_TRANSACTION: i64 = 10_000;
 
 /// The open transactions of a log that ends at `end` that the source has no batch of. `None` if they must be checked first.
 pub(super) fn removed(led: &Led, end: i64) -> Option<Vec<OpenTransaction>> {
@@ -28,9 +32,13 @@ impl Auditor {
         let read = move || (owned.position().offset, owned.open_transactions());
         let (end, open) = spawn::blocking(read).await.map_err(retry)?;
         let first = open.iter().map(|it| it.first_offset).min().unwrap_or(end);
-        let mut removed = Vec::new();
-        if led.stored.is_adopted || self.has_local_gap(first, end).await? {
-            removed = self.search(&open, first.max(source_start), end).await?;
+        let (start, mut removed) = (first.max(source_start), Vec::new());
+        let is_hanging = end - start > LONG_TRANSACTION && {
+            let data = self.reader.fetch(start, 1, Isolation::ReadUncommitted).await.map_err(retry)?;
+            is_uncompacted(&data, start, end)
+        };
+        if !is_hanging && (led.stored.is_adopted || self.has_local_gap(first, end).await?) {
+            removed = self.search(&open, start, end).await?;
         }
         *led.removed_transactions.lock() = Some((end, removed));
         Ok(())
@@ -41,8 +49,7 @@ impl Auditor {
         let (mut removed, mut offset) = (open.to_vec(), start);
         while offset < end {
             let data = self.reader.fetch(offset, READ_BYTES, Isolation::ReadUncommitted).await.map_err(retry)?;
-            // No cleaner passes the last stable offset, and a hanging transaction may span most of the log.
-            if data.high_watermark >= end && (0..=start).contains(&data.last_stable_offset) {
+            if is_uncompacted(&data, start, end) {
                 return Ok(Vec::new());
             }
             let records = data.records.unwrap_or_default();
@@ -61,6 +68,11 @@ impl Auditor {
         }
         Ok(removed)
     }
+}
+
+/// Whether the source has all its batches from `start` to `end`: no cleaner passes the last stable offset.
+fn is_uncompacted(data: &PartitionData, start: i64, end: i64) -> bool {
+    data.high_watermark >= end && (0..=start).contains(&data.last_stable_offset)
 }
 
 fn missed_marker(led: &Led, transaction: &OpenTransaction, offset: i64) -> Next {

@@ -1,16 +1,16 @@
 //! A gap in the source's offsets neither exposes aborted records nor skips any.
 
 use bytes::Bytes;
-use jackdaw_protocol::messages::TransactionalId;
+use jackdaw_protocol::messages::{DescribeMirrorsRequest, TransactionalId};
 use jackdaw_protocol::records::{EndTransactionMarker, Header};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::transactions::{self, COMMITTED, UNVERIFIED};
-use jackdaw_test_support::{Broker, DATA_LOSS, requests};
+use jackdaw_test_support::{Broker, ClusterOptions, DATA_LOSS, requests};
 
 use super::following::setting;
 use super::guards::failure_before;
 use super::records::mirror_of;
-use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, stored, ten};
+use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, fetch, stored, ten};
 use super::support::{Destination, create_request, options, request};
 
 const PRODUCER: i64 = 7;
@@ -203,6 +203,55 @@ fn the_offsets_of_a_gap_are_reported_as_lost_unless_the_topic_is_compacted() {
             assert_eq!(mirror.mirror_topic(TOPIC).unwrap().partitions[0].lost_offsets, lost, "{DATA_LOSS}");
         }
     }
+}
+
+#[test]
+fn lost_offsets_are_reported_although_their_leader_crashes_during_a_controller_outage() {
+    for (start, batches) in [(50, vec![ten(50, 0)]), (0, vec![ten(0, 0), ten(50, 0)])] {
+        let source = Scripted::with(&[ten(0, 0)]);
+        let mut cluster = ClusterOptions::nodes(1).and_brokers(1).set("min.insync.replicas", 1).start();
+        cluster.start_node(2);
+        cluster.create_mirror(source.proxy.address(), TOPIC);
+        cluster.wait_end(TOPIC, 0, 10);
+        cluster.jackdaw(&["topic", "reassign", TOPIC, "--replicas", "2", "--yes"]);
+        cluster.wait_isr(TOPIC, 0, &[2]);
+        cluster.until("the new leader", || {
+            let described = cluster.client(2).call(0, &DescribeMirrorsRequest::default());
+            described.mirrors[0].topics[0].partitions.first().map(drop)
+        });
+        cluster.kill(1);
+        source.change(|log| (log.start, log.batches) = (start, batches));
+        cluster.until("the leader to reach the missing offsets", || {
+            let is_waiting = cluster.said(2).contains("waiting for the controller to store");
+            (is_waiting || fetch(&mut cluster.client(2), 50).high_watermark == 60).then_some(())
+        });
+        cluster.kill(2);
+        cluster.launch(1);
+        cluster.start_node(2);
+        cluster.wait_ready(1);
+        cluster.wait_end(TOPIC, 0, 60);
+        assert_eq!(cluster.mirror_topic(TOPIC).unwrap().partitions[0].lost_offsets, 40, "{DATA_LOSS}");
+    }
+}
+
+#[test]
+fn a_hanging_transaction_stays_open_under_the_next_leader() {
+    let source = options().set(UNVERIFIED.0, UNVERIFIED.1).start();
+    requests::create_topic_with(&mut source.client(), TOPIC, 1, &[("cleanup.policy", "compact")]);
+    let hanging = requests::produce_request(TOPIC, 0, -1, record("a", 0, 0));
+    source.client().call(11, &hanging.with_transactional_id(Some(TransactionalId(requests::text("id")))));
+    let produce = |count| requests::produce(&mut source.client(), TOPIC, 0, &Batch::of(vec!["v"; count]).key("b"));
+    produce(10_000);
+    let mut cluster = ClusterOptions::nodes(3).set("default.replication.factor", 3).start();
+    cluster.create_mirror(source.address(), TOPIC);
+    cluster.wait_end(TOPIC, 0, 10_001);
+    cluster.wait_isr(TOPIC, 0, &[1, 2, 3]);
+    let first = cluster.leader(TOPIC, 0);
+    cluster.stop(first);
+    let next = cluster.wait_leader(TOPIC, 0, |id| id != first);
+    produce(1);
+    cluster.wait_end(TOPIC, 0, 10_002);
+    assert_eq!(fetch(&mut cluster.client(next), 0).last_stable_offset, 0, "{DATA_LOSS}");
 }
 
 #[test]
