@@ -34,6 +34,14 @@ pub const SUSPECTS_TAG: i32 = FIRST_TAG + 1;
 /// [`write_partition_values`]. Internal.
 #[doc(hidden)]
 pub const SUCCESSORS_TAG: i32 = FIRST_TAG + 2;
+/// BrokerRegistration: the partitions whose ELR the broker leaves, if another replica is eligible; see [`write_partitions`].
+/// Internal.
+#[doc(hidden)]
+pub const SUSPEND_TAG: i32 = FIRST_TAG + 3;
+/// BrokerRegistration: partitions, each with the id and epoch of the broker that joins the ELR, and the expected partition epoch;
+/// see [`write_partition_values`]. Internal.
+#[doc(hidden)]
+pub const RESUME_TAG: i32 = FIRST_TAG + 4;
 
 /// BrokerHeartbeat: the partitions that the broker cannot serve, see [`write_partitions`].
 pub const OFFLINE_TAG: i32 = FIRST_TAG;
@@ -89,6 +97,10 @@ pub const COMMITTED_ENDS_TAG: i32 = FIRST_TAG;
 /// last leader epoch and the end offset. Internal.
 #[doc(hidden)]
 pub const LONGER_LOGS_TAG: i32 = FIRST_TAG + 1;
+/// In the response to [`LONGER_LOGS_TAG`]: the other logs that were compared, each with the same values and its relation to the
+/// caller's log. Internal.
+#[doc(hidden)]
+pub const RELATIONS_TAG: i32 = FIRST_TAG + 2;
 
 /// WriteTxnMarkers: the `transaction.version` of the transaction, 1 byte. In Kafka's protocol it comes with version 2.
 pub const TRANSACTION_VERSION_TAG: i32 = FIRST_TAG;

@@ -11,14 +11,13 @@ use jackdaw_broker_core::controller::registration::{Application, Extras};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
 use jackdaw_protocol::extensions::{
-    REGISTRATION_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, read_partition_values, read_partitions,
+    REGISTRATION_TAG, RESUME_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, SUSPEND_TAG, read_partition_values, read_partitions,
 };
 use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
 use crate::broker::Broker;
-use crate::control_plane::crash_check::suspensions::{RESUME_TAG, SUSPEND_TAG};
 use crate::control_plane::members;
 use crate::topics::ChangeError;
 

@@ -9,16 +9,13 @@ use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::controller::registration::successors::Successor;
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::metadata::rewinds;
-use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, read_partition_values, write_partition_values};
+use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, RELATIONS_TAG, read_partition_values, write_partition_values};
 use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use jackdaw_storage::Log;
 
 use super::{ACTIVE_TIMEOUT, UNKNOWN, epoch_before, is_eligible, suspensions};
 use crate::broker::Broker;
 use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
-
-/// In the response to [`LONGER_LOGS_TAG`]: the other logs that were compared, each with the same values and its [`Relation`].
-const RELATIONS_TAG: i32 = LONGER_LOGS_TAG + 1;
 
 /// How another replica's log relates to that of the crashed broker.
 #[derive(Clone, Copy, PartialEq, Eq)]

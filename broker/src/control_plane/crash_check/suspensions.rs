@@ -13,17 +13,12 @@ use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::controller::registration::successors::{Successor, Suspension};
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_protocol::extensions::{SUCCESSORS_TAG, write_partition_values, write_partitions};
+use jackdaw_protocol::extensions::{RESUME_TAG, SUSPEND_TAG, write_partition_values, write_partitions};
 
 use super::{Verdict, is_eligible, locate, verdicts};
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::control_plane::lifecycle::register_with;
-
-/// BrokerRegistration: the partitions whose ELR the broker leaves, if another replica is eligible.
-pub(crate) const SUSPEND_TAG: i32 = SUCCESSORS_TAG + 1;
-/// BrokerRegistration: partitions, each with the id and epoch of the broker that joins the ELR, and the expected partition epoch.
-pub(crate) const RESUME_TAG: i32 = SUCCESSORS_TAG + 2;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The time between two comparisons while no broker returns.
