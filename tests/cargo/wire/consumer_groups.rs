@@ -7,7 +7,7 @@ use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestP
 use jackdaw_test_support::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use jackdaw_test_support::messages::*;
 use jackdaw_test_support::requests::{self, text, topic};
-use jackdaw_test_support::{Client, PATIENCE, shared};
+use jackdaw_test_support::{Client, Options, PATIENCE, shared};
 
 use crate::{unique, with_group};
 
@@ -147,4 +147,23 @@ fn a_huge_subscription_is_rejected_and_the_group_continues() {
     }
     let response = client.call(1, &beat(&group, "a", epoch));
     assert_eq!((response.error_code, response.member_epoch), (0, epoch));
+}
+
+#[test]
+fn a_classic_member_cannot_join_if_migration_is_disabled() {
+    let options = Options::new().set("offsets.topic.num.partitions", "1");
+    let broker = options.set("group.consumer.migration.policy", "disabled").start();
+    let mut client = broker.client();
+    broker.wait_for("the first member joins", || client.call(1, &join("g", "a", "t")).error_code == 0);
+    let no_topics = vec![0, 0, 0, 0, 0, 0, 255, 255, 255, 255];
+    let protocol = join_group_request::JoinGroupRequestProtocol::default().with_name(text("range"));
+    let request = JoinGroupRequest::default()
+        .with_group_id(GroupId(text("g")))
+        .with_session_timeout_ms(30_000)
+        .with_protocol_type(text("consumer"))
+        .with_protocols(vec![protocol.with_metadata(no_topics.into())]);
+    for (member, instance) in [("", None), ("known", None), ("", Some(text("i")))] {
+        let response = client.call(9, &request.clone().with_member_id(text(member)).with_group_instance_id(instance));
+        assert_eq!((response.error_code, &*response.member_id), (23, ""), "INCONSISTENT_GROUP_PROTOCOL");
+    }
 }

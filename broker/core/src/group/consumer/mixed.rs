@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::member::{Classic, Member, Spec, State, partitions};
 use super::{ConsumerGroup, embedded};
+use crate::config::group::MigrationPolicy;
 use crate::group::classic::{Join, Leaving, Sync};
 use crate::group::modern::Context;
 use crate::group::{
@@ -18,15 +19,15 @@ use crate::group::{
 impl ConsumerGroup {
     pub(in crate::group) fn classic_join(&mut self, join: Join, cx: &mut Context) -> Result<Joined, JoinRefused> {
         let id = if join.member_id.is_empty() { join.new_member_id() } else { join.member_id.clone() };
-        let (is_new, member_id) = (join.member_id.is_empty(), join.member_id.clone());
+        let may_mix = cx.broker().consumer_groups.migration_policy != MigrationPolicy::Disabled;
         let is_consumer = *join.protocol_type == *CONSUMER_PROTOCOL_TYPE;
-        if !is_consumer || self.common_protocol(&join.protocols).is_none() {
-            return Err(JoinRefused { error: GroupError::InconsistentGroupProtocol, member_id });
+        if !may_mix || !is_consumer || self.common_protocol(&join.protocols).is_none() {
+            return Err(GroupError::InconsistentGroupProtocol.into());
         }
-        if is_new && join.instance_id.is_none() && join.requires_known_id {
+        if join.member_id.is_empty() && join.instance_id.is_none() && join.requires_known_id {
             return Err(JoinRefused { error: GroupError::MemberIdRequired, member_id: id });
         }
-        self.admit_classic(id, join, cx).map_err(|error| JoinRefused { error, member_id })
+        self.admit_classic(id, join, cx).map_err(JoinRefused::from)
     }
 
     /// The first of `protocols` that all classic members support.
