@@ -167,3 +167,16 @@ fn a_classic_member_cannot_join_if_migration_is_disabled() {
         assert_eq!((response.error_code, &*response.member_id), (23, ""), "INCONSISTENT_GROUP_PROTOCOL");
     }
 }
+
+#[test]
+fn a_partition_that_awaits_revocation_is_described_with_its_owner() {
+    let (mut client, group, name) = setup("revoking");
+    let epoch = client.call(1, &join(&group, "a", &name)).member_epoch;
+    client.call(1, &join(&group, "b", &name));
+    let kept = assigned(&client.call(1, &beat(&group, "a", epoch)));
+    assert_eq!(kept.len(), 1);
+    let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![GroupId(text(&group))]);
+    let member = client.call(1, &request).groups.remove(0).members.remove(0);
+    assert_eq!(member.assignment.topic_partitions[0].partitions, [0, 1]);
+    assert_eq!(member.target_assignment.topic_partitions[0].partitions, kept);
+}

@@ -16,7 +16,7 @@ impl ConsumerGroup {
             client_host: member.spec.client_host.clone(),
             topics: member.spec.topics.clone(),
             regex: member.spec.regex.clone(),
-            assignment: to_assignment(&member.current.assigned),
+            assignment: to_assignment(&member.current.owned()),
             target: self.targets.get(id).cloned().unwrap_or_default(),
             is_classic: member.spec.classic.is_some(),
         });

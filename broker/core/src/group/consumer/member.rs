@@ -96,6 +96,13 @@ impl Member {
 }
 
 impl Current {
+    /// The partitions that the member has or still revokes.
+    pub(super) fn owned(&self) -> Held {
+        let mut owned = self.assigned.clone();
+        owned.extend(&self.revoking);
+        owned
+    }
+
     /// The epoch in which the member got a partition that it has or still revokes.
     pub(super) fn assigned_in(&self, partition: &Partition) -> Option<i32> {
         self.assigned.get(partition).or_else(|| self.revoking.get(partition)).copied()

@@ -156,7 +156,7 @@ pub struct ConsumerDescription {
     pub topics: Arc<[Arc<str>]>,
     /// The subscribed regular expression, or an empty string.
     pub regex: Arc<str>,
-    /// The partitions that the member may own now.
+    /// The partitions that the member may own now, including those that it has yet to revoke.
     pub assignment: Assignment,
     /// The partitions that it will own.
     pub target: Arc<Assignment>,
