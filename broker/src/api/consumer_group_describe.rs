@@ -16,7 +16,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::Failure;
-use super::shared::group::{describe_failure, wire, wire_or_null};
+use super::shared::group::{check_id, describe_failure, wire, wire_or_null};
 use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Handler, Reply};
 
@@ -47,7 +47,8 @@ impl Handler for ConsumerGroupDescribeRequest {
 
 fn describe(id: &str, ctx: &Context<'_>) -> Result<DescribedGroup, Failure> {
     ctx.check(Operation::Describe, ResourceType::Group, id)?;
-    ctx.check_feature(&GROUP_VERSION)?;
+    ctx.check_feature(&GROUP_VERSION).map_err(|failure| failure.error)?;
+    check_id(id)?;
     let config = ctx.broker.config();
     let found = ctx.broker.groups.inspect(id, |shard| shard.describe_consumer_group(id, &config.consumer_groups));
     let group = found.map_err(|error| describe_failure(id, &error))?;

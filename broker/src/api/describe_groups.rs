@@ -8,7 +8,7 @@ use jackdaw_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, 
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors;
-use super::shared::group::{owned, reply, wire, wire_or_null};
+use super::shared::group::{describe_failure, owned, reply, wire, wire_or_null};
 use super::shared::response_budget::{ResponseLimit, once};
 use super::shared::topology::OPERATIONS_NOT_ASKED;
 use super::{Context, Handler, Reply};
@@ -43,7 +43,7 @@ impl Handler for DescribeGroupsRequest {
                     return DescribedGroup::default().with_error_code(denied).with_group_id(group_id);
                 };
                 let described = limit
-                    .admit(|| describe_one(answer, version))
+                    .admit(|| describe_one(&group_id, answer, version))
                     .unwrap_or_else(|too_large| DescribedGroup::default().with_error_code(too_large.error().code()))
                     .with_group_id(group_id);
                 let is_described = described.error_code == 0;
@@ -54,7 +54,7 @@ impl Handler for DescribeGroupsRequest {
     }
 }
 
-fn describe_one(answer: Result<Option<shard::DescribedGroup>, GroupError>, version: i16) -> DescribedGroup {
+fn describe_one(id: &str, answer: Result<Option<shard::DescribedGroup>, GroupError>, version: i16) -> DescribedGroup {
     let described = DescribedGroup::default();
     match answer {
         Ok(Some(group)) => described
@@ -67,8 +67,8 @@ fn describe_one(answer: Result<Option<shard::DescribedGroup>, GroupError>, versi
             if version < UNKNOWN_GROUP_SINCE {
                 return dead;
             }
-            let message = answer.err().unwrap_or(GroupError::GroupIdNotFound).to_string();
-            dead.with_error_code(ResponseError::GroupIdNotFound.code()).with_error_message(Some(wire(&message)))
+            let failure = describe_failure(id, &answer.err().unwrap_or(GroupError::GroupIdNotFound));
+            dead.with_error_code(failure.error.code()).with_error_message(failure.message.as_deref().map(wire))
         }
         Err(error) => {
             let failure = errors::group(&error);

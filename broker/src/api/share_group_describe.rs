@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{GroupId, ShareGroupDescribeRequest, ShareGroupD
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::Failure;
-use super::shared::group::{describe_failure, wire, wire_or_null};
+use super::shared::group::{check_id, describe_failure, wire, wire_or_null};
 use super::shared::response_budget::{ResponseLimit, Room, once};
 use super::{Context, Handler, Reply};
 
@@ -33,8 +33,9 @@ impl Handler for ShareGroupDescribeRequest {
 }
 
 fn describe(ctx: &Context<'_>, id: &str, limit: &mut ResponseLimit) -> Result<DescribedGroup, Failure> {
-    ctx.check_feature(&SHARE_VERSION)?;
+    ctx.check_feature(&SHARE_VERSION).map_err(|failure| failure.error)?;
     ctx.check(Operation::Describe, ResourceType::Group, id)?;
+    check_id(id)?;
     limit.take(0)?;
     let group = ctx.broker.groups.describe_share_group(id).map_err(|error| describe_failure(id, &error))?;
     let image = ctx.broker.topics.image();

@@ -180,3 +180,15 @@ fn a_partition_that_awaits_revocation_is_described_with_its_owner() {
     assert_eq!(member.assignment.topic_partitions[0].partitions, [0, 1]);
     assert_eq!(member.target_assignment.topic_partitions[0].partitions, kept);
 }
+
+#[test]
+fn describing_a_missing_group_or_an_empty_id_fails_as_in_kafka() {
+    let (mut client, group) = with_group("missing");
+    let ids = vec![GroupId(text(&group)), GroupId(text(""))];
+    let classic = client.call(6, &DescribeGroupsRequest::default().with_groups(ids.clone())).groups;
+    assert_eq!(classic[0].error_message, Some(text(&format!("Group {group} not found."))));
+    let consumer = client.call(1, &ConsumerGroupDescribeRequest::default().with_group_ids(ids.clone())).groups;
+    assert_eq!((consumer[0].error_code, consumer[1].error_code), (69, 24), "GROUP_ID_NOT_FOUND, INVALID_GROUP_ID");
+    let share = client.call(1, &ShareGroupDescribeRequest::default().with_group_ids(ids)).groups;
+    assert_eq!((share[0].error_code, share[1].error_code), (69, 24));
+}

@@ -53,6 +53,11 @@ pub(crate) fn error_fields(error: &GroupError) -> (i16, Option<StrBytes>) {
     (errors::group(error).error.code(), Some(StrBytes::from_string(error.to_string())))
 }
 
+/// Checks that `id` can name a consumer, share or Streams group. Only a classic group can have an empty id.
+pub(crate) fn check_id(id: &str) -> Result<(), Failure> {
+    if id.is_empty() { Err(ResponseError::InvalidGroupId.into()) } else { Ok(()) }
+}
+
 /// The failure of describing the group `id`. Kafka's tools print the message.
 pub(crate) fn describe_failure(id: &str, error: &GroupError) -> Failure {
     match error {

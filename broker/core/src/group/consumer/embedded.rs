@@ -60,13 +60,28 @@ pub(super) fn decode_subscription(bytes: &[u8], image: &Image) -> Option<Subscri
     })
 }
 
-/// Returns `None` if the bytes are malformed, or carry the user data of a custom assignor, which the broker would drop.
-pub(super) fn decode_assignment(bytes: &[u8], image: &Image) -> Option<Vec<Partition>> {
+/// Why the broker cannot take over a classic member. The messages are Kafka's.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Unsupported {
+    #[error("the embedded consumer protocol is malformed")]
+    Malformed,
+    /// Its assignment has user data, which the broker would drop.
+    #[error(
+        "an unsupported custom assignor is in use. Please refer to the documentation or switch to a default assignor \
+         before re-attempting the upgrade"
+    )]
+    CustomAssignor,
+}
+
+pub(super) fn decode_assignment(bytes: &[u8], image: &Image) -> Result<Vec<Partition>, Unsupported> {
     if bytes.is_empty() {
-        return Some(Vec::new());
+        return Ok(Vec::new());
     }
-    let value: AssignmentValue = decode(bytes)?;
-    value.user_data.is_none_or(|data| data.is_empty()).then(|| resolve(value.assigned_partitions, image))
+    let value: AssignmentValue = decode(bytes).ok_or(Unsupported::Malformed)?;
+    if value.user_data.is_some_and(|data| !data.is_empty()) {
+        return Err(Unsupported::CustomAssignor);
+    }
+    Ok(resolve(value.assigned_partitions, image))
 }
 
 /// Encodes `assigned` in the version of the member's `subscription`.

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use super::embedded::Unsupported;
 use super::member::{Classic, Current, Member, Partition, Spec, to_assignment};
 use super::{ConsumerGroup, embedded, values};
 use crate::group::classic::StateName;
@@ -27,10 +28,14 @@ impl ConsumerGroup {
             ))
         };
         if !cx.broker().consumer_groups.migration_policy.allows_upgrade() {
-            return Err(reject("group.consumer.migration.policy does not allow it"));
+            return Err(reject(
+                "online upgrade is disabled. Change group.consumer.migration.policy, or stop all members",
+            ));
         }
         if members.len() > cx.settings().max_size {
-            return Err(reject("it has more members than group.consumer.max.size"));
+            return Err(reject(
+                "the group size exceeds the consumer group maximum size. Raise group.consumer.max.size",
+            ));
         }
         let too_large = || reject("its state does not fit into one batch of __consumer_offsets");
         let size = members.iter().map(|(member, _)| member.subscription.len() + member.assignment.len()).sum();
@@ -38,9 +43,8 @@ impl ConsumerGroup {
         let mut upgraded = Vec::new();
         for (stored, protocols) in members {
             let id = stored.member_id.clone();
-            let (member, owned) = upgrade_member(stored, protocols, generation, cx.image()).ok_or_else(|| {
-                reject("a subscription or assignment is malformed, or has the user data of a custom assignor")
-            })?;
+            let (member, owned) = upgrade_member(stored, protocols, generation, cx.image())
+                .map_err(|reason| reject(&reason.to_string()))?;
             upgraded.push((id, member, owned));
         }
         let mut held: HashSet<Partition> =
@@ -110,8 +114,8 @@ fn upgrade_member(
     protocols: classic::Protocols,
     generation: i32,
     image: &Image,
-) -> Option<(Member, Vec<Partition>)> {
-    let subscription = embedded::decode_subscription(&stored.subscription, image)?;
+) -> Result<(Member, Vec<Partition>), Unsupported> {
+    let subscription = embedded::decode_subscription(&stored.subscription, image).ok_or(Unsupported::Malformed)?;
     let assigned = embedded::decode_assignment(&stored.assignment, image)?;
     let spec = Spec {
         instance_id: stored.instance_id,
@@ -128,5 +132,5 @@ fn upgrade_member(
         assigned: assigned.into_iter().map(|partition| (partition, generation)).collect(),
         ..Current::default()
     };
-    Some((Member { spec, current, ..Member::default() }, subscription.owned))
+    Ok((Member { spec, current, ..Member::default() }, subscription.owned))
 }

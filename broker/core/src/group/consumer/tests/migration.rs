@@ -98,15 +98,20 @@ fn a_live_group_is_upgraded_and_downgraded_with_its_offsets() {
 fn a_rejected_upgrade_leaves_the_classic_group_as_it_was() {
     let with_user_data = Bytes::from_static(&[0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 7]);
     let long = "x".repeat(2000);
-    let cases =
-        [("downgrade", Bytes::new(), "t"), ("upgrade", with_user_data, "t"), ("upgrade", Bytes::new(), long.as_str())];
-    for (policy, assignment, topic) in cases {
+    let cases = [
+        ("downgrade", Bytes::new(), "t", "because online upgrade is disabled."),
+        ("upgrade", with_user_data, "t", "because an unsupported custom assignor is in use."),
+        ("upgrade", Bytes::from_static(&[0]), "t", "protocol is malformed."),
+        ("upgrade", Bytes::new(), long.as_str(), "does not fit"),
+    ];
+    for (policy, assignment, topic, reason) in cases {
         let mut world = World::with(&[("group.consumer.migration.policy", policy)]);
         world.config.max_record_bytes = 1500;
         let old = classic_join(&mut world, "", None, b't');
         classic_sync(&mut world, &old, assignment);
         let written = world.log.len();
-        assert!(try_send(&mut world, join("new", &[topic])).is_err());
+        let error = try_send(&mut world, join("new", &[topic])).unwrap_err();
+        assert!(error.to_string().contains(reason), "{error}");
         assert_eq!((world.log.len(), classic_beat(&mut world, &old)), (written, Ok(())));
     }
 }
@@ -158,7 +163,7 @@ fn a_classic_static_member_with_other_topics_gets_them_when_it_causes_a_downgrad
     assert_eq!(world.shard.group_type(GROUP), Some(GroupType::Classic));
     // Kafka rebalances here. The member has been reassigned before the conversion, so that is not needed.
     let bytes = classic_sync(&mut world, &joined, Bytes::new());
-    assert_eq!(embedded::decode_assignment(&bytes, &world.config.environment.image), Some(vec![(other, 0)]));
+    assert_eq!(embedded::decode_assignment(&bytes, &world.config.environment.image), Ok(vec![(other, 0)]));
 }
 
 /// KAFKA-20272
