@@ -43,7 +43,7 @@ impl Handler for ConsumerGroupHeartbeatRequest {
 
 fn authorize(request: &ConsumerGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<(), Failure> {
     ctx.check(Operation::Read, ResourceType::Group, &request.group_id)?;
-    ctx.check_feature(&GROUP_VERSION)?;
+    ctx.check_heartbeat_feature(&GROUP_VERSION)?;
     let mut topics = request.subscribed_topic_names.iter().flatten();
     topics.try_for_each(|topic| ctx.check(Operation::Describe, ResourceType::Topic, topic))
 }

@@ -34,7 +34,7 @@ impl Handler for ShareGroupHeartbeatRequest {
 }
 
 fn admit(request: &ShareGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<Heartbeat, Failure> {
-    ctx.check_feature(&SHARE_VERSION)?;
+    ctx.check_heartbeat_feature(&SHARE_VERSION)?;
     ctx.check(Operation::Read, ResourceType::Group, &request.group_id)?;
     let topics = request.subscribed_topic_names.as_deref().map(|names| subscription(ctx, names)).transpose()?;
     ensure_open(ctx).map_err(|error| errors::group(&error))?;

@@ -192,3 +192,11 @@ fn describing_a_missing_group_or_an_empty_id_fails_as_in_kafka() {
     let share = client.call(1, &ShareGroupDescribeRequest::default().with_group_ids(ids)).groups;
     assert_eq!((share[0].error_code, share[1].error_code), (69, 24));
 }
+
+#[test]
+fn the_broker_logs_how_to_enable_a_disabled_protocol() {
+    let broker = Options::new().set("group.coordinator.rebalance.protocols", "classic").start();
+    let response = broker.client().call(1, &join("g", "a", "t"));
+    assert_eq!((response.error_code, response.error_message), (35, None), "UNSUPPORTED_VERSION");
+    broker.wait_for_log("add it to the broker's group.coordinator.rebalance.protocols");
+}

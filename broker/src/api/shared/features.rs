@@ -1,5 +1,6 @@
 //! The check that a request's kind of groups is enabled.
 
+use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::metadata::features::{Feature, GROUP_VERSION, STREAMS_VERSION};
 use jackdaw_protocol::messages::ResponseError;
 
@@ -28,5 +29,18 @@ impl Context<'_> {
             return Ok(());
         };
         Err(Failure::with(ResponseError::UnsupportedVersion, message))
+    }
+
+    /// Like [`check_feature`](Self::check_feature), but logs the message instead of sending it. Java clients discard the
+    /// message of this error in a heartbeat, and Kafka sends none.
+    pub(crate) fn check_heartbeat_feature(&self, feature: &Feature) -> Result<(), Failure> {
+        static LOG: LogThrottle = LogThrottle::new();
+        self.check_feature(feature).map_err(|failure| {
+            if LOG.is_due(self.broker.clock.coarse_ms()) {
+                let reason = failure.message.as_deref().unwrap_or_default();
+                tracing::warn!(feature = feature.name, reason, "rejected a group heartbeat");
+            }
+            failure.error.into()
+        })
     }
 }

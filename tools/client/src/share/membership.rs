@@ -165,7 +165,10 @@ impl Heartbeats {
             .with_member_epoch(self.epoch)
             .with_subscribed_topic_names((is_new && self.epoch != LEAVE_EPOCH).then(|| vec![topic_name(topic)]));
         let response = coordinator.send_within(&request, REQUEST_TIMEOUT).await?;
-        ClientError::check(format!("share group {group}"), response.error_code, response.error_message.as_deref())?;
+        let is_disabled = response.error_code == ResponseError::UnsupportedVersion.code();
+        let hint = is_disabled.then_some("Share groups are disabled: run jackdaw feature upgrade share.version.");
+        let message = response.error_message.as_deref().or(hint);
+        ClientError::check(format!("share group {group}"), response.error_code, message)?;
         self.coordinator = Some(coordinator);
         Ok(response)
     }
