@@ -135,15 +135,18 @@ impl ConsumerGroup {
         let enabled = &cx.broker().consumer_groups.assignors;
         let assignor = self.assignor(enabled);
         let resubscribed = old.as_ref().is_none_or(|old| old.topics != spec.topics || old.regex != spec.regex);
-        // An expression that is not resolved yet matches nothing, and starts an epoch when it is.
-        let affects_target = old.as_ref().is_none_or(|old| {
+        // An expression that is not resolved yet matches nothing, and starts an epoch when it gets topics.
+        let awaits_topics = spec.topics.is_empty() && !self.regexes.is_known(&spec.regex);
+        let affects_target = old.as_ref().map_or(!awaits_topics, |old| {
             old.topics != spec.topics
                 || old.regex != spec.regex && (self.regexes.is_known(&old.regex) || self.regexes.is_known(&spec.regex))
         });
         self.count_spec(&spec, true);
         old.iter().for_each(|old| self.count_spec(old, false));
         let next = self.next_epochs(affects_target || assignor != self.assignor(enabled), cx);
-        let changes: Vec<Change> = next.iter().map(values::metadata).chain([record]).collect();
+        // The first member stores the group's own record, even without a new epoch.
+        let stored = next.or(self.members.is_empty().then_some(self.epochs));
+        let changes: Vec<Change> = stored.iter().map(values::metadata).chain([record]).collect();
         if let Err(error) = cx.write_subscription(changes, self.topics.demand()) {
             old.iter().for_each(|old| self.count_spec(old, true));
             self.count_spec(&spec, false);

@@ -181,6 +181,7 @@ impl ConsumerGroup {
             if entry.topics.as_ref() == Some(&names) {
                 continue;
             }
+            let affects_target = entry.topics.is_some() || !names.is_empty();
             // The new epoch is written first, so that no prefix of the log has these topics with the old target.
             let next = Epochs { group: self.epochs.group.saturating_add(1), ..self.epochs };
             let record = values::regex(&pattern, &names, version, cx.now_ms());
@@ -189,12 +190,13 @@ impl ConsumerGroup {
                 demand.topics += 1;
                 demand.partitions += cx.image().topic(name).map_or(0, |topic| topic.partitions.len());
             }
-            match cx.write_subscription([values::metadata(&next), record], demand) {
+            let epoch = affects_target.then(|| values::metadata(&next));
+            match cx.write_subscription(epoch.into_iter().chain([record]), demand) {
                 Ok(()) => {
                     admitted = demand;
                     self.topics.add(names.iter());
                     self.topics.remove(entry.topics.replace(names).unwrap_or_default().iter());
-                    is_changed = true;
+                    is_changed |= affects_target;
                 }
                 Err(error) if error.is_over_share() || matches!(error, GroupError::RecordTooLarge { .. }) => {
                     if entry.too_large.is_none() {

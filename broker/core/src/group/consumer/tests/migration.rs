@@ -145,7 +145,7 @@ fn a_classic_static_member_removes_the_expression_of_the_member_that_it_replaces
     send(&mut world, join("stays", &[]));
     send(&mut world, Heartbeat { instance_id: Some("i"), ..join_matching("a", "t") });
     world.run_jobs();
-    send(&mut world, beat("a", 3));
+    send(&mut world, beat("a", 2));
     classic_join(&mut world, "", Some("i"), b'u');
     let member = describe(&world).members.into_iter().find(|member| member.is_classic).unwrap();
     assert_eq!((&*member.regex, partitions(&member.target).collect()), ("", vec![(other, 0)]));

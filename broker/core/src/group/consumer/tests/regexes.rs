@@ -12,17 +12,17 @@ fn an_expression_matches_whole_names_that_the_member_may_describe() {
     let (mut world, all) = with_topic(1);
     world.create_topic("at", 1);
     world.create_topic("t-secret", 1);
-    assert_eq!(send(&mut world, join_matching("a", "t.*")), (2, Some(vec![])));
+    assert_eq!(send(&mut world, join_matching("a", "t.*")), (1, Some(vec![])));
     world.run_jobs();
-    assert_eq!(send(&mut world, beat("a", 2)), (3, Some(all.clone())));
+    assert_eq!(send(&mut world, beat("a", 1)), (2, Some(all.clone())));
     assert!(world.jobs.is_empty());
     let new = world.create_topic("t2", 1);
-    send(&mut world, beat("a", 3));
+    send(&mut world, beat("a", 2));
     world.run_jobs();
-    assert_eq!(send(&mut world, beat("a", 3)), (4, Some(vec![all[0], (new, 0)])));
+    assert_eq!(send(&mut world, beat("a", 2)), (3, Some(vec![all[0], (new, 0)])));
     world.compact();
     world.reload();
-    assert_eq!(send(&mut world, beat("a", 4)), (4, None));
+    assert_eq!(send(&mut world, beat("a", 3)), (3, None));
 }
 
 /// KAFKA-19899
@@ -33,7 +33,7 @@ fn removing_the_expression_starts_an_epoch() {
     send(&mut world, join("b", &["t"]));
     world.run_jobs();
     let epoch = describe(&world).group_epoch;
-    send(&mut world, Heartbeat { regex: Some(""), ..beat("a", 2) });
+    send(&mut world, Heartbeat { regex: Some(""), ..beat("a", 1) });
     assert_eq!(describe(&world).group_epoch, epoch + 1);
 }
 
@@ -46,7 +46,7 @@ fn an_expression_that_matches_more_than_a_record_holds_is_rejected() {
     }
     send(&mut world, join_matching("a", ".*"));
     world.run_jobs();
-    let error = try_send(&mut world, beat("a", 2)).unwrap_err();
+    let error = try_send(&mut world, beat("a", 1)).unwrap_err();
     assert!(matches!(error, GroupError::InvalidRegularExpression(why) if why.contains("too many topics")));
     assert_eq!(send(&mut world, join("b", &["a-long-topic-name-1"])).1.unwrap().len(), 1);
 }
@@ -57,7 +57,7 @@ fn a_result_for_a_group_that_was_reloaded_is_dropped() {
     send(&mut world, join_matching("a", "t"));
     world.reload();
     world.run_jobs();
-    assert_eq!(describe(&world).group_epoch, 2);
+    assert_eq!(describe(&world).group_epoch, 1);
 }
 
 #[test]
@@ -65,12 +65,12 @@ fn a_new_expression_is_resolved_without_the_others() {
     let (mut world, all) = with_topic(1);
     send(&mut world, join_matching("a", "t"));
     world.run_jobs();
-    assert_eq!(send(&mut world, beat("a", 2)), (3, Some(all)));
+    assert_eq!(send(&mut world, beat("a", 1)), (2, Some(all)));
     let filter = || -> TopicFilter { Box::new(|topic| panic!("{topic} was matched again")) };
     world.step(|shard, step| shard.consumer_heartbeat(GROUP, &join_matching("b", "u"), &filter, step)).unwrap();
-    let epoch = describe(&world).group_epoch;
+    let written = world.log.len();
     world.run_jobs();
-    assert_eq!(describe(&world).group_epoch, epoch + 1);
+    assert_eq!(world.log.len(), written + 1);
 }
 
 #[test]
@@ -99,5 +99,18 @@ fn a_long_resolution_runs_in_slices_and_finds_every_topic() {
     }
     assert!(slices >= 5, "{slices}");
     world.advance(1000);
-    assert_eq!(send(&mut world, beat("a", 2)).1.unwrap().len(), topics.len());
+    assert_eq!(send(&mut world, beat("a", 1)).1.unwrap().len(), topics.len());
+}
+
+#[test]
+fn an_expression_starts_no_epoch_until_it_matches_a_topic() {
+    let mut world = World::new();
+    assert_eq!(send(&mut world, join_matching("a", "t")), (1, Some(vec![])));
+    world.run_jobs();
+    world.compact();
+    world.reload();
+    let topic = world.create_topic("t", 1);
+    assert_eq!(send(&mut world, beat("a", 1)), (1, None));
+    world.run_jobs();
+    assert_eq!(send(&mut world, beat("a", 1)), (2, Some(vec![(topic, 0)])));
 }
