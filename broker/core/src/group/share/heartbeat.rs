@@ -85,7 +85,9 @@ impl ShareGroup {
             self.remove_member(id, cx);
             return Ok(HeartbeatResult { member_epoch: LEAVE_EPOCH, ..HeartbeatResult::default() });
         }
-        match self.members.get(id) {
+        let known = self.members.get(id);
+        let missed_response = known.is_some_and(|member| member.epoch.current != heartbeat.member_epoch);
+        match known {
             Some(member) => member.epoch.check(heartbeat.member_epoch, || true)?,
             None if heartbeat.is_join() => cx.check_capacity(self.members.len())?,
             None => return Err(GroupError::UnknownMemberId),
@@ -93,14 +95,16 @@ impl ShareGroup {
         let is_resubscribed = self.update_member(heartbeat, cx)?;
         cx.extend_session(id);
         self.refresh_topics(cx);
-        if self.topics.hash() != self.epochs.metadata_hash {
+        let topics_changed = self.topics.hash() != self.epochs.metadata_hash;
+        if topics_changed {
             self.bump_epoch(None, cx)?;
         }
+        self.check_initialized();
         self.update_target(cx)?;
-        let is_reassigned = self.reconcile(id, is_resubscribed, cx)?;
+        let is_reassigned = self.reconcile(id, is_resubscribed || topics_changed, cx)?;
         let member = self.members.get(id).ok_or(GroupError::UnknownMemberId)?;
-        // A member with an older epoch has missed a response, and one that repeats its subscription may have.
-        let is_due = is_reassigned || heartbeat.topics.is_some() || heartbeat.member_epoch != member.epoch.current;
+        // A member that repeats its subscription may have missed a response too.
+        let is_due = is_reassigned || missed_response || heartbeat.topics.is_some();
         let (member_epoch, assignment) = (member.epoch.current, is_due.then(|| member.assigned.clone()));
         let starts_job = self.claim_job(heartbeat.token, cx);
         let is_waiting = self.epochs.is_assigning() || self.jobs.is_initializing();
@@ -168,9 +172,19 @@ impl ShareGroup {
         Ok(())
     }
 
+    /// Partitions that are being initialized would outdate a new target at once. So unless a member has none, the group
+    /// waits for them, for as long as the largest group waits between two assignments.
+    fn is_assignment_due(&self, cx: &Context) -> bool {
+        let size = if self.jobs.expects_partitions() && self.targets.len() == self.members.len() {
+            usize::MAX
+        } else {
+            self.members.len() + self.topics.partition_counts().values().sum::<i32>() as usize
+        };
+        self.epochs.is_assignment_due(cx, size)
+    }
+
     fn update_target(&mut self, cx: &mut Context) -> Result<(), GroupError> {
-        let size = || self.members.len() + self.topics.partition_counts().values().sum::<i32>() as usize;
-        if !self.epochs.is_assigning() || !self.epochs.is_assignment_due(cx, size()) {
+        if !self.epochs.is_assigning() || !self.is_assignment_due(cx) {
             return Ok(());
         }
         let none = Assignment::new();
@@ -196,13 +210,13 @@ impl ShareGroup {
     }
 
     /// Moves the member to the target's epoch. Returns whether its partitions changed.
-    fn reconcile(&mut self, id: &MemberId, is_resubscribed: bool, cx: &mut Context) -> Result<bool, GroupError> {
+    fn reconcile(&mut self, id: &MemberId, topics_changed: bool, cx: &mut Context) -> Result<bool, GroupError> {
         let member = self.members.get(id).ok_or(GroupError::UnknownMemberId)?;
         let is_behind = member.epoch.current != self.epochs.target;
-        if !is_behind && !is_resubscribed {
+        if !is_behind && !topics_changed {
             return Ok(false);
         }
-        // The target can be older than the subscription.
+        // The target can be older than the subscription, or than the deletion of a topic.
         let subscribed: BTreeSet<Uuid> = self.topic_ids(&member.metadata).collect();
         let mut assigned = self.targets.get(id).cloned().unwrap_or_default();
         assigned.retain(|topic, _| subscribed.contains(topic));

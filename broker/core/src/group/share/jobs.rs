@@ -81,6 +81,11 @@ impl Jobs {
         self.is_initializing
     }
 
+    /// Whether subscribed partitions are about to become assignable.
+    pub(super) fn expects_partitions(&self) -> bool {
+        self.is_initializing && !self.is_backing_off
+    }
+
     pub(super) fn time_out(&mut self) {
         if self.running.take().is_some() {
             self.verified_ms = None;
@@ -100,11 +105,15 @@ impl Jobs {
 }
 
 impl ShareGroup {
-    /// Reserves the group for [`Job::Initialize`] if that is due. Costs nothing while the subscribed topics stay the same.
-    pub(super) fn claim_job(&mut self, token: Token, cx: &mut Context) -> bool {
+    /// Updates [`Jobs::is_initializing`]. Costs nothing while the subscribed topics stay the same.
+    pub(super) fn check_initialized(&mut self) {
         if std::mem::take(&mut self.jobs.needs_check) {
             self.jobs.is_initializing = !self.partitions.missing(self.topics.partition_counts()).is_empty();
         }
+    }
+
+    /// Reserves the group for [`Job::Initialize`] if that is due.
+    pub(super) fn claim_job(&mut self, token: Token, cx: &mut Context) -> bool {
         let is_due = self.jobs.is_initializing
             || !self.partitions.deleting.is_empty()
             || !self.partitions.initialized.is_empty() && self.jobs.is_verification_due(cx.now_ms());
@@ -155,7 +164,8 @@ impl ShareGroup {
         partitions.deleting.retain(|topic| !outcome.deleted.contains(topic));
         partitions.finish_initializing(&outcome.initialized);
         let needs_assignment = !self.members.is_empty() && partitions.initialized != self.partitions.initialized;
-        let stored = self.store(partitions, needs_assignment, cx);
+        // A pending assignment will include the new partitions.
+        let stored = self.store(partitions, needs_assignment && !self.epochs.is_assigning(), cx);
         self.jobs.running = None;
         if outcome.is_complete && stored.is_ok() {
             cx.cancel_timer(JOB_TIMER);

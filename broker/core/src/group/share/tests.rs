@@ -112,10 +112,30 @@ fn a_topic_that_appears_or_grows_during_a_job_is_still_assigned() {
     world.create_topic("jobs", 3);
     assert!(!beat(&mut world, "a").starts_job);
     finish(&mut world, &success(&plan)).unwrap();
+    world.advance(1000);
     let result = beat(&mut world, "a");
     assert_eq!((result.starts_job, result.assignment), (true, Some(partitions(topic, [0]))));
     assert_eq!(run(&mut world, &Job::Initialize).initialize, partitions(topic, 1..3));
     assert_eq!(beat(&mut world, "a").assignment, Some(partitions(topic, 0..3)));
+}
+
+#[test]
+fn new_partitions_and_their_initialization_share_an_epoch() {
+    let (mut world, topic) = stable();
+    let epoch = describe(&world).group_epoch;
+    world.create_topic("jobs", 3);
+    assert_eq!(beat(&mut world, "a").member_epoch, epoch);
+    run(&mut world, &Job::Initialize);
+    let result = beat(&mut world, "a");
+    assert_eq!((result.member_epoch, result.assignment), (epoch + 1, Some(partitions(topic, 0..3))));
+}
+
+#[test]
+fn a_new_epoch_does_not_repeat_an_unchanged_assignment() {
+    let (mut world, _) = stable();
+    let epoch = send(&mut world, request("b", 0, Some(&["other"]))).unwrap().member_epoch;
+    let result = beat(&mut world, "a");
+    assert_eq!((result.member_epoch, result.assignment), (epoch, None));
 }
 
 #[test]
