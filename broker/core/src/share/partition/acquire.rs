@@ -1,6 +1,8 @@
 //! Acquisition. It has two steps, so that a quota can reject a [`Plan`] before any delivery count rises.
 
-use super::ranges::{Lock, Range, State, Store};
+use std::num::NonZeroU32;
+
+use super::ranges::{Lock, Range, State};
 use super::{Limits, Owner, SharePartition};
 
 /// A record batch that was read from the log.
@@ -47,6 +49,8 @@ pub struct Plan {
     pub is_full: bool,
     /// First offset, last offset, and whether these are acquired. The others hold nothing to deliver, and are archived.
     spans: Vec<(i64, i64, bool)>,
+    /// First offset, last offset and portion of the suspect range, if the plan acquires from one.
+    suspect: Option<(i64, i64, NonZeroU32)>,
 }
 
 impl Plan {
@@ -79,16 +83,20 @@ impl Plan {
 
 /// How many records of a range may be delivered together, if they have failed so often that one of them may be poisonous.
 /// The portion halves with each delivery, and the last delivery is of one record (KAFKA-17541).
-fn suspect_portion(range: &Range, demand: &Demand, limits: &Limits) -> Option<i64> {
+fn suspect_portion(range: &Range, demand: &Demand, limits: &Limits) -> Option<NonZeroU32> {
     let threshold = (limits.delivery_count - limits.delivery_count / 2).max(2);
     if range.delivery_count < threshold {
         return None;
     }
     if range.delivery_count >= limits.delivery_count - 1 {
-        return Some(1);
+        return Some(NonZeroU32::MIN);
     }
-    let halvings = (range.delivery_count - threshold + 1).min(62);
-    Some((range.records().min(demand.max_records) >> halvings).max(1))
+    let records = u32::try_from(range.records().min(demand.max_records)).unwrap_or(u32::MAX);
+    Some(range.portion.unwrap_or(half(records)))
+}
+
+fn half(records: u32) -> NonZeroU32 {
+    NonZeroU32::new(records / 2).unwrap_or(NonZeroU32::MIN)
 }
 
 impl SharePartition {
@@ -107,8 +115,7 @@ impl SharePartition {
     pub fn plan(&self, batches: impl IntoIterator<Item = LogBatch>, demand: &Demand, limits: &Limits) -> Plan {
         let mut plan = Plan::default();
         let (end, window_limit) = (self.window.end(), self.window_limit(limits));
-        let fresh =
-            Range { first: end, last: i64::MAX, state: State::Available, delivery_count: 0, store: Store::Clean };
+        let fresh = Range::new(end, i64::MAX, State::Available, 0);
         let mut offset = self.next_offset(limits).unwrap_or(end);
         // The last offset of the portion, once a suspect range was reached.
         let mut suspect_last = None;
@@ -132,7 +139,8 @@ impl SharePartition {
                             plan.is_full = true;
                             return plan;
                         }
-                        suspect_last = Some(range.last.min(first + portion - 1));
+                        suspect_last = Some(range.last.min(first + i64::from(portion.get()) - 1));
+                        plan.suspect = Some((first, range.last, portion));
                     }
                     last = last.min(suspect_last.unwrap_or(last));
                     if demand.is_exact {
@@ -153,9 +161,14 @@ impl SharePartition {
         let Some(&(_, last, _)) = plan.spans.last() else { return };
         let lock = Lock { owner, expires_ms: now_ms + limits.lock_duration_ms };
         self.window.extend_to(last + 1, State::Available, 0);
+        if let Some(suspect) = plan.suspect {
+            // The rest of the range keeps this portion, however small the range becomes.
+            self.window.update([suspect], |range, portion| range.portion = Some(portion));
+        }
         self.window.update(plan.spans.iter().copied(), |range, is_acquired| {
             if is_acquired {
                 (range.state, range.delivery_count) = (State::Acquired(lock), range.delivery_count.saturating_add(1));
+                range.portion = range.portion.map(|portion| half(portion.get()));
             } else {
                 // The next leader would find the same, so this needs no write.
                 range.state = State::Archived;

@@ -1,5 +1,7 @@
 //! The window of a share partition, as ranges of offsets with equal state.
 
+use std::num::NonZeroU32;
+
 use super::{Cause, Owner};
 use crate::share::state::DeliveryState;
 
@@ -49,9 +51,15 @@ pub(super) struct Range {
     pub(super) state: State,
     pub(super) delivery_count: i16,
     pub(super) store: Store,
+    /// How many of these records are delivered together, once their delivery is throttled. It is not stored.
+    pub(super) portion: Option<NonZeroU32>,
 }
 
 impl Range {
+    pub(super) fn new(first: i64, last: i64, state: State, delivery_count: i16) -> Range {
+        Range { first, last, state, delivery_count, store: Store::Clean, portion: None }
+    }
+
     pub(super) fn records(&self) -> i64 {
         self.last - self.first + 1
     }
@@ -66,7 +74,8 @@ impl Range {
 
     /// Extends this range by the next one, if they differ only in their offsets.
     fn absorb(&mut self, next: &Range) -> bool {
-        let is_equal = (self.state, self.delivery_count, self.store) == (next.state, next.delivery_count, next.store);
+        let is_equal = (self.state, self.delivery_count, self.store) == (next.state, next.delivery_count, next.store)
+            && (self.portion == next.portion || self.state.is_finished());
         if is_equal {
             self.last = next.last;
         }
@@ -114,7 +123,7 @@ impl Ranges {
     pub(super) fn extend_to(&mut self, end: i64, state: State, delivery_count: i16) {
         let first = self.end();
         if end > first {
-            push(&mut self.ranges, Range { first, last: end - 1, state, delivery_count, store: Store::Clean });
+            push(&mut self.ranges, Range::new(first, end - 1, state, delivery_count));
         }
     }
 

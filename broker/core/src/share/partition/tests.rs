@@ -164,6 +164,18 @@ fn a_poisonous_record_does_not_take_its_batch_along() {
 }
 
 #[test]
+fn each_throttled_delivery_of_a_record_is_half_as_large_as_the_previous_one() {
+    let mut leader = leader(&[(0, 511)]);
+    leader.limits.delivery_count = 10;
+    let sizes = [512, 512, 512, 512, 512, 256, 128, 64, 32, 1];
+    while let Some(&(first, last, count)) = leader.fetch(A, 512).first() {
+        assert_eq!(last - first + 1, sizes[count as usize - 1], "delivery {count} of offset {first}");
+        leader.ack_durably(A, first, last, RELEASE);
+    }
+    assert_eq!(leader.state.start_offset(), 512);
+}
+
+#[test]
 fn compacted_and_aborted_offsets_are_archived_without_a_delivery() {
     let mut leader = leader(&[(5, 9), (10, 14), (20, 24)]);
     leader.log[1].is_aborted = true;
