@@ -268,7 +268,7 @@ fn read_committed_skips_aborted_records_and_waits_for_open_transactions() {
     assert_eq!(transactions::end(admin, name, 1, false), 0);
     let (mut a, sent) = queue.waiting_consumer();
     assert_eq!(transactions::end(&mut queue.admin, &queue.name, 2, true), 0);
-    assert_eq!(a.receive(sent), [(1, 1, 1), (3, 3, 1)]);
+    assert_eq!(a.receive(sent), [(1, 3, 1)], "the committed record and both markers");
 }
 
 #[test]

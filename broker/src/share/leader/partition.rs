@@ -226,10 +226,10 @@ fn batches(read: &PartitionRead) -> impl Iterator<Item = (Header<'_>, usize)> {
 fn log_batch(header: &Header<'_>, read: &PartitionRead) -> LogBatch {
     let first = header.base_offset();
     let mut aborted = read.aborted.iter().flatten();
+    // The marker at `last_offset` is delivered like any other, and clients acknowledge it as a gap.
     let is_aborted = header.is_transactional()
-        && aborted.any(|txn| {
-            txn.producer_id == header.producer_id() && (txn.first_offset..=txn.last_offset).contains(&first)
-        });
+        && aborted
+            .any(|txn| txn.producer_id == header.producer_id() && (txn.first_offset..txn.last_offset).contains(&first));
     LogBatch { first, last: header.last_offset(), is_aborted }
 }
 
