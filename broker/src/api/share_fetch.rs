@@ -190,7 +190,8 @@ impl Fetch {
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.config().fetch_max_bytes);
         let max_bytes = quota.as_ref().map_or(max_bytes, |quota| max_bytes.min(quota.most_bytes(broker)));
         let demand = Demand {
-            max_records: request.max_records.into(),
+            // Unlike a Fetch, a request for no bytes gets no first batch.
+            max_records: if request.max_bytes > 0 { request.max_records.into() } else { 0 },
             batch_size: if request.batch_size > 0 { request.batch_size.into() } else { i64::MAX },
             is_exact: request.share_acquire_mode == RECORD_LIMIT,
         };

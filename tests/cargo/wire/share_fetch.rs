@@ -272,6 +272,17 @@ fn read_committed_skips_aborted_records_and_waits_for_open_transactions() {
 }
 
 #[test]
+fn a_fetch_of_no_bytes_acquires_nothing_and_one_byte_gets_a_batch() {
+    let mut queue = Queue::new(&[]);
+    queue.produce(5);
+    let mut a = queue.consumer();
+    for (max_bytes, expected) in [(0, vec![]), (1, vec![(0, 4, 1)])] {
+        let request = a.request(500, WAIT_MS).with_max_bytes(max_bytes);
+        assert_eq!(acquired(&a.client.call(1, &request)), expected);
+    }
+}
+
+#[test]
 fn deleted_records_are_skipped() {
     let mut queue = Queue::new(&[]);
     queue.produce(5);
