@@ -19,6 +19,7 @@ mod monitoring;
 mod moves;
 mod offline_leader;
 mod old_versions;
+mod placement;
 mod reading;
 mod replication;
 mod share_fetch;

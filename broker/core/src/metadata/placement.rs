@@ -22,7 +22,7 @@ pub enum State {
     Active,
     /// Replicas that nobody else can take, since it is not heard.
     Fenced,
-    /// Nothing but what is assigned by hand: it is about to stop.
+    /// In controlled shutdown. It gets what a fenced broker gets, so that topics can be created throughout a rolling restart.
     Stopping,
 }
 
@@ -41,8 +41,8 @@ pub enum PlacementError {
 pub fn brokers(image: &Image) -> Vec<Broker<'_>> {
     let broker = |(id, broker): (&i32, &BrokerImage)| {
         let state = match (broker.in_controlled_shutdown, broker.fenced) {
-            (true, _) => State::Stopping,
-            (false, true) => State::Fenced,
+            (_, true) => State::Fenced,
+            (true, false) => State::Stopping,
             (false, false) => State::Active,
         };
         (*id, state)
@@ -78,7 +78,7 @@ pub(super) fn place_beside(
         }
     }
     if !seats.iter().any(|seat| seat.active) {
-        return Err(if seats.is_empty() && brokers.is_empty() {
+        return Err(if brokers.is_empty() {
             PlacementError::TooFewBrokers { wanted: factor, brokers: 0 }
         } else {
             PlacementError::AllFenced
@@ -106,7 +106,7 @@ fn seats(brokers: &[Broker<'_>]) -> Vec<Seat> {
     racks.sort_unstable();
     racks.dedup();
     let mut by_rack: Vec<Vec<&Broker<'_>>> = vec![Vec::new(); racks.len()];
-    for broker in brokers.iter().filter(|broker| broker.state != State::Stopping) {
+    for broker in brokers {
         if let Ok(rack) = racks.binary_search(&broker.rack) {
             by_rack[rack].push(broker);
         }

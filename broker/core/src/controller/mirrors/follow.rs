@@ -10,7 +10,6 @@ use crate::metadata::catalog::{AddPartitions, Catalog, CreateTopic, Rules};
 use crate::metadata::growth;
 use crate::metadata::image::{Configs, TopicImage};
 use crate::metadata::mirrors::{Cause, Mirror, MirrorPartition, MirrorState, MirrorTopic, is_local_setting};
-use crate::metadata::placement::State;
 use crate::metadata::record::Record;
 
 /// A source's epochs overtake ours once whenever it fails back. Two clusters that mirror a topic from each other would
@@ -258,8 +257,7 @@ impl Follower<'_> {
     /// The source's as far as the brokers allow, so that a migration does not lose replicas, and at least the default.
     fn replication_factor(&self) -> i16 {
         let rules = self.surroundings.rules;
-        let brokers = rules.brokers.iter().filter(|broker| broker.state != State::Stopping).count();
-        let wanted = self.source.replication_factor.min(brokers);
+        let wanted = self.source.replication_factor.min(rules.brokers.len());
         i16::try_from(wanted).unwrap_or(i16::MAX).max(rules.default_replication_factor)
     }
 

@@ -47,12 +47,11 @@ fn fenced_brokers_get_only_what_nobody_else_can_take_and_never_lead() {
 }
 
 #[test]
-fn a_broker_that_is_stopping_gets_nothing() {
+fn a_stopping_broker_gets_only_replicas_that_no_other_can_take() {
     let stopping = Broker { state: State::Stopping, ..broker(2, "") };
     let brokers = [broker(1, ""), stopping];
     assert_eq!(place(&brokers, 0, 2, 1).unwrap(), [[1], [1]]);
-    let error = place(&brokers, 0, 1, 2).unwrap_err();
-    assert_eq!(error, PlacementError::TooFewBrokers { wanted: 2, brokers: 1 });
+    assert_eq!(place(&brokers, 0, 2, 2).unwrap(), [[1, 2], [1, 2]]);
 }
 
 #[test]

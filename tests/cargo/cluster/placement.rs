@@ -1,0 +1,32 @@
+//! Which brokers get the replicas of a new topic, and whose defaults apply.
+
+use jackdaw_test_support::messages::MetadataRequest;
+use jackdaw_test_support::messages::metadata_request::MetadataRequestTopic;
+use jackdaw_test_support::{Cluster, ClusterOptions, requests};
+
+const INVALID_REPLICATION_FACTOR: i16 = 38;
+
+/// Starts node 1, which is the controller, and broker 2.
+fn start(options: ClusterOptions) -> Cluster {
+    let mut cluster = options.and_brokers(1).start();
+    cluster.start_node(2);
+    cluster.wait_for("two brokers", |cluster| (cluster.metadata_of(1, None)?.brokers.len() == 2).then_some(()));
+    cluster
+}
+
+/// Creates a topic with two replicas, and returns the error code.
+fn create(cluster: &Cluster, name: &str) -> i16 {
+    let mut request = requests::create_request(name, 1, &[]);
+    request.topics[0].replication_factor = 2;
+    cluster.client(1).call(7, &request).topics[0].error_code
+}
+
+#[test]
+fn topic_is_created_while_a_broker_that_it_needs_is_shut_down() {
+    let mut cluster = start(ClusterOptions::nodes(1));
+    cluster.stop(2);
+    assert_eq!(create(&cluster, "orders"), 0);
+    cluster.wait_isr("orders", 0, &[1]);
+    cluster.start_node(2);
+    cluster.wait_isr("orders", 0, &[1, 2]);
+}
