@@ -88,7 +88,25 @@ pub(super) fn place_beside(
         return Err(PlacementError::TooFewBrokers { wanted: factor, brokers: seats.len() });
     }
     let racks = seats.iter().map(|seat| seat.rack).max().map_or(0, |last| last + 1);
-    Ok((start..start + count).map(|turn| place_one(&mut seats, racks, turn, factor)).collect())
+    let mut placed: Vec<_> = (start..start + count).map(|turn| place_one(&mut seats, racks, turn, factor)).collect();
+    placed.iter_mut().rev().for_each(|chosen| even_out(&mut seats, chosen));
+    Ok(placed.into_iter().map(|chosen| chosen.into_iter().map(|at| seats[at].id).collect()).collect())
+}
+
+/// Moves the followers of one partition to brokers of the same rack that have at least two replicas fewer. Such gaps arise
+/// because a follower is chosen before the leaders of later partitions are.
+fn even_out(seats: &mut [Seat], chosen: &mut [usize]) {
+    for position in 1..chosen.len() {
+        let from = chosen[position];
+        let is_better =
+            |seat: &Seat| seat.active && seat.rack == seats[from].rack && seat.replicas + 1 < seats[from].replicas;
+        let better = (0..seats.len()).filter(|at| is_better(&seats[*at]) && !chosen.contains(at));
+        if let Some(to) = better.min_by_key(|at| seats[*at].replicas) {
+            seats[from].replicas -= 1;
+            seats[to].replicas += 1;
+            chosen[position] = to;
+        }
+    }
 }
 
 /// A broker while replicas are given out.
@@ -126,7 +144,8 @@ fn seats(brokers: &[Broker<'_>]) -> Vec<Seat> {
     rounds.map(seat).collect()
 }
 
-fn place_one(seats: &mut [Seat], racks: usize, turn: usize, factor: usize) -> Vec<i32> {
+/// The indexes in `seats` of one partition's replicas.
+fn place_one(seats: &mut [Seat], racks: usize, turn: usize, factor: usize) -> Vec<usize> {
     let count = seats.len();
     // How far behind the one whose turn it is. The turn of followers slips once a round, so that the partitions which
     // one broker leads do not all have their followers on the same others.
@@ -149,7 +168,7 @@ fn place_one(seats: &mut [Seat], racks: usize, turn: usize, factor: usize) -> Ve
         seats[at].leaders += usize::from(replica == 0);
         chosen.push(at);
     }
-    chosen.into_iter().map(|at| seats[at].id).collect()
+    chosen
 }
 
 #[cfg(test)]

@@ -32,6 +32,16 @@ fn each_replica_is_in_another_rack_while_there_are_racks() {
 }
 
 #[test]
+fn brokers_of_equal_racks_get_equal_shares_wherever_the_turn_begins() {
+    let brokers = [broker(1, "a"), broker(2, "b"), broker(3, "b"), broker(4, "a"), broker(5, "c"), broker(6, "c")];
+    for start in 0..72 {
+        let replicas = place(&brokers, start, 18, 3).unwrap().concat();
+        let shares = brokers.map(|broker| replicas.iter().filter(|id| **id == broker.id).count());
+        assert_eq!(shares, [9; 6], "from turn {start}");
+    }
+}
+
+#[test]
 fn racks_go_before_even_load() {
     let brokers = [broker(1, "a"), broker(2, "a"), broker(3, "a"), broker(4, "b")];
     let placed = place(&brokers, 0, 12, 2).unwrap();
