@@ -272,7 +272,7 @@ impl Topics {
         // A broker whose directories are all cordoned takes no new partition (KIP-1066). Of itself this one knows at once.
         let is_cordoned = |id: i32| match id == self.store.node_id {
             true => self.is_all_cordoned(),
-            false => image.brokers.get(&id).is_some_and(|known| known.cordoned),
+            false => jackdaw_broker_core::metadata::placement::is_cordoned(image, id),
         };
         brokers.retain(|broker| !is_cordoned(broker.id));
         Rules {

@@ -2,7 +2,7 @@
 
 use jackdaw_test_support::messages::MetadataRequest;
 use jackdaw_test_support::messages::metadata_request::MetadataRequestTopic;
-use jackdaw_test_support::{Cluster, ClusterOptions, requests};
+use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests};
 
 const INVALID_REPLICATION_FACTOR: i16 = 38;
 
@@ -29,4 +29,25 @@ fn topic_is_created_while_a_broker_that_it_needs_is_shut_down() {
     cluster.wait_isr("orders", 0, &[1]);
     cluster.start_node(2);
     cluster.wait_isr("orders", 0, &[1, 2]);
+}
+
+#[test]
+fn cordon_applies_without_a_heartbeat() {
+    const BROKER: i8 = 4;
+    const SET: i8 = 0;
+    const DELETE: i8 = 1;
+    let mut cluster = start(ClusterOptions::nodes(1));
+    cluster.kill(2);
+    let mut controller = Client::connect(cluster.controller_address(1));
+    let cases = [
+        (SET, Some("*"), INVALID_REPLICATION_FACTOR),
+        (SET, Some(""), 0),
+        (SET, cluster.data_dir(2).to_str(), INVALID_REPLICATION_FACTOR),
+        (DELETE, None, 0),
+    ];
+    for (number, (operation, value, expected)) in cases.into_iter().enumerate() {
+        let request = requests::alter_request(BROKER, "2", "cordoned.log.dirs", operation, value);
+        assert_eq!(requests::alter(&mut controller, &request).0, 0, "{value:?}");
+        assert_eq!(create(&cluster, &format!("orders-{number}")), expected, "{value:?}");
+    }
 }

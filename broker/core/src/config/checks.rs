@@ -44,7 +44,7 @@ pub(super) fn check_given(values: &Values, errors: &mut Vec<ConfigError>) {
 /// of its own in a registration.
 pub(super) fn tied_to_dynamic() -> impl Iterator<Item = &'static str> {
     let pairs = ORDERED.iter().filter(|(less, more)| is_for_all(less) || is_for_all(more));
-    let others = [CLEANER_BUFFER, CLEANER_THREADS, "log.dir", "log.dirs", PER_IP, PER_IP_OVERRIDES];
+    let others = [CLEANER_BUFFER, CLEANER_THREADS, CORDONED, "log.dir", "log.dirs", PER_IP, PER_IP_OVERRIDES];
     pairs.flat_map(|(less, more)| [*less, *more]).chain(others)
 }
 

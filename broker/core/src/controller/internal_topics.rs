@@ -118,9 +118,7 @@ pub fn grow_unless_cancelled(
 ) -> Vec<Record> {
     let Some(topic) = image.topic(required.topic) else { return Vec::new() };
     let brokers = placement::brokers(image);
-    let is_open = |broker: &&Broker<'_>| {
-        broker.state == State::Active && image.brokers.get(&broker.id).is_some_and(|known| !known.cordoned)
-    };
+    let is_open = |broker: &&Broker<'_>| broker.state == State::Active && !placement::is_cordoned(image, broker.id);
     let mut load: BTreeMap<i32, usize> = brokers.iter().filter(is_open).map(|broker| (broker.id, 0)).collect();
     for replica in topic.partitions.iter().flat_map(|partition| partition.replicas.iter()) {
         load.entry(*replica).and_modify(|count| *count += 1);

@@ -6,6 +6,7 @@
 //! begins.
 
 use super::image::{BrokerImage, Image, PartitionImage};
+use crate::config::definition::list;
 
 /// A registered broker, as placement sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +50,28 @@ pub fn brokers(image: &Image) -> Vec<Broker<'_>> {
     };
     let rack = |id: i32| image.brokers.get(&id).and_then(|broker| broker.registration.rack.as_deref());
     image.brokers.iter().map(broker).map(|(id, state)| Broker { id, rack: rack(id), state }).collect()
+}
+
+/// Whether all log directories of a broker are cordoned (KIP-1066). The setting decides where it can, because the broker's
+/// heartbeats report a change later, or not at all while it is down. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn is_cordoned(image: &Image, broker: i32) -> bool {
+    let Some(known) = image.brokers.get(&broker) else { return false };
+    let file = &known.registration.settings;
+    let mut layers = image.broker_configs.get(&broker).into_iter().chain([&*image.cluster_configs, file]);
+    // An earlier release does not register the value in its file.
+    let Some(cordoned) = layers.find_map(|layer| layer.get("cordoned.log.dirs")) else { return known.cordoned };
+    let cordoned = list(cordoned);
+    if cordoned.is_empty() || cordoned == ["*"] {
+        return !cordoned.is_empty();
+    }
+    let dirs = file.get("log.dirs").filter(|dirs| !dirs.is_empty()).or_else(|| file.get("log.dir"));
+    match dirs.map(|dirs| list(dirs)) {
+        Some(dirs) if dirs.iter().all(|dir| cordoned.contains(dir)) => true,
+        Some(dirs) if dirs.len() == known.registration.dirs.len() => false,
+        // Only the broker knows which of its directories failed at startup.
+        _ => known.cordoned,
+    }
 }
 
 /// Replicas for `count` partitions, the leader of each first. `start` partitions are there already: the turn goes on
