@@ -162,9 +162,11 @@ pub(crate) fn last_failure(broker: &Broker, topic: &str) -> Option<(Duration, St
 
 fn wish(broker: &Broker, name: &str) -> CreatableTopic {
     let config = broker.config();
+    // With -1, the controller's default applies.
+    let is_set = |name| config.values.given(name).is_some();
     let command = coordinator::coordinators_topic(&config, name, false).unwrap_or_else(|| CreateTopic {
-        partitions: config.num_partitions,
-        replication_factor: config.default_replication_factor,
+        partitions: if is_set("num.partitions") { config.num_partitions } else { -1 },
+        replication_factor: if is_set("default.replication.factor") { config.default_replication_factor } else { -1 },
         ..CreateTopic::with_defaults(name)
     });
     let text = StrBytes::from_string;

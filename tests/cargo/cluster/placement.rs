@@ -51,3 +51,15 @@ fn cordon_applies_without_a_heartbeat() {
         assert_eq!(create(&cluster, &format!("orders-{number}")), expected, "{value:?}");
     }
 }
+
+#[test]
+fn auto_creation_uses_the_controllers_default_unless_the_broker_sets_one() {
+    let options = ClusterOptions::nodes(1).set("auto.create.topics.enable", true).set_of(1, "num.partitions", 3);
+    let cluster = start(options.set_of(1, "default.replication.factor", 1).set_of(2, "default.replication.factor", 2));
+    let topic = MetadataRequestTopic::default().with_name(Some(requests::topic("orders")));
+    let request = MetadataRequest::default().with_topics(Some(vec![topic])).with_allow_auto_topic_creation(true);
+    let partitions = cluster.wait_for("the topic", |cluster| {
+        Some(cluster.ask(2, 12, &request)?.topics.remove(0).partitions).filter(|partitions| !partitions.is_empty())
+    });
+    assert_eq!((partitions.len(), partitions[0].replica_nodes.len()), (3, 2));
+}

@@ -165,13 +165,13 @@ fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Re
         }
         false
     });
-    // Checked on every broker, because another controller may get the request without the client's principal.
+    // Another controller checks the share again, because its `num.partitions` may apply.
     let mut share = MetadataShare::of(ctx);
     topics.retain(|name| share.reserve_topic(CreateTopic::with_defaults(name)).is_ok());
     if !broker.channel.is_active() {
         topics.retain(|name| names::check(name).is_ok());
         auto_create::ask_with(broker, topics, |request| {
-            quota.applies().then(|| forward::as_client(request, ctx)).flatten()
+            (quota.applies() || share.applies()).then(|| forward::as_client(request, ctx)).flatten()
         });
         return HashMap::new();
     }

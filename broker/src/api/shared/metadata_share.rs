@@ -43,6 +43,11 @@ impl<'a> MetadataShare<'a> {
         MetadataShare { ctx, image: ctx.broker.topics.image(), applies, held: [None; 3], reserved: [0; 3] }
     }
 
+    /// Whether the principal is limited to a share.
+    pub(crate) fn applies(&self) -> bool {
+        self.applies
+    }
+
     /// Reserves a new topic. One that exists passes, because clients rely on TOPIC_ALREADY_EXISTS.
     pub(crate) fn reserve_topic(&mut self, topic: CreateTopic) -> Result<(), Failure> {
         if !self.applies || self.image.topic(&topic.name).is_some() {
