@@ -51,6 +51,8 @@ impl Handler for ApiVersionsRequest {
             }
             let image = ctx.broker.topics.image();
             response.finalized_features_epoch = i64::try_from(image.version).unwrap_or(i64::MAX);
+            response.supported_features.reserve(features::ALL.len());
+            response.finalized_features.reserve(features::ALL.len());
             for feature in features::ALL.iter().filter(|feature| feature.is_supported()) {
                 // Clients of version 3 do not know that there may be a level 0.
                 if feature.min > 0 || ctx.api_version >= LEVEL_0_SINCE {

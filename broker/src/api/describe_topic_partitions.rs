@@ -97,7 +97,8 @@ fn described(
     range: Range<usize>,
     takes_writes: bool,
 ) -> DescribeTopicPartitionsResponseTopic {
-    let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
+    let shows_elr = brokers.shows_elr();
+    let shown = |ids: &[i32]| if shows_elr { ids.iter().copied().map(BrokerId).collect() } else { Vec::new() };
     let partitions = topic.image.partitions.iter().enumerate().take(range.end).skip(range.start);
     let partition = |(index, image): (usize, &PartitionImage)| {
         let view = topology::view(brokers, topic, index, image, takes_writes);
@@ -108,8 +109,8 @@ fn described(
             .with_leader_epoch(view.leader_epoch)
             .with_replica_nodes(view.replicas)
             .with_isr_nodes(view.isr)
-            .with_eligible_leader_replicas(Some(ids(image.elr())))
-            .with_last_known_elr(Some(ids(image.last_known_elr())))
+            .with_eligible_leader_replicas(Some(shown(image.elr())))
+            .with_last_known_elr(Some(shown(image.last_known_elr())))
             .with_offline_replicas(view.offline)
     };
     DescribeTopicPartitionsResponseTopic::default()

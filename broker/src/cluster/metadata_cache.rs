@@ -30,6 +30,8 @@ pub(crate) struct Variant {
     pub(crate) alive: Vec<i32>,
     /// Those of them that lack the client's listener.
     pub(crate) unreachable: Vec<i32>,
+    /// Whether `eligible.leader.replicas.version` is above 0, which decides how an empty ISR is reported.
+    pub(crate) shows_elr: bool,
 }
 
 #[derive(Clone)]

@@ -9,7 +9,7 @@ use std::process::Command;
 use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, write_partition_values};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
-use jackdaw_test_support::messages::{BrokerId, ListOffsetsRequest};
+use jackdaw_test_support::messages::{BrokerId, DescribeTopicPartitionsRequest, ListOffsetsRequest};
 use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
 use crate::{Producer, expected, texts};
@@ -74,6 +74,21 @@ fn assert_nothing_is_lost(mut cluster: Cluster) {
 #[test]
 fn replica_without_its_directory_waits_for_the_intact_one() {
     let cluster = cluster_after_a_crash();
+    delete_partition(cluster.data_dir(3));
+    assert_nothing_is_lost(cluster);
+}
+
+#[test]
+fn disabling_the_elr_feature_changes_what_is_reported_but_not_which_replica_leads() {
+    let cluster = cluster_after_a_crash();
+    let isr_and_elr_sizes = |cluster: &Cluster| {
+        let isr = cluster.metadata_of(1, Some("orders"))?.topics[0].partitions[0].isr_nodes.len();
+        let described = cluster.ask(1, 0, &DescribeTopicPartitionsRequest::default())?;
+        Some((isr, described.topics[0].partitions[0].eligible_leader_replicas.as_ref()?.len()))
+    };
+    cluster.wait_for("an empty ISR", |cluster| (isr_and_elr_sizes(cluster)? == (0, 2)).then_some(()));
+    cluster.jackdaw(&["feature", "disable", "eligible.leader.replicas.version", "--yes"]);
+    assert_eq!(isr_and_elr_sizes(&cluster), Some((2, 0)));
     delete_partition(cluster.data_dir(3));
     assert_nothing_is_lost(cluster);
 }

@@ -77,14 +77,14 @@ fn a_software_name_with_odd_characters_is_an_invalid_request() {
 }
 
 #[test]
-fn versions_of_metadata_and_transactions_are_finalized_and_those_of_unfinished_features_are_not() {
+fn features_of_metadata_transactions_and_replication_are_finalized() {
     let response = ask(4);
     let finalized: Vec<_> =
         response.finalized_features.iter().map(|feature| (feature.name.as_str(), feature.max_version_level)).collect();
     assert!(finalized.iter().any(|(name, level)| *name == "metadata.version" && *level >= 25), "{finalized:?}");
     assert!(finalized.contains(&("transaction.version", 2)), "{finalized:?}");
-    for later in ["eligible.leader.replicas.version", "kraft.version"] {
-        assert!(finalized.iter().all(|(name, _)| *name != later), "{finalized:?}");
+    for name in ["eligible.leader.replicas.version", "kraft.version"] {
+        assert!(finalized.contains(&(name, 1)), "{finalized:?}");
     }
 }
 

@@ -44,6 +44,7 @@ fn a_new_broker_has_all_features_and_a_level_that_an_operator_lowers_survives_a_
     assert_eq!((levels(&mut client), disabled(&mut client)), ([1, 2, 1], [false; 3]));
     assert_eq!(update(&mut client, "group.version", 0, UPGRADE), INVALID_UPDATE_VERSION);
     assert_eq!(update(&mut client, "group.version", 2, UPGRADE), INVALID_UPDATE_VERSION);
+    assert_eq!(update(&mut client, "kraft.version", 0, SAFE_DOWNGRADE), INVALID_UPDATE_VERSION);
     for (name, level) in FEATURES.into_iter().zip([0, 1, 0]) {
         assert_eq!(update(&mut client, name, level, SAFE_DOWNGRADE), 0, "{name}");
     }

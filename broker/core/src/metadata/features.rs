@@ -28,11 +28,22 @@ pub const SHARE_VERSION: Feature = Feature { name: "share.version", min: 0, max:
 /// Level 1 enables Streams groups (KIP-1071).
 pub const STREAMS_VERSION: Feature = Feature { name: "streams.version", min: 0, max: 1, may_fall: true };
 
+/// Whether clients are shown eligible leader replicas (KIP-966). Elections use them at every level, because recovery from a
+/// crash relies on them. Internal to Jackdaw.
+#[doc(hidden)]
+pub const ELR_VERSION: Feature = Feature { name: "eligible.leader.replicas.version", min: 0, max: 1, may_fall: true };
+/// Level 1 means that voters can be added and removed (KIP-853), which holds for every quorum.
+const KRAFT_VERSION: Feature = Feature { name: "kraft.version", min: 0, max: 1, may_fall: false };
+
+/// The stored level that returns a feature to its `max`: see [`Feature::stored`].
+const STORED_DEFAULT: i16 = -1;
+
 /// The level of [`SHARE_VERSION`] that enables dead-letter topics (KIP-1191).
 pub const DEAD_LETTERS_LEVEL: i16 = 2;
 
 /// All of them.
-pub const ALL: &[Feature] = &[GROUP_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION];
+pub const ALL: &[Feature] =
+    &[ELR_VERSION, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION];
 
 /// The features that are off until a record sets their level, each with the generation (`record_versions::READS`) from which nodes
 /// support it. The generation is all that a node reports, so a release that raises a `max` needs a new one.
@@ -56,11 +67,21 @@ impl Feature {
 
     /// The cluster's level.
     pub fn level(&self, image: &Image) -> i16 {
-        match image.features.get(self.name).filter(|_| self.may_fall) {
+        if !self.may_fall {
+            return self.max;
+        }
+        match image.features.get(self.name) {
+            Some(&STORED_DEFAULT) => self.max,
             Some(level) => (*level).min(self.max),
             None if self.generation().is_some() => 0,
             None => self.max,
         }
+    }
+
+    /// How a record stores `level`. Earlier releases have the ELR but not its feature, and refuse to start if an unknown feature
+    /// has a level above 0.
+    pub(crate) fn stored(&self, level: i16) -> i16 {
+        if self.name == ELR_VERSION.name && level == self.max { STORED_DEFAULT } else { level }
     }
 
     /// The generation that a node needs for a level above 0; none if every release supports the feature.

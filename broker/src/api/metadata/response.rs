@@ -99,7 +99,8 @@ impl Pieces {
         let (version, cache) = (ctx.api_version, &ctx.broker.metadata_cache);
         let (brokers, takes_writes) = (Brokers::of(ctx, &listing.registry.image), ctx.broker.topics.takes_writes());
         let (alive, unreachable) = brokers.liveness();
-        let variant = Variant { version: first_with_same_topics(version), alive, unreachable };
+        let variant =
+            Variant { version: first_with_same_topics(version), alive, unreachable, shows_elr: brokers.shows_elr() };
         cache.evict_deleted(&listing.registry.image);
         let cached = cache.entries(&variant);
         // A directory goes offline without a metadata change, and stays offline. From then on, cached topics could be wrong.

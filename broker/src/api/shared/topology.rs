@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::metadata::features::ELR_VERSION;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::{Endpoint, Registration};
 use jackdaw_protocol::messages::{BrokerId, ResponseError, StrBytes, TopicName};
@@ -68,6 +69,11 @@ impl Brokers {
 
     pub(crate) fn this(&self) -> &Node {
         &self.this
+    }
+
+    /// Whether clients are shown eligible leader replicas.
+    pub(crate) fn shows_elr(&self) -> bool {
+        ELR_VERSION.is_enabled(&self.image)
     }
 
     /// Whether the broker serves, by the metadata. One that has heard of none, not even of itself, is alone.
@@ -178,12 +184,14 @@ pub(crate) fn view(
         }),
     };
     let is_offline = |id: &i32| *id == this && (offline || failed) || brokers.reach(*id).is_err();
+    // Without an ELR, Kafka keeps the replica that can lead again in the ISR.
+    let isr = if partition.isr.is_empty() && !brokers.shows_elr() { partition.elr() } else { &partition.isr[..] };
     PartitionView {
         error: leader.as_ref().err().copied(),
         leader: BrokerId(leader.unwrap_or(NO_LEADER)),
         leader_epoch: partition.leader_epoch,
         replicas: ids(&partition.replicas),
-        isr: ids(&partition.isr),
+        isr: ids(isr),
         offline: partition.replicas.iter().copied().filter(is_offline).map(BrokerId).collect(),
     }
 }

@@ -4,7 +4,7 @@ use crate::testing::TestBroker;
 const BYTES: usize = 1_000;
 
 fn variant(version: i16, alive: &[i32]) -> Variant {
-    Variant { version, alive: alive.into(), unreachable: Vec::new() }
+    Variant { version, alive: alive.into(), unreachable: Vec::new(), shows_elr: true }
 }
 
 /// Caches all topics, as a response does, and returns the number of hits.

@@ -134,3 +134,16 @@ fn this_build_rejects_levels_of_a_later_release() {
         assert_eq!(check_this_build(cluster.image()).is_ok(), is_supported, "{name}={level}");
     }
 }
+
+#[test]
+fn elr_is_on_by_default_and_never_stores_a_level_that_an_earlier_release_refuses() {
+    let (mut cluster, elr) = (old_cluster(), &features::ELR_VERSION);
+    assert_eq!(elr.level(cluster.image()), 1);
+    for level in [0, 1] {
+        let record = set(cluster.image(), elr, level).unwrap();
+        cluster.apply(&record);
+        assert_eq!(elr.level(cluster.image()), level);
+        assert!(cluster.image().features[elr.name] <= 0);
+        assert_eq!(check_generation(cluster.image(), OLD), Ok(()));
+    }
+}
