@@ -100,10 +100,10 @@ fn resolve(named: Vec<Named>, registry: &Registry, ctx: &Context<'_>) -> (Vec<De
             Some(_) if !topic.id.is_nil() => invalid("You may not specify both topic name and topic id."),
             None if mentions[&topic.id] > 1 => invalid("Duplicate topic id."),
             Some(name) if names[name] > 1 => invalid("Duplicate topic name."),
-            None => {
-                let seen = registry.topic_by_id(topic.id).filter(|found| may_know(found.name()));
-                seen.ok_or_else(|| errors::delete_topic(&DeleteTopicError::UnknownTopicId))
-            }
+            None => match registry.topic_by_id(topic.id) {
+                Some(found) if !may_know(found.name()) => Err(denied()),
+                found => found.ok_or_else(|| errors::delete_topic(&DeleteTopicError::UnknownTopicId)),
+            },
             Some(name) if !may_know(name) => Err(denied()),
             Some(name) => registry.topic(name).ok_or_else(|| {
                 let message = "This server does not host this topic-partition.";

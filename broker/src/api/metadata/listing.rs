@@ -88,8 +88,12 @@ fn topics(
     }
     if asked.iter().any(|topic| !topic.topic_id.is_nil()) {
         let ids: HashSet<Uuid> = asked.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil()).collect();
-        let seen = |id| registry.topic_by_id(id).filter(|topic| is_seen(ctx, topic));
-        return ids.into_iter().map(|id| seen(id).map_or_else(|| unknown_id(id), &found)).collect();
+        let listed = |id| match registry.topic_by_id(id) {
+            Some(topic) if ctx.is_allowed(Operation::Describe, ResourceType::Topic, topic.name()) => found(topic),
+            Some(_) => failed_id(id, ResponseError::TopicAuthorizationFailed),
+            None => failed_id(id, ResponseError::UnknownTopicId),
+        };
+        return ids.into_iter().map(listed).collect();
     }
     let may_create = request.allow_auto_topic_creation && ctx.broker.config().auto_create_topics_enable;
     let mut seen = HashSet::with_capacity(asked.len());
@@ -189,7 +193,7 @@ fn failed(name: TopicName, error: ResponseError) -> Listed {
     Listed::Failed(Box::new(topic.with_error_code(error.code()).with_name(Some(name))))
 }
 
-fn unknown_id(id: Uuid) -> Listed {
+fn failed_id(id: Uuid, error: ResponseError) -> Listed {
     let topic = MetadataResponseTopic::default().with_name(None).with_topic_id(id);
-    Listed::Failed(Box::new(topic.with_error_code(ResponseError::UnknownTopicId.code())))
+    Listed::Failed(Box::new(topic.with_error_code(error.code())))
 }

@@ -61,8 +61,8 @@ impl Context<'_> {
         self.check(operation, ResourceType::Cluster, CLUSTER)
     }
 
-    /// The same of a topic that is named by its id. A client that may not even describe it gets the answer for an id that does
-    /// not exist.
+    /// The same of a topic that is named by its id. A denial reveals that the id exists, but not the name. UNKNOWN_TOPIC_ID
+    /// would hide that too, but clients retry it instead of reporting the missing permission.
     pub fn check_topic_id(&self, operation: Operation, id: Uuid) -> Result<(), Failure> {
         if self.authorizer().is_none() {
             return Ok(());
@@ -74,11 +74,8 @@ impl Context<'_> {
     /// The topic with this id, if the operation on it is allowed. The errors are those of [`Context::check_topic_id`].
     pub(crate) fn authorized_topic_by_id(&self, operation: Operation, id: Uuid) -> Result<Arc<Topic>, Failure> {
         let topic = self.broker.topics.topic_by_id(id).ok_or(ResponseError::UnknownTopicId)?;
-        match self.check(operation, ResourceType::Topic, topic.name()) {
-            Ok(()) => Ok(topic),
-            Err(denied) if self.would_be_allowed(Operation::Describe, ResourceType::Topic, topic.name()) => Err(denied),
-            Err(_) => Err(ResponseError::UnknownTopicId.into()),
-        }
+        self.check(operation, ResourceType::Topic, topic.name())?;
+        Ok(topic)
     }
 
     /// The topic that a request identifies by `id` in the versions that have one, and by `name` in the others, if the

@@ -75,7 +75,7 @@ fn renamed(answer: &Bytes, from: Thing, to: Thing) -> Bytes {
 /// Whether an answer may hold Kafka's error for a denial of one of these rights.
 fn tells_denial(answer: &[u8], row: &Row) -> bool {
     let denied = row.rights.unwrap().iter().map(|(_, resource_type)| errors::denied(*resource_type).error);
-    let mut codes = denied.chain([ResponseError::UnknownTopicId]).map(|error| error.code().to_be_bytes());
+    let mut codes = denied.map(|error| error.code().to_be_bytes());
     codes.any(|code| answer.windows(2).any(|bytes| bytes == code))
 }
 
@@ -153,10 +153,14 @@ fn complaint(
 #[tokio::test(flavor = "multi_thread")]
 async fn who_has_no_rights_changes_nothing_and_learns_nothing_in_any_version_of_any_api() {
     let (test, secret) = with_secret().await;
-    let absent = Thing { name: "absent", id: Uuid::from_u128(7) };
+    test.create("other", 3, &[]);
+    let other = test.broker().topics.topic("other").unwrap().id();
     let before = state(&test);
     let mut told = Vec::new();
     for row in TABLE {
+        // These reveal that a topic id exists and nothing else, so the ids of two topics must get the same response.
+        let reveals_ids = ["Produce", "Fetch", "Metadata", "DeleteTopics"].contains(&row.name);
+        let absent = Thing { name: "absent", id: if reveals_ids { other } else { Uuid::from_u128(7) } };
         for version in row.min..=row.max {
             let [of_secret, of_absent] = [secret, absent].map(|thing| {
                 let unknown =
@@ -181,8 +185,8 @@ async fn offset_requests_authorize_a_topic_id_by_the_topics_name() {
     records.extend(["stranger", "describer", "reader"].map(|user| allow(user, Operation::Read, ResourceType::Group)));
     test.broker().topics.change(|_| (records, ())).unwrap();
     let [commit, fetch] = [OffsetCommitRequest::KEY, OffsetFetchRequest::KEY].map(|key| crate::api::find(key).unwrap());
-    let (unknown, denied) = (ResponseError::UnknownTopicId.code(), ResponseError::TopicAuthorizationFailed.code());
-    for (user, expected) in [("stranger", (unknown, unknown)), ("describer", (denied, 0)), ("reader", (0, 0))] {
+    let denied = ResponseError::TopicAuthorizationFailed.code();
+    for (user, expected) in [("stranger", (denied, denied)), ("describer", (denied, 0)), ("reader", (0, 0))] {
         let mut committed = ask(&test, user, commit, 10, request(commit.key, 10, secret).unwrap()).await.unwrap();
         let committed = OffsetCommitResponse::decode(&mut committed, 10).unwrap().topics.remove(0);
         let mut fetched = ask(&test, user, fetch, 10, request(fetch.key, 10, secret).unwrap()).await.unwrap();
@@ -287,10 +291,10 @@ async fn what_one_may_not_see_is_left_out_and_what_one_may_do_is_told() {
     let told: Vec<_> = told.iter().map(|topic| (topic.name.clone(), topic.topic_authorized_operations)).collect();
     assert_eq!(told, [(Some(topic("open")), read_and_describe)]);
 
-    // It knows of the topic, and may not write: that is said also where the topic is named by its id.
+    // A write by topic id is denied whether or not the principal may describe the topic.
     let open = Thing { name: "open", id: test.broker().topics.topic("open").unwrap().id() };
-    for (thing, expected) in [(open, ResponseError::TopicAuthorizationFailed), (secret, ResponseError::UnknownTopicId)]
-    {
+    let expected = ResponseError::TopicAuthorizationFailed;
+    for thing in [open, secret] {
         let answer = ask(&test, "reader", row("Produce"), 13, request(0, 13, thing).unwrap()).await.unwrap();
         let mut answer = answer.slice(9..);
         let answer = ProduceResponse::decode(&mut answer, 13).unwrap();
