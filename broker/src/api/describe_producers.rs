@@ -1,4 +1,5 @@
 //! DescribeProducers, 0: the producers that a partition remembers, for finding hanging transactions (KIP-664).
+//! Followers respond too, so that replicas can be compared.
 
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::describe_producers_request::TopicRequest;
@@ -52,7 +53,7 @@ fn producers(
         message: (error == FindError::UnknownTopic).then(|| "This server does not host this topic-partition.".into()),
         records: Vec::new(),
     })?;
-    partition.check_leader(-1).map_err(|error| errors::not_served(&error))?;
+    partition.check_replica(-1).map_err(|error| errors::not_served(&error))?;
     let describe = |state: jackdaw_storage::ProducerState| {
         ProducerState::default()
             .with_producer_id(ProducerId(state.producer_id))

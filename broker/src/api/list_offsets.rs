@@ -41,6 +41,8 @@ const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 const CONSUMER: i32 = -1;
+/// The replica id of tools that compare replicas.
+const DEBUGGING: i32 = -2;
 const READ_COMMITTED: i8 = 1;
 const STORAGE_ERROR_SINCE: i16 = 3;
 const LEADER_EPOCH_SINCE: i16 = 4;
@@ -53,8 +55,10 @@ enum Visible {
     /// Committed transactions only.
     Stable,
     HighWatermark,
-    /// Followers and tools see everything.
+    /// Followers see the leader's whole log.
     LogEnd,
+    /// Tools see the whole log, of a follower too.
+    ReplicaEnd,
 }
 
 impl Visible {
@@ -63,7 +67,7 @@ impl Visible {
         match self {
             Visible::Stable => log.last_stable_offset(),
             Visible::HighWatermark => log.high_watermark(),
-            Visible::LogEnd => log.log_end_offset(),
+            Visible::LogEnd | Visible::ReplicaEnd => log.log_end_offset(),
         }
     }
 }
@@ -121,6 +125,7 @@ impl Handler for ListOffsetsRequest {
         let visible = match (self.replica_id.0, self.isolation_level) {
             (CONSUMER, READ_COMMITTED) => Visible::Stable,
             (CONSUMER, _) => Visible::HighWatermark,
+            (DEBUGGING, _) => Visible::ReplicaEnd,
             _ => Visible::LogEnd,
         };
         let (version, mut searches) = (ctx.api_version, Vec::new());
@@ -297,7 +302,7 @@ fn find(topic: &str, asked: &ListOffsetsPartition, ctx: &Context<'_>) -> Result<
     ctx.broker.topics.find(topic, asked.partition_index).map_err(errors::find)
 }
 
-/// Checks that this broker is the leader, and knows the offsets that the request needs.
+/// Checks that this replica may respond, and knows the offsets that the request needs.
 fn check(
     partition: &Partition,
     asked: &ListOffsetsPartition,
@@ -305,6 +310,9 @@ fn check(
     version: i16,
 ) -> Result<(), ResponseError> {
     let not_served = |error| errors::not_served(&error);
+    if matches!(visible, Visible::ReplicaEnd) {
+        return partition.check_replica(asked.current_leader_epoch).map_err(not_served);
+    }
     partition.check_leader(asked.current_leader_epoch).map_err(not_served)?;
     let is_early = matches!(asked.timestamp, EARLIEST | EARLIEST_LOCAL | LATEST_TIERED | EARLIEST_PENDING_UPLOAD);
     if !is_early && !matches!(visible, Visible::LogEnd) {

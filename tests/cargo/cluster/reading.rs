@@ -1,7 +1,8 @@
 //! Consumers that read from a replica near them (KIP-392).
 
-use jackdaw_test_support::messages::FetchRequest;
+use jackdaw_test_support::messages::describe_producers_request::TopicRequest;
 use jackdaw_test_support::messages::fetch_response::PartitionData;
+use jackdaw_test_support::messages::{DescribeProducersRequest, FetchRequest};
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Cluster, ClusterOptions, batch};
 
@@ -57,4 +58,21 @@ fn a_consumer_is_sent_to_the_replica_of_its_rack_and_reads_there_what_is_committ
         let answer = fetch(cluster, leader, &rack, 0)?;
         (answer.preferred_read_replica.0 == -1).then_some(())
     });
+}
+
+#[test]
+fn follower_reports_its_producers_and_its_log_end_to_tools() {
+    let cluster = Cluster::start(2);
+    cluster.create_topic("orders", 1, 2, &[("min.insync.replicas", "2")]);
+    cluster.produce("orders", 0, &Producer::new(&cluster).batch(0, 3));
+    let mut follower = cluster.client(another(&cluster, cluster.leader("orders", 0)));
+    let topic = TopicRequest::default().with_name(requests::topic("orders")).with_partition_indexes(vec![0]);
+    let described = follower.call(0, &DescribeProducersRequest::default().with_topics(vec![topic]));
+    assert_eq!(described.topics[0].partitions[0].active_producers[0].last_sequence, 2);
+    let (consumer, debugging, not_leader) = (-1, -2, 6);
+    for (replica, expected) in [(consumer, (not_leader, -1)), (debugging, (0, 3))] {
+        let request = requests::list_offsets_request("orders", 0, -1).with_replica_id(replica.into());
+        let listed = follower.call(7, &request).topics.remove(0).partitions.remove(0);
+        assert_eq!((listed.error_code, listed.offset), expected);
+    }
 }
