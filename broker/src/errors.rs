@@ -94,7 +94,14 @@ pub fn intake(error: &IntakeError) -> Failure {
         IntakeError::Records { timestamps: true, .. } => ResponseError::InvalidTimestamp,
         IntakeError::Records { timestamps: false, .. } => ResponseError::InvalidRecord,
     };
-    let mut failure = Failure::with(code, error.to_string());
+    // Each version that has the message also has the reason for each record.
+    let message = match error {
+        IntakeError::Records { timestamps: true, .. } => {
+            "One or more records have been rejected due to invalid timestamp".to_owned()
+        }
+        _ => error.to_string(),
+    };
+    let mut failure = Failure::with(code, message);
     if let IntakeError::Records { faults, .. } = error {
         failure.records = faults.iter().map(|fault| (fault.index as i32, fault.reason.clone())).collect();
     }

@@ -33,7 +33,7 @@ impl Handler for DescribeQuorumRequest {
             topic.topic_name.as_str() == CLUSTER_METADATA
                 && matches!(&topic.partitions[..], [partition] if partition.partition_index == 0)
         };
-        let answer = DescribeQuorumResponse::default().with_error_message(None);
+        let answer = DescribeQuorumResponse::default().with_error_message(Some(StrBytes::default()));
         if !matches!(&self.topics[..], [topic] if asks_for_it(topic)) {
             return Reply::Now(answer.with_topics(failed(&self.topics, ResponseError::UnknownTopicOrPartition)));
         }
@@ -97,7 +97,7 @@ fn partition(status: &Status, image: &Image, observer: &dyn Fn(i32) -> Option<Ob
     };
     PartitionData::default()
         .with_partition_index(0)
-        .with_error_message(None)
+        .with_error_message(Some(StrBytes::default()))
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(i32::try_from(status.term).unwrap_or(i32::MAX))
         .with_high_watermark(high_watermark(status))

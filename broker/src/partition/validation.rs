@@ -50,7 +50,7 @@ pub enum IntakeError {
     #[error(transparent)]
     Codec(CompressionError),
     /// Some records are refused, and the batch with them. The faults are the first of `count`, in order.
-    #[error("{count} records of the batch are invalid; the first: {}", faults.first().map_or("", |fault| fault.reason.as_str()))]
+    #[error("One or more records have been rejected due to {count} record errors in total; the first: {}", faults.first().map_or("", |fault| fault.reason.as_str()))]
     Records {
         /// The first of them.
         faults: Vec<RecordFault>,

@@ -21,6 +21,12 @@ fn produce(client: &mut Client, name: &str, codec: Codec, times: &[i64]) -> (i16
     let mut batch = BatchBuilder::new(codec);
     times.iter().for_each(|time| batch.push(*time, Some(b"k"), Some(b"v"), &[]));
     let answer = requests::produce_bytes(client, name, 0, batch.build());
+    if answer.error_code == INVALID_TIMESTAMP {
+        assert_eq!(
+            answer.error_message.as_deref(),
+            Some("One or more records have been rejected due to invalid timestamp")
+        );
+    }
     let blamed = answer.record_errors.iter().map(|error| error.batch_index).collect();
     (answer.error_code, blamed, answer.base_offset)
 }

@@ -135,7 +135,9 @@ pub enum AssignmentError {
 
 /// A request that would make more than [`MAX_PARTITIONS_PER_REQUEST`] partitions.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("Excessively large number of partitions per request: at most {MAX_PARTITIONS_PER_REQUEST}; use more requests.")]
+#[error(
+    "Excessively large number of partitions per request. The limit is {MAX_PARTITIONS_PER_REQUEST}: use more requests."
+)]
 pub struct TooManyPartitions;
 
 /// Why partitions cannot be added.
