@@ -22,8 +22,8 @@ use jackdaw_protocol::messages::{
     ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
     OffsetForLeaderEpochRequest, ProduceRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest,
     SaslAuthenticateRequest, SaslHandshakeRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
-    SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest, UnregisterControllerRequest,
-    UpdateFeaturesRequest, WriteTxnMarkersRequest,
+    StreamsGroupTopologyDescriptionUpdateRequest, SyncGroupRequest, TxnOffsetCommitRequest, UnregisterBrokerRequest,
+    UnregisterControllerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use jackdaw_protocol::messages::{
     AdvanceTieredHeadsRequest, AlterMirrorRequest, DescribeMirrorsRequest, ReportMirrorPartitionsRequest,
@@ -138,6 +138,7 @@ mod share_group_heartbeat;
 pub(crate) mod shared;
 mod streams_group_describe;
 mod streams_group_heartbeat;
+mod streams_group_topology_description_update;
 mod sync_group;
 mod txn_offset_commit;
 mod unregister_broker;
@@ -348,6 +349,9 @@ pub static TABLE: &[Row] = &[
         .of_feature(&SHARE_VERSION)
         .exclusive()
         .asks(&[(Delete, Group), (Read, Topic)]),
+    row::<StreamsGroupTopologyDescriptionUpdateRequest>("StreamsGroupTopologyDescriptionUpdate")
+        .of_feature(&STREAMS_VERSION)
+        .asks(&[(Read, Group)]),
     forwarded_row::<UnregisterControllerRequest>("UnregisterController").asks(&[(Alter, Cluster)]),
     row::<DescribeClientsRequest>("DescribeClients").served_on(Scope::Everywhere).asks(&[
         (Describe, Cluster),

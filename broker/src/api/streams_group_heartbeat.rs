@@ -1,4 +1,7 @@
-//! StreamsGroupHeartbeat, 0: a thread of Kafka Streams joins its group, reports its tasks and gets new ones (KIP-1071).
+//! StreamsGroupHeartbeat, 0 to 1: a thread of Kafka Streams joins its group, reports its tasks and gets new ones (KIP-1071).
+//!
+//! Version 1 adds the acceptable recovery lag and the status MISSING_CLIENT_TAGS. It can also request a topology description
+//! for a plugin (KIP-1331), which this broker never does.
 
 mod internal_topics;
 
@@ -6,16 +9,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jackdaw_broker_core::group::GroupError;
-use jackdaw_broker_core::group::streams::heartbeat::{EndpointList, EndpointPartitions, Heartbeat, Response};
+use jackdaw_broker_core::group::streams::heartbeat::{
+    EndpointList, EndpointPartitions, Extras, FullResponse, Heartbeat, Response,
+};
 use jackdaw_broker_core::group::streams::layout::StatusCode;
+use jackdaw_broker_core::group::streams::member_settings::MemberSettings;
 use jackdaw_broker_core::group::streams::records::Endpoint;
+use jackdaw_broker_core::group::streams::task_offsets::TaskOffsets;
 use jackdaw_broker_core::group::streams::tasks::{self, Task, Tasks};
 use jackdaw_broker_core::group::streams::topology::{
     CopartitionGroup, InternalTopic, KeyValue, MAX_TASKS, Subtopology, Topology,
 };
 use jackdaw_broker_core::metadata::features::STREAMS_VERSION;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::messages::{
-    Encodable, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, TopicName,
+    Encodable, ResponseError, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, TopicName,
     streams_group_heartbeat_request as request, streams_group_heartbeat_response as response,
 };
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -28,18 +36,19 @@ use super::{Context, Handler, Reply};
 
 /// Larger requests are rejected before they are converted and validated on a request worker.
 const MAX_REQUEST_BYTES: usize = 4 << 20;
+/// A status code on which the clients of version 0 fail.
+const MISSING_CLIENT_TAGS: i8 = 6;
 
 impl Handler for StreamsGroupHeartbeatRequest {
-    const MAX: i16 = 0;
-
     fn handle(self, ctx: &Context<'_>) -> Reply<StreamsGroupHeartbeatResponse> {
-        let heartbeat = match admit(&self, ctx) {
-            Ok(heartbeat) => heartbeat,
+        let (heartbeat, extras) = match admit(&self, ctx) {
+            Ok(request) => request,
             Err(failure) => return Reply::Now(failed(failure)),
         };
         let (group, member_id) = (self.group_id.as_str(), wire(&self.member_id));
+        let (group_id, instance_id) = (wire(group), extras.instance_id.clone());
         let outcome = ctx.broker.groups.member_step(&ctx.connection.principal().name, group, |shard, step| {
-            shard.streams_heartbeat_with_list(group, heartbeat, step)
+            shard.full_streams_heartbeat(group, heartbeat, extras, step)
         });
         if self.member_epoch == 0 {
             misuse::joined(ctx.broker, group);
@@ -47,9 +56,9 @@ impl Handler for StreamsGroupHeartbeatRequest {
         let (broker, connection, client_id) = (ctx.broker.clone(), ctx.connection.clone(), ctx.client_id.cloned());
         let (api_key, api_version) = (ctx.api_key, ctx.api_version);
         reply(outcome, move |result| {
-            let (mut response, endpoints) = match result {
+            let FullResponse { mut response, endpoints, settings } = match result {
                 Ok(response) => response,
-                Err(error) => return failed(failure(error)),
+                Err(error) => return failed(member_failure(error, &group_id, &member_id, instance_id.as_deref())),
             };
             let client_id = client_id.as_ref();
             let ctx = Context { broker: &broker, connection: &connection, client_id, api_key, api_version };
@@ -58,6 +67,9 @@ impl Handler for StreamsGroupHeartbeatRequest {
                 status.detail += &internal_topics::create(&response.missing_topics, &ctx);
             }
             let mut message = to_message(response).with_member_id(member_id);
+            if let Some(settings) = settings {
+                add_settings(&mut message, &settings);
+            }
             match endpoints.map(|list| list_endpoints(&list, &ctx)) {
                 // The member still gets its tasks. With an old epoch, its next heartbeat requests the list again.
                 Some(None) => message.endpoint_information_epoch = message.endpoint_information_epoch.wrapping_sub(1),
@@ -69,21 +81,44 @@ impl Handler for StreamsGroupHeartbeatRequest {
 }
 
 /// Authorizes, converts and validates the request.
-fn admit(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<Heartbeat, Failure> {
-    ctx.check_feature(&STREAMS_VERSION)?;
+fn admit(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<(Heartbeat, Extras), Failure> {
+    ctx.check_heartbeat_feature(&STREAMS_VERSION)?;
     ctx.check(Operation::Read, ResourceType::Group, &request.group_id)?;
     let heartbeat = from_message(request, ctx).map_err(failure)?;
-    heartbeat.validate(&request.group_id).map_err(failure)?;
+    let extras = to_extras(request, ctx).map_err(failure)?;
+    heartbeat.validate_with(&request.group_id, &extras).map_err(failure)?;
     if let Some(topology) = &heartbeat.topology {
         topology.validate().map_err(|message| failure(GroupError::InvalidTopology(message)))?;
         topology.topics().try_for_each(|topic| ctx.check(Operation::Describe, ResourceType::Topic, topic))?;
+        // As in Kafka, only FindCoordinator creates the topic.
+        if ctx.broker.topics.topic(CONSUMER_OFFSETS).is_none() {
+            return Err(ResponseError::NotCoordinator.into());
+        }
         ensure_open(ctx).map_err(failure)?;
     }
-    Ok(heartbeat)
+    Ok((heartbeat, extras))
 }
 
 fn failure(error: GroupError) -> Failure {
     Failure::with(errors::group(&error).error, error.to_string())
+}
+
+/// Like [`failure`], with the names that Kafka's messages have.
+fn member_failure(error: GroupError, group: &str, member: &str, instance: Option<&str>) -> Failure {
+    let message = match (&error, instance) {
+        (GroupError::GroupIdNotFound, _) => format!("Streams group {group:.255} not found."),
+        (GroupError::UnknownMemberId, None) => format!("Member {member:.255} is not a member of group {group:.255}."),
+        (GroupError::UnknownMemberId, Some(instance)) => format!("Instance id {instance:.255} is unknown."),
+        (GroupError::FencedInstanceId, Some(instance)) => {
+            format!("Static member {member:.255} with instance id {instance:.255} was fenced by another member.")
+        }
+        (GroupError::UnreleasedInstanceId, Some(instance)) => format!(
+            "Static member {member:.255} with instance id {instance:.255} cannot join the group because the instance id is \
+             owned by another member. Stop that member, or wait for its session to time out."
+        ),
+        _ => return failure(error),
+    };
+    Failure::with(errors::group(&error).error, message)
 }
 
 fn failed(failure: Failure) -> StreamsGroupHeartbeatResponse {
@@ -130,12 +165,22 @@ fn from_message(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Re
     })
 }
 
-/// Kafka 4.3 rejects these too. It also rejects task offsets, which are only hints and are ignored here.
+fn to_extras(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<Extras, GroupError> {
+    let offsets = |list: &[request::TaskOffset]| {
+        TaskOffsets::new(list.iter().map(|it| (it.subtopology_id.as_str(), it.partition, it.offset)))
+    };
+    Ok(Extras {
+        instance_id: owned_or_none(request.instance_id.as_ref()),
+        task_offsets: request.task_offsets.as_deref().map(offsets).transpose()?,
+        task_end_offsets: request.task_end_offsets.as_deref().map(offsets).transpose()?,
+        wants_settings: ctx.api_version >= 1,
+    })
+}
+
+/// Kafka 4.4 assigns no warm-up tasks either, and rejects regular expressions.
 fn unsupported(request: &StreamsGroupHeartbeatRequest) -> Option<&'static str> {
     let mut subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
-    if request.instance_id.is_some() {
-        Some("Static membership is")
-    } else if request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty()) {
+    if request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty()) {
         Some("Warm-up tasks are")
     } else if subtopologies.any(|subtopology| !subtopology.source_topic_regex.is_empty()) {
         Some("Regular expressions for source topics are")
@@ -151,11 +196,7 @@ fn to_tasks(lists: &[request::TaskIds]) -> Result<BTreeSet<Task>, GroupError> {
     }
     let mut all = BTreeSet::new();
     for ids in lists {
-        // Comparing many tasks with a long id would be slow.
-        if ids.subtopology_id.len() > tasks::MAX_SUBTOPOLOGY_ID {
-            let message = format!("A subtopology id exceeds the limit of {} bytes.", tasks::MAX_SUBTOPOLOGY_ID);
-            return Err(GroupError::InvalidRequest(message));
-        }
+        tasks::check_subtopology_id(&ids.subtopology_id)?;
         all.extend(tasks::of_subtopology(owned(&ids.subtopology_id), ids.partitions.iter().copied()));
     }
     Ok(all)
@@ -206,6 +247,20 @@ fn to_message(result: Response) -> StreamsGroupHeartbeatResponse {
         .with_standby_tasks(assignment.map(|tasks| task_ids(&tasks.standby)))
         .with_warmup_tasks(assignment.map(|_| Vec::new()))
         .with_endpoint_information_epoch(result.endpoint_epoch)
+}
+
+fn add_settings(message: &mut StreamsGroupHeartbeatResponse, settings: &MemberSettings) {
+    message.task_offset_interval_ms = settings.task_offset_interval_ms;
+    message.acceptable_recovery_lag = settings.acceptable_recovery_lag;
+    if !settings.missing_tags.is_empty() {
+        let detail = format!(
+            "Missing required client tags for rack-aware standby assignment: [{:.1000}]. Configure them via \
+             'client.tag.<tagKey>' in your Streams config.",
+            settings.missing_tags.join(", ")
+        );
+        let status = response::Status::default().with_status_code(MISSING_CLIENT_TAGS);
+        message.status.get_or_insert_default().push(status.with_status_detail(wire(&detail)));
+    }
 }
 
 fn task_ids(tasks: &BTreeSet<Task>) -> Vec<response::TaskIds> {

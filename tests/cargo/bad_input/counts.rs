@@ -78,7 +78,7 @@ fn inflated_counts_in_every_api_at_every_version_cost_one_connection_each() {
     send!(DescribeShareGroupOffsetsRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest);
     send!(ReadShareGroupStateSummaryRequest, ShareAcknowledgeRequest, ShareFetchRequest);
     send!(ShareGroupDescribeRequest, ShareGroupHeartbeatRequest, StreamsGroupDescribeRequest);
-    send!(StreamsGroupHeartbeatRequest, WriteShareGroupStateRequest);
+    send!(StreamsGroupHeartbeatRequest, StreamsGroupTopologyDescriptionUpdateRequest, WriteShareGroupStateRequest);
     send!(ElectLeadersRequest, AlterPartitionReassignmentsRequest, DescribeQuorumRequest);
     send!(AddRaftVoterRequest, RemoveRaftVoterRequest, UnregisterBrokerRequest, ListConfigResourcesRequest);
     send!(DescribeAclsRequest, CreateAclsRequest, DeleteAclsRequest, DescribeUserScramCredentialsRequest);

@@ -73,7 +73,7 @@ fn every_advertised_version_of_every_api_is_answered() {
     ask(&apis, &mut asked, |_| jackdaw_protocol::messages::ShareFetchRequest::default());
     ask(&apis, &mut asked, |_| jackdaw_protocol::messages::ShareAcknowledgeRequest::default());
     ask!(AlterUserScramCredentialsRequest, AlterClientQuotasRequest);
-    ask!(StreamsGroupHeartbeatRequest, StreamsGroupDescribeRequest);
+    ask!(StreamsGroupHeartbeatRequest, StreamsGroupDescribeRequest, StreamsGroupTopologyDescriptionUpdateRequest);
     ask!(DescribeTransactionsRequest, ListTransactionsRequest, WriteTxnMarkersRequest);
     ask!(AddPartitionsToTxnRequest, AddOffsetsToTxnRequest, EndTxnRequest, TxnOffsetCommitRequest);
     ask(&apis, &mut asked, |_| ProduceRequest::default().with_acks(-1).with_timeout_ms(1000));

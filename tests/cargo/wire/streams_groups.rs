@@ -1,9 +1,9 @@
-//! StreamsGroupHeartbeat and StreamsGroupDescribe, with the internal topics that the broker creates.
+//! The APIs of Streams groups, with the internal topics that the broker creates.
 
 use std::time::{Duration, Instant};
 
 use jackdaw_protocol::messages::streams_group_heartbeat_request::{
-    Endpoint, KeyValue, Subtopology, TaskIds, TopicInfo, Topology,
+    Endpoint, KeyValue, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
 };
 use jackdaw_protocol::messages::*;
 use jackdaw_test_support::producer::{Producer, Protocol};
@@ -41,12 +41,11 @@ fn table(group: &str) -> Subtopology {
 }
 
 fn without_delay(client: &mut Client, group: &str) {
-    let delay = incremental_alter_configs_request::AlterableConfig::default()
-        .with_name(text("streams.initial.rebalance.delay.ms"))
-        .with_value(Some(text("0")));
-    let resource = incremental_alter_configs_request::AlterConfigsResource::default().with_resource_type(32);
-    let resource = resource.with_resource_name(text(group)).with_configs(vec![delay]);
-    let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+    set(client, group, "streams.initial.rebalance.delay.ms", "0");
+}
+
+fn set(client: &mut Client, group: &str, name: &str, value: &str) {
+    let request = requests::alter_request(32, group, name, 0, Some(value));
     assert_eq!(requests::alter(client, &request).0, 0);
 }
 
@@ -147,12 +146,14 @@ fn invalid_joins_are_rejected_and_create_no_group() {
         (join(&group, vec![table(&group).with_source_topics(sources(6000))]), 130, "max.message.bytes"),
         (join(&group, vec![table(&group).with_source_topics(sources(50_000))]), 130, "exceeds the limit"),
         (join(&group, vec![table(&group).with_source_topic_regex(vec![text(".*")])]), 42, "Regular expressions"),
-        (valid().with_instance_id(Some(text("static"))), 42, "Static membership"),
+        (valid().with_instance_id(Some(text(""))), 42, "InstanceId can't be empty."),
+        (valid().with_task_offsets(Some(vec![TaskOffset::default(); 2])), 42, "duplicate entry"),
+        (beat(&group, -2), 42, "InstanceId can't be null."),
         (valid().with_standby_tasks(None), 42, "all must be non-null"),
         (valid().with_active_tasks(Some(vec![TaskIds::default().with_partitions(vec![0; 200_000])])), 42, "200000"),
         (valid().with_client_tags(Some(vec![KeyValue::default(); 30_000])), 42, "30000 client.tag"),
         (valid().with_user_endpoint(Some(Endpoint::default().with_host(text(&"h".repeat(256))))), 42, "256 bytes"),
-        (beat(&group, 5), 69, "does not exist"),
+        (beat(&group, 5), 69, "not found."),
     ];
     for (request, code, cause) in cases {
         let response = client.call(0, &request);
@@ -205,6 +206,7 @@ fn endpoints_above_the_response_limit_are_omitted_until_they_fit() {
     let options = Options::new().set("admin.response.max.bytes", 65_536).set("offsets.topic.num.partitions", 1);
     let broker = options.set("log.write.caching", true).start();
     let mut client = broker.client();
+    assert_eq!(client.call(0, &join("app", Vec::new())).error_code, 16, "NOT_COORDINATOR before FindCoordinator");
     requests::coordinator(&mut client, "app");
     let request = join("app", vec![table("app")]);
     for port in 0..260_u16 {
@@ -219,4 +221,70 @@ fn endpoints_above_the_response_limit_are_omitted_until_they_fit() {
     assert_eq!(requests::alter(&mut client, &raise).0, 0);
     let next = beat("app", joined.member_epoch).with_endpoint_information_epoch(joined.endpoint_information_epoch);
     assert_eq!(client.call(0, &next).partitions_by_user_endpoint.unwrap().len(), 261);
+}
+
+#[test]
+fn version_1_has_the_member_settings_the_missing_tags_and_the_assignor() {
+    let (mut client, group) = with_group("streams-version-1");
+    set(&mut client, &group, "streams.rack.aware.assignment.tags", "zone,rack");
+    let offsets = |offset| Some(vec![TaskOffset::default().with_subtopology_id(text("0")).with_offset(offset)]);
+    let request = join(&group, vec![table(&group)]);
+    // Kafka 4.4 fails on an endpoint while source topics are missing.
+    let joined = client.call(1, &request.with_user_endpoint(None));
+    assert_eq!((joined.task_offset_interval_ms, joined.acceptable_recovery_lag), (60_000, 10_000));
+    assert!(reports(&joined, "[zone, rack]") && !joined.topology_description_required, "{joined:?}");
+    assert_eq!(joined.status.unwrap().last().unwrap().status_code, 6);
+    let report = beat(&group, joined.member_epoch).with_task_offsets(offsets(5)).with_task_end_offsets(offsets(9));
+    let epoch = client.call(1, &report).member_epoch;
+    let old = client.call(0, &beat(&group, epoch).with_task_offsets(offsets(7)));
+    assert!(old.error_code == 0 && !reports(&old, "zone"), "{old:?}");
+
+    for includes_topology in [false, true] {
+        let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![GroupId(text(&group))]);
+        let described = client.call(1, &request.with_include_topology_description(includes_topology)).groups.remove(0);
+        assert_eq!((described.assignor_name, described.topology_description), (Some(text("sticky")), None));
+        assert_eq!(described.topology_description_status, i8::from(includes_topology));
+        let member = &described.members[0];
+        assert_eq!((member.task_offsets[0].offset, member.task_end_offsets[0].offset), (7, 9));
+    }
+}
+
+#[test]
+fn a_topology_description_is_rejected_for_lack_of_a_plugin() {
+    let (mut client, group) = with_group("streams-description");
+    let request = StreamsGroupTopologyDescriptionUpdateRequest::default().with_group_id(GroupId(text(&group)));
+    let response = client.call(0, &request);
+    assert_eq!(response.error_code, 35);
+    assert!(response.error_message.unwrap().contains("no streams group topology description plugin"));
+}
+
+#[test]
+fn a_static_member_inherits_the_epoch_and_tasks_of_its_predecessor() {
+    let (mut client, group) = with_group("streams-static");
+    requests::create_topic(&mut client, &format!("{group}-in"), 2);
+    without_delay(&mut client, &group);
+    let instance = Some(text("instance"));
+    let first = join(&group, vec![table(&group)]).with_instance_id(instance.clone());
+    let second = first.clone().with_member_id(text("second"));
+    let assigned = until(&mut client, first, has_tasks);
+    assert_eq!(client.call(1, &second).error_code, 111, "UNRELEASED_INSTANCE_ID");
+    let leave = beat(&group, -2).with_instance_id(instance);
+    assert_eq!(client.call(1, &leave).member_epoch, -2);
+    let joined = client.call(1, &second);
+    assert_eq!((joined.member_epoch, joined.active_tasks), (assigned.member_epoch, assigned.active_tasks));
+    assert_eq!(client.call(1, &leave).error_code, 82, "FENCED_INSTANCE_ID");
+}
+
+#[test]
+fn a_group_without_endpoints_sends_no_list_and_its_errors_have_kafkas_text() {
+    let (mut client, group) = with_group("streams-messages");
+    let joined = client.call(0, &join(&group, vec![table(&group)]).with_user_endpoint(None));
+    assert_eq!(
+        (joined.error_code, joined.endpoint_information_epoch, joined.partitions_by_user_endpoint),
+        (0, 0, None)
+    );
+    let fenced = client.call(0, &beat(&group, 999)).error_message.unwrap();
+    assert!(fenced.starts_with("The streams group member has a greater member epoch (999)"), "{fenced:?}");
+    let unknown = client.call(0, &beat(&group, 2).with_member_id(text("other"))).error_message.unwrap();
+    assert_eq!(unknown.as_str(), format!("Member other is not a member of group {group}."));
 }

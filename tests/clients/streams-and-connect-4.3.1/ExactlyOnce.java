@@ -33,16 +33,20 @@ public class ExactlyOnce extends Checks {
 
     public static void main(String[] args) throws Exception {
         ExactlyOnce test = new ExactlyOnce(args[0], args[1], args[2], args[3]);
-        try {
-            if (args.length > 4) test.run(new WordCount(test, args[4]));
-            else test.run(new WordCount(test, "classic"), new WordCount(test, "streams"), new FileSource(test));
-        } catch (Throwable error) {
-            test.check("it works to the end", () -> { throw error; });
-        }
-        System.exit(test.failed ? 1 : 0);
+        test.runAndExit(() -> args.length > 4 ? List.of(new WordCount(test, args[4]))
+            : List.of(new WordCount(test, "classic"), new WordCount(test, "streams"), new FileSource(test)));
     }
 
-    void run(Work... all) throws Exception {
+    void runAndExit(Callable<List<Work>> start) {
+        try {
+            run(start.call());
+        } catch (Throwable error) {
+            check("it works to the end", () -> { throw error; });
+        }
+        System.exit(failed ? 1 : 0);
+    }
+
+    void run(List<Work> all) throws Exception {
         for (Work work : all) work.feed();
         for (Work work : all) waitFor(() -> work.getClass().getName() + " did not begin", () -> !work.isBehind());
         System.out.println("workload started");

@@ -1,7 +1,8 @@
 //! Streams groups (KIP-1071): the coordinator knows the application's topology and assigns its tasks.
 //!
 //! Reading order: [`topology`] and [`layout`] (which tasks exist), `assignor` (who should run them), `reconcile` (how a
-//! member gets there), `group` (the state), `endpoints`, [`heartbeat`] (the protocol), [`describe`], and [`records`].
+//! member gets there), `group` (the state), `static_members`, `task_offsets`, `endpoints`, [`heartbeat`] (the protocol),
+//! `member_settings`, [`describe`], and [`records`].
 
 mod assignor;
 pub mod describe;
@@ -9,8 +10,13 @@ mod endpoints;
 mod group;
 pub mod heartbeat;
 pub mod layout;
+#[doc(hidden)]
+pub mod member_settings;
 mod reconcile;
 pub mod records;
+mod static_members;
+#[doc(hidden)]
+pub mod task_offsets;
 pub mod tasks;
 pub mod topology;
 

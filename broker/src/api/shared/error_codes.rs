@@ -121,6 +121,7 @@ error_codes! {
     ShareGroupHeartbeatResponse { error_code }
     StreamsGroupDescribeResponse { groups { error_code } }
     StreamsGroupHeartbeatResponse { error_code }
+    StreamsGroupTopologyDescriptionUpdateResponse { error_code }
     SyncGroupResponse { error_code }
     TxnOffsetCommitResponse { topics { partitions { error_code } } }
     UnregisterBrokerResponse { error_code }

@@ -54,6 +54,9 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
     if key == StreamsGroupDescribeRequest::KEY {
         return body(version, StreamsGroupDescribeRequest::default().with_group_ids(vec![thing.group()]));
     }
+    if key == StreamsGroupTopologyDescriptionUpdateRequest::KEY {
+        return body(version, StreamsGroupTopologyDescriptionUpdateRequest::default().with_group_id(thing.group()));
+    }
     if key == UnregisterControllerRequest::KEY {
         return body(version, UnregisterControllerRequest::default().with_controller_id(77));
     }

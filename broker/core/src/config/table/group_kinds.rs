@@ -429,7 +429,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ReadOnly,
-        "Has no effect: warm-up tasks are not assigned.",
+        "The lag up to which members count a task as caught up.",
     )
     .internal(),
     row(
@@ -578,7 +578,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Has no effect: warm-up tasks are not assigned.",
+        "The shortest interval at which members report the offsets of their local state.",
     )
     .internal(),
     row(
@@ -608,7 +608,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Has no effect: standby tasks are placed without regard to client tags.",
+        "The client tags without which a member logs a warning. They do not affect the assignment.",
     ),
     row(
         "group.streams.session.timeout.ms",
@@ -627,7 +627,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ReadOnly,
-        "Has no effect: warm-up tasks are not assigned.",
+        "How often members report the offsets of their local state.",
     )
     .internal(),
     row(

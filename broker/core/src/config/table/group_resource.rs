@@ -177,7 +177,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "Has no effect: warm-up tasks are not assigned.",
+        "The lag up to which members count a task as caught up.",
     )
     .internal(),
     row(
@@ -256,7 +256,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ClusterWide,
-        "Has no effect: standby tasks are placed without regard to client tags.",
+        "The client tags without which a member logs a warning. They do not affect the assignment.",
     ),
     row(
         "streams.session.timeout.ms",
@@ -275,7 +275,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "Has no effect: warm-up tasks are not assigned.",
+        "How often members report the offsets of their local state.",
     )
     .internal(),
 ];

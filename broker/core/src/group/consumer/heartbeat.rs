@@ -66,7 +66,7 @@ impl ConsumerGroup {
         let (id, member) = self.find(request.member_id, request.instance_id)?;
         let is_assigned = |partition| member.current.assigned.contains_key(partition);
         let owns_only_assigned = || request.owned.as_ref().is_some_and(|owned| owned.iter().all(is_assigned));
-        member.current.epoch.check(request.member_epoch, owns_only_assigned)?;
+        member.current.epoch.check(cx.group_type, request.member_epoch, owns_only_assigned)?;
         // The member is alive even if a later write of this step fails.
         cx.extend_session(id);
         let id = id.clone();

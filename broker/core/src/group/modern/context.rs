@@ -191,6 +191,22 @@ impl<'a> Context<'a> {
         Ok(self.ledger.check(self.charge, growth, if is_new { Admission::New } else { Admission::Admitted })?)
     }
 
+    /// Charges the group for `bytes` of memory that no record stands for. Returns whether they fit into the budget.
+    pub(crate) fn reserve_unstored(&mut self, bytes: usize) -> bool {
+        let held = self.charge.map(Charge::held).unwrap_or_default();
+        let growth = (self.stored.totals.usage(self.id).active + bytes).saturating_sub(held.active);
+        let fits =
+            bytes == 0 || growth == 0 || self.ledger.check(self.charge, Usage::active(growth), Admission::New).is_ok();
+        if fits {
+            self.stored.totals.unstored += bytes;
+        }
+        fits
+    }
+
+    pub(crate) fn release_unstored(&mut self, bytes: usize) {
+        self.stored.totals.unstored = self.stored.totals.unstored.saturating_sub(bytes);
+    }
+
     /// Like [`write`](Context::write), and fails unless the step's records up to here fit into one batch.
     pub(crate) fn write_atomically(&mut self, changes: impl IntoIterator<Item = Change>) -> Result<(), GroupError> {
         let changes: Vec<Change> = changes.into_iter().collect();

@@ -3,7 +3,7 @@
 use super::context::Context;
 use super::record::{Change, decode};
 use crate::group::GroupError;
-use crate::group::records::{Part, RecordError};
+use crate::group::records::{GroupType, Part, RecordError};
 
 /// The heartbeat interval of a member that waits for its assignment.
 const WAITING_INTERVAL_MS: i64 = 100;
@@ -127,7 +127,12 @@ impl Default for MemberEpoch {
 impl MemberEpoch {
     /// Checks the epoch in a heartbeat. A member may always rejoin with 0. It may send its previous epoch if it lost a
     /// response, provided that it `owns_only_assigned` partitions.
-    pub(crate) fn check(self, received: i32, owns_only_assigned: impl FnOnce() -> bool) -> Result<(), GroupError> {
+    pub(crate) fn check(
+        self,
+        kind: GroupType,
+        received: i32,
+        owns_only_assigned: impl FnOnce() -> bool,
+    ) -> Result<(), GroupError> {
         let current = self.current;
         if received == current
             || received == 0
@@ -137,8 +142,9 @@ impl MemberEpoch {
         }
         let relation = if received > current { "greater" } else { "smaller" };
         Err(GroupError::FencedMemberEpoch(format!(
-            "the member's epoch {received} is {relation} than the coordinator's, {current}: the member must abandon its \
-             assignment and rejoin"
+            "The {} group member has a {relation} member epoch ({received}) than the one known by the group coordinator \
+             ({current}). The member must abandon all its partitions and rejoin.",
+            kind.as_str()
         )))
     }
 

@@ -27,6 +27,8 @@ pub(in crate::group) struct Totals {
     assigned: usize,
     /// The bytes that are charged for assignments, at least `assigned`.
     reserved: usize,
+    /// The bytes of what members report and no record stores.
+    pub(super) unstored: usize,
     pub(super) members: usize,
     pub(in crate::group) topics: usize,
     pub(in crate::group) share_partitions: usize,
@@ -70,7 +72,7 @@ impl Totals {
 
     /// The memory at the group coordinator.
     pub(in crate::group) fn usage(&self, group: &str) -> Usage {
-        self.records + Usage::active(self.reserved) + footprint::modern_group(group, self.topics)
+        self.records + Usage::active(self.reserved + self.unstored) + footprint::modern_group(group, self.topics)
     }
 
     /// The stored bytes at the share coordinators.

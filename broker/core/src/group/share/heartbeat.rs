@@ -88,7 +88,7 @@ impl ShareGroup {
         let known = self.members.get(id);
         let missed_response = known.is_some_and(|member| member.epoch.current != heartbeat.member_epoch);
         match known {
-            Some(member) => member.epoch.check(heartbeat.member_epoch, || true)?,
+            Some(member) => member.epoch.check(cx.group_type, heartbeat.member_epoch, || true)?,
             None if heartbeat.is_join() => cx.check_capacity(self.members.len())?,
             None => return Err(GroupError::UnknownMemberId),
         }

@@ -1,16 +1,20 @@
 //! The `sticky` task assignor.
 //!
 //! Members get equal numbers of active tasks, within one. Subject to that, a task stays with its member, or else moves to
-//! one of its standbys. No process gets a task twice, because its threads share one state directory.
+//! one of its standbys, or else to a member that reports local state for it. No process gets a task twice, because its threads
+//! share one state directory.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
+use super::task_offsets::TaskOffsets;
 use super::tasks::{Role, Task, Tasks};
 
 /// What the assignor knows about a member.
 pub(super) struct Candidate<'a> {
     pub(super) process: &'a str,
     pub(super) previous: &'a Tasks,
+    pub(super) offsets: &'a TaskOffsets,
 }
 
 /// Returns the tasks of each member, in the order of `members`. Each task comes with whether it has state; only those
@@ -33,7 +37,7 @@ pub(super) fn assign(members: &[Candidate], tasks: &[(Task, bool)], standby_repl
     }
     for &task in &order {
         if placement.holders[task].is_empty()
-            && let Some(&member) = histories[task].standbys.iter().find(|&&member| quota.take(placement.load(member)))
+            && let Some(&member) = histories[task].copies.iter().find(|&&member| quota.take(placement.load(member)))
         {
             placement.place(task, member, Role::Active);
         }
@@ -46,7 +50,7 @@ pub(super) fn assign(members: &[Candidate], tasks: &[(Task, bool)], standby_repl
     order.retain(|&task| tasks[task].1);
     let mut quota = Quota::new(tasks.len() + standbys * order.len(), &placement);
     for &task in order.iter().rev() {
-        for &member in histories[task].active.iter().chain(&histories[task].standbys) {
+        for &member in histories[task].active.iter().chain(&histories[task].copies) {
             let holders = &placement.holders[task];
             if holders.len() <= standbys
                 && !holders.contains(&placement.process_of[member])
@@ -67,7 +71,8 @@ pub(super) fn assign(members: &[Candidate], tasks: &[(Task, bool)], standby_repl
 #[derive(Clone, Default)]
 struct History {
     active: Option<usize>,
-    standbys: Vec<usize>,
+    /// Its standbys and then the members with local state, each from the highest offset down.
+    copies: Vec<usize>,
 }
 
 fn histories(members: &[Candidate], tasks: &[(Task, bool)]) -> Vec<History> {
@@ -78,8 +83,18 @@ fn histories(members: &[Candidate], tasks: &[(Task, bool)]) -> Vec<History> {
             histories[task].active = Some(member);
         }
         for &task in candidate.previous.standby.iter().filter_map(|task| index.get(task)) {
-            histories[task].standbys.push(member);
+            histories[task].copies.push(member);
         }
+        let local = candidate.offsets.entries().iter().filter(|(task, _)| !candidate.previous.has(task));
+        for &task in local.filter_map(|(task, _)| index.get(task)) {
+            histories[task].copies.push(member);
+        }
+    }
+    for (history, (task, _)) in histories.iter_mut().zip(tasks) {
+        history.copies.sort_by_cached_key(|&member| {
+            let candidate = &members[member];
+            Reverse((candidate.previous.standby.contains(task), candidate.offsets.get(task)))
+        });
     }
     histories
 }

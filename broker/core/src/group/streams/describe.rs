@@ -2,6 +2,7 @@
 
 use super::group::{Member, StreamsGroup};
 use super::records::Profile;
+use super::task_offsets::Progress;
 use super::tasks::Tasks;
 use super::topology::Topology;
 use crate::group::classic::StateName;
@@ -40,6 +41,13 @@ pub struct MemberDescription {
 }
 
 impl Shard {
+    /// The task offsets of each member, in the order of [`Description::members`].
+    #[doc(hidden)]
+    pub fn streams_progress(&self, group: &str) -> Result<Vec<Progress>, GroupError> {
+        let group: &StreamsGroup = self.modern(group)?;
+        Ok(group.members.iter().map(|(_, member)| member.progress.clone()).collect())
+    }
+
     /// StreamsGroupDescribe of one group.
     pub fn describe_streams_group(&self, group: &str) -> Result<Description, GroupError> {
         let group: &StreamsGroup = self.modern(group)?;

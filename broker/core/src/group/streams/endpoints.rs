@@ -14,6 +14,8 @@ use crate::group::MemberId;
 
 /// The charge for a task covers a cached partition of this many input topics.
 const CACHED_INPUTS: usize = 4;
+/// The epoch of the empty list, on every coordinator.
+pub(super) const EMPTY_EPOCH: i32 = 0;
 
 /// The partitions that the members with one endpoint serve, by topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,12 +82,17 @@ struct Instance {
 /// The endpoints of a group's members.
 #[derive(Debug, Default)]
 pub(super) struct Endpoints {
-    pub(super) epoch: i32,
+    /// The epoch of the list unless it is empty.
+    pub(super) counter: i32,
     instances: BTreeMap<(Arc<str>, u16), Instance>,
     list: Option<EndpointList>,
 }
 
 impl Endpoints {
+    pub(super) fn epoch(&self) -> i32 {
+        if self.instances.is_empty() { EMPTY_EPOCH } else { self.counter }
+    }
+
     /// Follows a member that joins, leaves or changes its endpoint.
     pub(super) fn move_member(&mut self, id: &MemberId, old: Option<&Endpoint>, new: Option<&Endpoint>) {
         if old == new {
@@ -140,6 +147,7 @@ impl Endpoints {
     }
 
     fn advance(&mut self) {
-        (self.epoch, self.list) = (self.epoch.wrapping_add(1), None);
+        let next = self.counter.wrapping_add(1);
+        (self.counter, self.list) = (if next == EMPTY_EPOCH { next + 1 } else { next }, None);
     }
 }

@@ -8,6 +8,7 @@ use super::endpoints::Endpoints;
 use super::layout::Layout;
 use super::reconcile::{Current, State};
 use super::records::{Basis, CurrentValue, MetadataValue, Profile, TargetValue};
+use super::task_offsets::{Progress, TaskOffsets};
 use super::tasks::{Role, Task, Tasks};
 use super::topology::Topology;
 use crate::config::group::StreamsGroupConfig;
@@ -20,25 +21,30 @@ use crate::group::modern::{
 use crate::group::records::RecordError;
 use crate::group::{GroupError, MemberId, TimerKind};
 
-/// Above this many members and tasks, the assignor runs outside the shard's lock.
+/// Above this many members, tasks and task offsets, the assignor runs outside the shard's lock.
 const INLINE_SIZE: usize = 2_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Member {
     pub(super) profile: Profile,
     pub(super) current: Current,
+    pub(super) progress: Progress,
 }
 
 impl modern::Member for Member {
     fn settled_epoch(&self) -> Option<i32> {
         (self.current.state == State::Stable).then_some(self.current.epoch.current)
     }
+
+    fn instance_id(&self) -> Option<&Arc<str>> {
+        self.profile.instance_id.as_ref()
+    }
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct StreamsGroup {
     pub(super) epochs: Epochs,
-    basis: Basis,
+    pub(super) basis: Basis,
     pub(super) topology: Option<Topology>,
     pub(super) members: Members<Member>,
     pub(super) targets: BTreeMap<MemberId, Arc<Tasks>>,
@@ -52,7 +58,7 @@ pub(crate) struct StreamsGroup {
     holders: HashMap<Task, Vec<(MemberId, Role)>>,
     /// When the initial rebalance delay ends, while it runs.
     pub(super) delayed_until_ms: Option<i64>,
-    is_computing: bool,
+    pub(super) is_computing: bool,
     /// Whether `targets` may be a mix of two assignments, because the loaded log can end in the middle of one.
     is_target_partial: bool,
     pub(super) shutdown_requested_by: Option<MemberId>,
@@ -71,7 +77,7 @@ impl StreamsGroup {
         }
         self.readers.values_mut().for_each(Vec::shrink_to_fit);
         // Members remember the epoch of another coordinator, which this one must not repeat.
-        self.endpoints.epoch = cx.now_ms() as i32;
+        self.endpoints.counter = cx.now_ms() as i32;
         self.topics.refresh(cx.image());
         self.fit_layout(cx);
     }
@@ -98,14 +104,21 @@ impl StreamsGroup {
         self.endpoints.layout_changed();
     }
 
-    /// Stores a member's new profile. That, or a change of the topics or settings, starts a new group epoch.
+    /// Stores a member's new profile. That, or a change of the topics or settings, starts a new group epoch, unless a
+    /// static member has only restarted.
     pub(super) fn advance(&mut self, member: Option<(&MemberId, Profile)>, cx: &mut Context) -> Result<(), GroupError> {
         let basis = Basis {
             validated_topology_epoch: self.topology.as_ref().filter(|_| self.layout.is_ready()).map(|it| it.epoch),
             standby_replicas: usize::try_from(config(cx).num_standby_replicas).unwrap_or(0),
         };
         let (epoch, hash) = (self.epochs.group.saturating_add(1), self.topics.hash());
-        if member.is_none() && basis == self.basis && hash == self.epochs.metadata_hash {
+        let keeps_epoch =
+            member.as_ref().is_none_or(|(id, new)| self.members.get(id).is_some_and(|old| old.keeps_epoch_with(new)));
+        if keeps_epoch && basis == self.basis && hash == self.epochs.metadata_hash {
+            if let Some((id, profile)) = member {
+                cx.write([Change::put(Part::Member(id.clone()), &profile)])?;
+                self.set_profile(id, profile);
+            }
             return Ok(());
         }
         let metadata = Change::put(Part::Metadata, &MetadataValue::new(epoch, hash, basis));
@@ -115,11 +128,15 @@ impl StreamsGroup {
         cx.write_subscription([metadata].into_iter().chain(profile), demand)?;
         (self.epochs.group, self.epochs.metadata_hash, self.basis) = (epoch, hash, basis);
         if let Some((id, profile)) = member {
-            let old = self.members.get(id).and_then(|member| member.profile.endpoint.as_ref());
-            self.endpoints.move_member(id, old, profile.endpoint.as_ref());
-            self.members.upsert(id, |member| member.profile = profile);
+            self.set_profile(id, profile);
         }
         Ok(())
+    }
+
+    fn set_profile(&mut self, id: &MemberId, profile: Profile) {
+        let old = self.members.get(id).and_then(|member| member.profile.endpoint.as_ref());
+        self.endpoints.move_member(id, old, profile.endpoint.as_ref());
+        self.members.upsert(id, |member| member.profile = profile);
     }
 
     /// Computes the target of the group epoch, if it is due.
@@ -130,17 +147,21 @@ impl StreamsGroup {
             return Ok(());
         }
         let previous = |id: &MemberId| self.targets.get(id).cloned().unwrap_or_default();
-        let members =
-            self.members.iter().map(|(id, member)| (id.clone(), member.profile.process_id.clone(), previous(id)));
-        let members: Vec<(MemberId, Arc<str>, Arc<Tasks>)> = members.collect();
+        let members = self.members.iter().map(|(id, member)| {
+            (id.clone(), member.profile.process_id.clone(), previous(id), member.progress.offsets.clone())
+        });
+        let members: Vec<(MemberId, Arc<str>, Arc<Tasks>, TaskOffsets)> = members.collect();
+        let reported: usize = members.iter().map(|(.., offsets)| offsets.entries().len()).sum();
         let (tasks, standbys, epoch) = (self.layout.tasks(), self.basis.standby_replicas, self.epochs.group);
         let work = move || {
-            let candidates: Vec<_> =
-                members.iter().map(|(_, process, previous)| Candidate { process, previous }).collect();
+            let candidates: Vec<_> = members
+                .iter()
+                .map(|(_, process, previous, offsets)| Candidate { process, previous, offsets })
+                .collect();
             let assigned = members.iter().zip(assignor::assign(&candidates, &tasks, standbys));
             assigned.map(|((id, ..), tasks)| (id.clone(), tasks)).collect::<Vec<_>>()
         };
-        if size <= INLINE_SIZE {
+        if size + reported <= INLINE_SIZE {
             return self.store_target(epoch, work(), cx);
         }
         self.is_computing = true;
@@ -181,18 +202,25 @@ impl StreamsGroup {
         cx: &mut Context,
     ) -> Result<bool, GroupError> {
         let Some(member) = self.members.get(id) else { return Ok(false) };
-        let shares_process = |other: &str| {
-            self.members.get(other).is_some_and(|other| other.profile.process_id == member.profile.process_id)
-        };
-        let is_free = |task: &Task, wanted: Role| {
-            let mut others = self.holders.get(task).into_iter().flatten().filter(|(holder, _)| holder != id);
-            !self.is_target_partial
-                && !others
-                    .any(|(holder, role)| (*role, wanted) == (Role::Active, Role::Active) || shares_process(holder))
-        };
+        let process = &member.profile.process_id;
+        let is_free = |task: &Task, wanted: Role| !self.is_target_partial && self.is_free(task, wanted, id, process);
         let none = Tasks::default();
         let target = self.targets.get(id).map_or(&none, Arc::as_ref);
         let Some(next) = member.current.next(self.epochs.target, target, owned, is_free) else { return Ok(false) };
+        self.put_current(id, next, cx)
+    }
+
+    /// Whether the other holders of a task allow the member `id` of `process` to run it.
+    pub(super) fn is_free(&self, task: &Task, wanted: Role, id: &MemberId, process: &str) -> bool {
+        let shares_process =
+            |other: &str| self.members.get(other).is_some_and(|other| *other.profile.process_id == *process);
+        let mut others = self.holders.get(task).into_iter().flatten().filter(|(holder, _)| holder != id);
+        !others.any(|(holder, role)| (*role, wanted) == (Role::Active, Role::Active) || shares_process(holder))
+    }
+
+    /// Stores a member's current assignment. Returns whether its assigned tasks changed.
+    pub(super) fn put_current(&mut self, id: &MemberId, next: Current, cx: &mut Context) -> Result<bool, GroupError> {
+        let (_, member) = self.members.find(id)?;
         cx.write([Change::put(Part::Current(id.clone()), &CurrentValue::from(&next))])?;
         let is_changed = next.assigned != member.current.assigned;
         if is_changed && let Some(endpoint) = &member.profile.endpoint {
@@ -208,21 +236,46 @@ impl StreamsGroup {
 
     /// Removes a member that has left or timed out.
     pub(super) fn remove(&mut self, id: &MemberId, cx: &mut Context) {
-        let Some(member) = self.members.remove(id) else { return };
+        if self.members.get(id).is_none() {
+            return;
+        }
         self.epochs.group = self.epochs.group.saturating_add(1);
         let metadata = MetadataValue::new(self.epochs.group, self.epochs.metadata_hash, self.basis);
         cx.write_unchecked([Change::put(Part::Metadata, &metadata)]);
-        cx.forget_member(id);
-        self.targets.remove(id);
-        release(&mut self.holders, id, &member.current);
-        trim(&mut self.holders);
-        self.endpoints.move_member(id, member.profile.endpoint.as_ref(), None);
+        self.forget(id, cx);
+        self.end_shutdown_if_complete();
         if self.members.is_empty() {
-            (self.shutdown_requested_by, self.delayed_until_ms) = (None, None);
+            self.delayed_until_ms = None;
             self.holders = HashMap::new();
             cx.cancel_timer(TimerKind::Join);
         }
         self.unindex_if_empty();
+    }
+
+    /// Adds a member whose records are written.
+    pub(super) fn insert(&mut self, id: &MemberId, member: Member, target: Arc<Tasks>) {
+        hold(&mut self.holders, id, &member.current);
+        self.endpoints.move_member(id, None, member.profile.endpoint.as_ref());
+        self.targets.insert(id.clone(), target);
+        self.members.insert(id.clone(), member);
+    }
+
+    /// Deletes a member's records, timers and memory, without a new group epoch.
+    pub(super) fn forget(&mut self, id: &MemberId, cx: &mut Context) {
+        let Some(member) = self.members.remove(id) else { return };
+        cx.forget_member(id);
+        cx.release_unstored(member.progress.bytes());
+        self.targets.remove(id);
+        release(&mut self.holders, id, &member.current);
+        trim(&mut self.holders);
+        self.endpoints.move_member(id, member.profile.endpoint.as_ref(), None);
+    }
+
+    /// A requested shutdown ends when no member runs. Otherwise it would stop static members again at each restart.
+    pub(super) fn end_shutdown_if_complete(&mut self) {
+        if self.shutdown_requested_by.is_some() && self.members.iter().all(|(_, member)| member.has_left()) {
+            self.shutdown_requested_by = None;
+        }
     }
 }
 

@@ -3,13 +3,17 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use super::endpoints::EMPTY_EPOCH;
 #[doc(hidden)]
 pub use super::endpoints::EndpointList;
 pub use super::endpoints::EndpointPartitions;
 use super::group::{StreamsGroup, config};
 use super::layout::{Status, StatusCode};
+use super::member_settings::MemberSettings;
 use super::reconcile::State;
 use super::records::{Endpoint, Profile};
+use super::static_members::STATIC_LEAVE_EPOCH;
+use super::task_offsets::TaskOffsets;
 use super::tasks::{Task, Tasks};
 use super::topology::{InternalTopic, KeyValue, Topology, repeated_key};
 use crate::group::modern::{self, Change, Context, Part};
@@ -28,7 +32,7 @@ const MAX_TAGS: usize = 16;
 pub struct Heartbeat {
     /// The id that the member has generated.
     pub member_id: MemberId,
-    /// Its epoch; 0 joins and -1 leaves.
+    /// Its epoch; 0 joins, -1 leaves, and -2 leaves temporarily.
     pub member_epoch: i32,
     /// The epoch of the endpoints that it knows.
     pub endpoint_epoch: i32,
@@ -73,6 +77,32 @@ pub struct Response {
     pub missing_topics: Arc<[InternalTopic]>,
 }
 
+/// The parts of a request that the released [`Heartbeat`] has no fields for.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Extras {
+    /// The `group.instance.id` of a static member.
+    pub instance_id: Option<Arc<str>>,
+    /// The offsets of its local state, if they have changed.
+    pub task_offsets: Option<TaskOffsets>,
+    /// The end offsets of its changelogs, if they have changed.
+    pub task_end_offsets: Option<TaskOffsets>,
+    /// Whether the response can carry [`MemberSettings`].
+    pub wants_settings: bool,
+}
+
+/// A [`Response`] with the parts that it has no fields for.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct FullResponse {
+    /// The response, without endpoints.
+    pub response: Response,
+    /// The endpoints, unless the member knows them.
+    pub endpoints: Option<EndpointList>,
+    /// The settings, if the member wants them and stays in the group.
+    pub settings: Option<MemberSettings>,
+}
+
 fn invalid(message: impl Into<String>) -> GroupError {
     GroupError::InvalidRequest(message.into())
 }
@@ -84,11 +114,19 @@ impl Heartbeat {
 
     /// Checks what does not depend on the group.
     pub fn validate(&self, group: &str) -> Result<(), GroupError> {
+        self.validate_with(group, &Extras::default())
+    }
+
+    /// Like [`Heartbeat::validate`], for the whole request.
+    #[doc(hidden)]
+    pub fn validate_with(&self, group: &str, extras: &Extras) -> Result<(), GroupError> {
+        let instance_id = extras.instance_id.as_deref();
         modern::check_member_id(&self.member_id)?;
-        modern::check_names([group])?;
+        modern::check_names([group].into_iter().chain(instance_id))?;
         self.check_sizes()?;
         let problem = match self.member_epoch {
             _ if group.trim().is_empty() => "GroupId can't be empty.",
+            _ if instance_id.is_some_and(|id| id.trim().is_empty()) => "InstanceId can't be empty.",
             _ if self.rack_id.as_ref().is_some_and(|rack| rack.trim().is_empty()) => "RackId can't be empty.",
             JOIN_EPOCH if self.rebalance_timeout_ms.is_none() => {
                 "RebalanceTimeoutMs must be provided in first request."
@@ -98,8 +136,9 @@ impl Heartbeat {
             }
             JOIN_EPOCH if self.topology.is_none() => "Topology must be non-null when (re-)joining.",
             JOIN_EPOCH => return Ok(()),
-            epoch if epoch < LEAVE_EPOCH => {
-                "MemberEpoch must be at least -1, because static membership is not supported."
+            STATIC_LEAVE_EPOCH if instance_id.is_none() => "InstanceId can't be null.",
+            epoch if epoch < STATIC_LEAVE_EPOCH => {
+                return Err(invalid(format!("MemberEpoch is {epoch}, but must be greater than or equal to -2.")));
             }
             _ if self.topology.is_some() => "Topology can only be provided when (re-)joining.",
             _ => return Ok(()),
@@ -126,8 +165,9 @@ impl Heartbeat {
     }
 
     /// Whether [`Heartbeat::profile`] would differ from `old`.
-    fn changes(&self, old: &Profile) -> bool {
+    fn changes(&self, extras: &Extras, old: &Profile) -> bool {
         (&self.client_id, &self.client_host) != (&old.client_id, &old.client_host)
+            || extras.instance_id.is_some() && extras.instance_id != old.instance_id
             || self.rack_id.is_some() && self.rack_id != old.rack_id
             || self.rebalance_timeout_ms.is_some_and(|timeout| timeout != old.rebalance_timeout_ms)
             || self.topology.as_ref().is_some_and(|topology| topology.epoch != old.topology_epoch)
@@ -136,8 +176,9 @@ impl Heartbeat {
             || self.client_tags.as_ref().is_some_and(|tags| *tags != old.client_tags)
     }
 
-    fn profile(&self, old: &Profile) -> Profile {
+    fn profile(&self, extras: &Extras, old: &Profile) -> Profile {
         Profile {
+            instance_id: extras.instance_id.as_ref().or(old.instance_id.as_ref()).cloned(),
             rack_id: self.rack_id.as_ref().or(old.rack_id.as_ref()).cloned(),
             client_id: self.client_id.clone(),
             client_host: self.client_host.clone(),
@@ -159,26 +200,32 @@ impl Shard {
         request: Heartbeat,
         step: &mut Step,
     ) -> Result<Response, GroupError> {
-        let (response, list) = self.streams_heartbeat_with_list(group, request, step)?;
-        Ok(Response { endpoints: list.map(|list| list.entries().map(Cow::into_owned).collect()), ..response })
+        let full = self.full_streams_heartbeat(group, request, Extras::default(), step)?;
+        let endpoints = full.endpoints.map(|list| list.entries().map(Cow::into_owned).collect());
+        Ok(Response { endpoints, ..full.response })
     }
 
-    /// Like [`Shard::streams_heartbeat`], but returns the endpoints separately, without copying them.
+    /// Like [`Shard::streams_heartbeat`], for the whole request. It does not copy the endpoints.
     #[doc(hidden)]
-    pub fn streams_heartbeat_with_list(
+    pub fn full_streams_heartbeat(
         &mut self,
         group: &str,
-        request: Heartbeat,
+        mut request: Heartbeat,
+        extras: Extras,
         step: &mut Step,
-    ) -> Result<(Response, Option<EndpointList>), GroupError> {
+    ) -> Result<FullResponse, GroupError> {
         self.update(group, request.is_join(), step, |group: &mut StreamsGroup, cx| {
-            if request.member_epoch == LEAVE_EPOCH {
-                return Ok((group.leave(request, cx)?, None));
+            if matches!(request.member_epoch, LEAVE_EPOCH | STATIC_LEAVE_EPOCH) {
+                return Ok(FullResponse { response: group.leave(&request, &extras, cx)?, ..FullResponse::default() });
             }
-            let known_epoch = (!request.is_join()).then_some(request.endpoint_epoch);
-            let response = group.heartbeat(request, cx)?;
-            let list = (known_epoch != Some(response.endpoint_epoch)).then(|| group.endpoint_list());
-            Ok((response, list))
+            let wants_settings = extras.wants_settings;
+            let response = group.heartbeat(&mut request, extras, cx)?;
+            let epoch = response.endpoint_epoch;
+            let knows_endpoints = request.endpoint_epoch == epoch && (epoch == EMPTY_EPOCH || !request.is_join());
+            let endpoints = (!knows_endpoints).then(|| group.endpoint_list());
+            let member = if wants_settings { group.members.get(&request.member_id) } else { None };
+            let settings = member.map(|member| MemberSettings::new(&member.profile.client_tags, cx));
+            Ok(FullResponse { response, endpoints, settings })
         })
     }
 }
@@ -189,16 +236,24 @@ impl StreamsGroup {
         self.endpoints.list(&self.layout, |id| members.get(id).map(|member| &member.current.assigned))
     }
 
-    fn leave(&mut self, request: Heartbeat, cx: &mut Context) -> Result<Response, GroupError> {
-        self.members.find(&request.member_id)?;
-        self.note_shutdown(&request);
-        self.remove(&request.member_id, cx);
-        Ok(Response { member_epoch: LEAVE_EPOCH, ..Response::default() })
+    fn leave(&mut self, request: &Heartbeat, extras: &Extras, cx: &mut Context) -> Result<Response, GroupError> {
+        self.identify(&request.member_id, extras.instance_id.as_deref())?;
+        self.note_shutdown(request);
+        if request.member_epoch == STATIC_LEAVE_EPOCH {
+            self.leave_temporarily(&request.member_id, cx)?;
+        } else {
+            self.remove(&request.member_id, cx);
+        }
+        Ok(Response { member_epoch: request.member_epoch, ..Response::default() })
     }
 
-    fn heartbeat(&mut self, mut request: Heartbeat, cx: &mut Context) -> Result<Response, GroupError> {
+    fn heartbeat(&mut self, request: &mut Heartbeat, extras: Extras, cx: &mut Context) -> Result<Response, GroupError> {
         self.refresh(cx);
-        self.admit(&request, cx)?;
+        if request.is_join() {
+            self.prepare_join(request, &extras, cx)?;
+        } else {
+            self.admit(request, &extras, cx)?;
+        }
         let known = self.members.entry(&request.member_id);
         let id = known.map_or(&request.member_id, |(id, _)| id).clone();
         let is_known = known.is_some();
@@ -207,10 +262,12 @@ impl StreamsGroup {
             cx.extend_session(&id);
         }
         let changed_profile = match known {
-            Some((_, member)) => request.changes(&member.profile).then(|| request.profile(&member.profile)),
-            None => Some(request.profile(&Profile::default())),
+            Some((_, member)) => {
+                request.changes(&extras, &member.profile).then(|| request.profile(&extras, &member.profile))
+            }
+            None => Some(request.profile(&extras, &Profile::default())),
         };
-        if let Some(topology) = request.topology.take() {
+        if let Some(topology) = request.topology.take().filter(|_| self.topology.is_none()) {
             self.adopt(topology, cx)?;
         }
         let was_empty = self.members.is_empty();
@@ -221,7 +278,8 @@ impl StreamsGroup {
         if !is_known {
             cx.extend_session(&id);
         }
-        self.note_shutdown(&request);
+        self.note_shutdown(request);
+        self.note_progress(&id, extras.task_offsets, extras.task_end_offsets, cx);
         let delay_ms = config(cx).initial_rebalance_delay_ms;
         if was_empty && delay_ms > 0 {
             self.delayed_until_ms = Some(cx.now_ms() + i64::from(delay_ms));
@@ -229,16 +287,35 @@ impl StreamsGroup {
         }
         self.assign(cx)?;
         let is_changed = self.reconcile(&id, request.owned.as_ref(), cx)?;
-        self.respond(&request, is_changed, cx)
+        self.respond(request, is_changed, cx)
     }
 
-    /// Checks the request against the group, before anything changes.
-    fn admit(&self, request: &Heartbeat, cx: &Context) -> Result<(), GroupError> {
-        if request.is_join() && self.members.get(&request.member_id).is_none() {
-            return cx.check_capacity(self.members.len());
+    /// Checks a join against the group, and then lets a static member replace its predecessor.
+    fn prepare_join(&mut self, request: &Heartbeat, extras: &Extras, cx: &mut Context) -> Result<(), GroupError> {
+        let id = &request.member_id;
+        let predecessor = self.predecessor(id, extras.instance_id.as_deref())?;
+        if predecessor.is_none() && self.members.get(id).is_none() {
+            cx.check_capacity(self.members.len())?;
         }
-        let (current, owned) = (&self.members.find(&request.member_id)?.1.current, request.owned.as_ref());
-        current.epoch.check(request.member_epoch, || owned.is_some_and(|owned| current.covers(owned)))?;
+        // A member with an older topology may join, and gets a status.
+        if let (Some(topology), Some(own)) = (&request.topology, &self.topology)
+            && topology.epoch >= own.epoch
+            && !topology.matches(own)
+        {
+            return Err(invalid(
+                "Topology updates are not supported yet. Delete the group, or use another application.id.",
+            ));
+        }
+        predecessor.map_or(Ok(()), |old| self.replace(&old, id, request.process_id.as_deref(), cx))
+    }
+
+    /// Checks the heartbeat of a member that has an epoch, before anything changes.
+    fn admit(&self, request: &Heartbeat, extras: &Extras, cx: &Context) -> Result<(), GroupError> {
+        let current = &self.identify(&request.member_id, extras.instance_id.as_deref())?.current;
+        let owned = request.owned.as_ref();
+        current
+            .epoch
+            .check(cx.group_type, request.member_epoch, || owned.is_some_and(|owned| current.covers(owned)))?;
         // A member may still hold the tasks of partitions that were deleted.
         let is_known = |task: &Task| self.layout.has(task) || current.assigned.has(task) || current.revoking.has(task);
         match owned.into_iter().flat_map(Tasks::iter).find(|(task, _)| self.layout.is_ready() && !is_known(task)) {
@@ -250,16 +327,8 @@ impl StreamsGroup {
         }
     }
 
-    /// The first topology becomes the group's. A member with an older one may join, and gets a status.
+    /// The first topology becomes the group's.
     fn adopt(&mut self, topology: Topology, cx: &mut Context) -> Result<(), GroupError> {
-        if let Some(own) = &self.topology {
-            if topology.epoch < own.epoch || topology.matches(own) {
-                return Ok(());
-            }
-            return Err(invalid(
-                "Topology updates are not supported yet. Delete the group, or use another application.id.",
-            ));
-        }
         cx.write([Change::put(Part::Topology, &topology)]).map_err(|error| match error {
             GroupError::RecordTooLarge { size, limit } => GroupError::InvalidTopology(format!(
                 "The topology has {size} bytes, but max.message.bytes of __consumer_offsets allows {limit}."
@@ -288,7 +357,7 @@ impl StreamsGroup {
             heartbeat_interval_ms: self.heartbeat_interval_ms(is_settled, cx),
             statuses: self.statuses(member.profile.topology_epoch),
             assignment: needs_assignment.then(|| current.assigned.clone()),
-            endpoint_epoch: self.endpoints.epoch,
+            endpoint_epoch: self.endpoints.epoch(),
             endpoints: None,
             missing_topics: self.layout.missing.clone(),
         })

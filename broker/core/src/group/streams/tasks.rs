@@ -3,8 +3,20 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::group::GroupError;
+
 /// Bytes of a subtopology's id. The Java client uses numbers.
 pub const MAX_SUBTOPOLOGY_ID: usize = 255;
+
+/// Checks the id in a member's list of tasks. Comparing many tasks with a long id would be slow.
+#[doc(hidden)]
+pub fn check_subtopology_id(id: &str) -> Result<(), GroupError> {
+    if id.len() > MAX_SUBTOPOLOGY_ID {
+        let message = format!("A subtopology id exceeds the limit of {MAX_SUBTOPOLOGY_ID} bytes.");
+        return Err(GroupError::InvalidRequest(message));
+    }
+    Ok(())
+}
 
 /// One partition of each input topic of a subtopology.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

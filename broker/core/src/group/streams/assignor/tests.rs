@@ -11,9 +11,10 @@ fn tasks(stateless: i32, stateful: i32) -> Vec<(Task, bool)> {
 
 /// Assigns to members of these processes; the first ones had `previous`.
 fn run(processes: &[&str], previous: &[Tasks], tasks: &[(Task, bool)], standbys: usize) -> Vec<Tasks> {
-    let none = Tasks::default();
+    let (none, offsets) = (Tasks::default(), &TaskOffsets::default());
     let members = processes.iter().enumerate();
-    let members = members.map(|(at, process)| Candidate { process, previous: previous.get(at).unwrap_or(&none) });
+    let members =
+        members.map(|(at, process)| Candidate { process, previous: previous.get(at).unwrap_or(&none), offsets });
     assign(&members.collect::<Vec<_>>(), tasks, standbys)
 }
 

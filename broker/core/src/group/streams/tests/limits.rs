@@ -9,7 +9,7 @@ fn at(host: &str, request: Heartbeat) -> Heartbeat {
 }
 
 fn endpoints(world: &mut World, request: Heartbeat) -> EndpointList {
-    world.step(|shard, step| shard.streams_heartbeat_with_list(GROUP, request, step)).unwrap().1.unwrap()
+    send_full(world, request, Extras::default()).unwrap().endpoints.unwrap()
 }
 
 fn pairs(keys: impl IntoIterator<Item = usize>) -> Vec<KeyValue> {

@@ -1,4 +1,4 @@
-//! Seeded schedules: members join, leave, crash and lose responses, while topics grow and the coordinator fails over.
+//! Seeded schedules: dynamic and static members join, leave, crash and lose responses, while topics grow and the coordinator fails over.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -12,6 +12,7 @@ use crate::group::streams::tasks::Task;
 #[derive(Default)]
 struct Client {
     id: String,
+    instance_id: Option<String>,
     epoch: i32,
     /// The last assignment that it received, and the tasks that it runs.
     received: Tasks,
@@ -22,20 +23,36 @@ struct Client {
 
 impl Client {
     fn new(process: char, number: usize) -> Client {
-        Client { id: format!("{process}{number}"), ..Client::default() }
+        Client {
+            id: format!("{process}{number}"),
+            instance_id: (number % 2 == 1).then(|| number.to_string()),
+            ..Client::default()
+        }
+    }
+
+    /// The client after a restart with this member id.
+    fn restarted(&self, id: String) -> Client {
+        Client { id, instance_id: self.instance_id.clone(), ..Client::default() }
+    }
+
+    fn send(&self, world: &mut World, request: Heartbeat) -> Result<Response, GroupError> {
+        match &self.instance_id {
+            Some(instance_id) => send_as(world, instance_id, request),
+            None => try_send(world, request),
+        }
     }
 
     fn heartbeat(&mut self, world: &mut World, loses_response: bool) {
         let owned = Some(self.running.clone()).filter(|running| self.reported.as_ref() != Some(running));
         let request = if self.epoch == 0 { join(&self.id) } else { Heartbeat { owned, ..beat(&self.id, self.epoch) } };
-        match try_send(world, request) {
+        match self.send(world, request) {
             Ok(_) if loses_response => self.reported = None,
             Ok(response) => {
                 (self.epoch, self.reported) = (response.member_epoch, Some(self.running.clone()));
                 self.received = response.assignment.unwrap_or(self.received.clone());
             }
-            Err(GroupError::UnknownMemberId | GroupError::FencedMemberEpoch(_)) => {
-                *self = Client { id: self.id.clone(), ..Client::default() };
+            Err(GroupError::UnknownMemberId | GroupError::FencedMemberEpoch(_) | GroupError::UnreleasedInstanceId) => {
+                *self = self.restarted(self.id.clone());
             }
             Err(error) => panic!("{error}"),
         }
@@ -68,10 +85,11 @@ fn run(seed: u64) {
                 client.heartbeat(&mut world, true);
             }
             84..88 => {
-                let _ = try_send(&mut world, beat(&client.id, -1));
-                *client = Client::new(processes[at], turn);
+                let epoch = if client.instance_id.is_some() { -2 } else { -1 };
+                let _ = client.send(&mut world, beat(&client.id, epoch));
+                *client = client.restarted(format!("{}{turn}", processes[at]));
             }
-            88..90 => *client = Client::new(processes[at], turn),
+            88..90 => *client = client.restarted(format!("{}{turn}", processes[at])),
             90..94 => world.advance(rng.random_range(0..20_000)),
             94..96 => {
                 world.set_group_config(GROUP, "streams.num.standby.replicas", &rng.random_range(0..3).to_string())
@@ -96,9 +114,10 @@ fn run(seed: u64) {
             for (task, _) in member.assigned.iter() {
                 assert!(held.insert((task, &member.profile.process_id)), "seed {seed}: a process has {task:?} twice");
             }
-            for task in &member.assigned.active {
-                let owner = owners.entry((task.clone(), member.epoch)).or_insert_with(|| member.id.clone());
-                assert_eq!(*owner, member.id, "seed {seed}: {task:?} in epoch {}", member.epoch);
+            let name = member.profile.instance_id.as_ref().unwrap_or(&member.id);
+            for task in member.assigned.active.iter().filter(|_| member.epoch != -2) {
+                let owner = owners.entry((task.clone(), member.epoch)).or_insert_with(|| name.clone());
+                assert_eq!(*owner, *name, "seed {seed}: {task:?} in epoch {}", member.epoch);
             }
         }
         // A member that was removed may run on, but cannot commit.
