@@ -19,6 +19,7 @@ mod error;
 pub mod group;
 mod hints;
 mod images;
+mod invalid_value;
 mod listener;
 pub mod load;
 mod memory;

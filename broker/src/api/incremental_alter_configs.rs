@@ -409,7 +409,7 @@ fn alter_broker(
 /// Kafka's code for it, though the request is well-formed (KAFKA-13609).
 fn invalid(errors: &ConfigErrors) -> Failure {
     let reasons = errors.0.iter().map(ToString::to_string).collect::<Vec<_>>();
-    Failure::with(ResponseError::InvalidRequest, reasons.join(" "))
+    Failure::with(ResponseError::InvalidRequest, reasons.join("; ").replace(".; ", ". "))
 }
 
 /// This broker or another one that is registered.

@@ -351,7 +351,7 @@ fn timestamps_of_the_future_are_bounded_and_what_they_keep_is_told_once() {
     let said = broker.said();
     assert_eq!(said.lines().filter(|line| line.contains("timestamps in the future")).count(), 1, "{said}");
     let (code, message) = set(&mut client, "ahead", "message.timestamp.after.max.ms", "-1");
-    assert!(code == 40 && message.contains("from 0 to 9223372036854775807"), "{code} {message}");
+    assert!(code == 40 && message.contains("Value must be at least 0"), "{code} {message}");
 }
 
 #[test]
@@ -402,7 +402,7 @@ fn a_hold_ends_where_its_bytes_do_and_does_not_stand_against_delete_records() {
     assert_eq!(start_of(&mut client, "bound"), 33);
     for (key, value) in [("retention.hold.max.ms", "-1"), ("retention.hold.max.bytes", "-1")] {
         let (code, message) = set(&mut client, "bound", key, value);
-        assert!(code == 40 && message.contains("from 0 to 9223372036854775807"), "{code} {message}");
+        assert!(code == 40 && message.contains("Value must be at least 0"), "{code} {message}");
     }
     let shown = |client: &mut Client, key: &str| topic_config(client, "bound", key).value.unwrap().to_string();
     assert_eq!(shown(&mut client, "retention.hold.groups"), "never");

@@ -39,23 +39,26 @@ pub fn check_names<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<()
             return Err(NameError::Unknown(ConfigError::unknown("broker", name, nearest)));
         };
         if !is_dynamic(def) {
-            return Err(NameError::ReadOnly(ConfigError::new(
-                name,
-                None,
-                format!(
-                    "Cannot update {name} at run time: change it in the broker's configuration and restart the broker."
-                ),
-            )));
+            return Err(NameError::ReadOnly(ConfigError::new(name, None, needs_restart(name))));
         }
         if tls::is_dynamic(def) && def.name == name {
             return Err(NameError::ReadOnly(ConfigError::new(
                 name,
                 None,
-                format!("Cannot update {name} of all listeners at run time: name one, as listener.name.NAME.{name}."),
+                format!(
+                    "These security configs can be dynamically updated only per-listener using the listener prefix: \
+                     [{name}]. Set listener.name.NAME.{name}."
+                ),
             )));
         }
     }
     Ok(())
+}
+
+fn needs_restart(name: &str) -> String {
+    format!(
+        "Cannot update these configs dynamically: [{name}]. Change it in the broker's configuration and restart the broker."
+    )
 }
 
 /// TLS settings that decide whether peers are verified at all. As in Kafka, a running listener keeps them.
@@ -73,9 +76,12 @@ pub fn check_tls_change(broker: Option<i32>, before: &Settings, after: &Settings
         };
         checks::classes::check_one(name, value).map_err(NameError::ReadOnly)?;
         let message = if FIXED_TLS.contains(&def.name) {
-            format!("Cannot update {name} at run time: change it in the broker's configuration and restart the broker.")
+            needs_restart(name)
         } else if broker.is_none() {
-            format!("Cannot update {name} as the default of all brokers: set it for each broker, which validates it.")
+            format!(
+                "Cannot update these configs at default cluster level, broker id must be specified: [{name}]. Set it \
+                 for each broker, which validates it."
+            )
         } else {
             continue;
         };

@@ -34,8 +34,8 @@ impl ConfigError {
 
     /// A name that does not exist, with the one that was probably meant.
     pub fn unknown(kind: &str, key: &str, nearest: Option<&str>) -> Self {
-        let hint = nearest.map_or_else(String::new, |known| format!(" Did you mean {known}?"));
-        let message = format!("Unknown {kind} config name: {key}.{hint}");
+        let hint = nearest.map_or_else(String::new, |known| format!(". Did you mean {known}?"));
+        let message = format!("Unknown {kind} config name: {key}{hint}");
         Self { key: key.to_owned(), value: None, allowed: nearest.unwrap_or_default().to_owned(), message }
     }
 
@@ -46,7 +46,8 @@ impl ConfigError {
 
     /// Appends a sentence about the probable cause.
     pub(super) fn add_hint(&mut self, hint: &str) {
-        self.message = format!("{} {hint}", self.message);
+        let period = if self.message.ends_with(['.', '?', ')']) { "" } else { "." };
+        self.message = format!("{}{period} {hint}", self.message);
     }
 
     pub(super) fn at(mut self, origin: &Origin) -> Self {

@@ -79,7 +79,7 @@ pub fn validate(name: &str, value: &str) -> Result<(), ConfigError> {
     let Some(def) = table::group().get(name) else {
         return Err(ConfigError::unknown("group", name, table::nearest(name, table::group())));
     };
-    def.check(value).map_err(|allowed| ConfigError::invalid(name, value, allowed))
+    def.validate(name, value)
 }
 
 /// Checks all settings of a group: each by itself, against the broker's bounds and against each other.
@@ -94,19 +94,23 @@ pub fn validate_all(overrides: &BTreeMap<String, String>, broker: &Config) -> Re
     for (name, least, most) in BOUNDED {
         let Some(value) = number(name) else { continue };
         if value < broker.values.long(least) {
-            let message =
-                format!("{name}={value} must be greater than or equal to {least}={}.", broker.values.long(least));
+            let message = format!(
+                "{name} must be greater than or equal to {least}={}, but is {value}.",
+                broker.values.long(least)
+            );
             return Err(ConfigError::new(name, Some(&value.to_string()), message));
         }
         if value > broker.values.long(most) {
-            let message = format!("{name}={value} must be less than or equal to {most}={}.", broker.values.long(most));
+            let message =
+                format!("{name} must be less than or equal to {most}={}, but is {value}.", broker.values.long(most));
             return Err(ConfigError::new(name, Some(&value.to_string()), message));
         }
     }
     let max_standbys = broker.streams_groups.num_standby_replicas.max;
     if let Some(value) = number(STANDBY_REPLICAS).filter(|value| *value > i64::from(max_standbys)) {
         let message = format!(
-            "{STANDBY_REPLICAS}={value} must be less than or equal to group.streams.max.standby.replicas={max_standbys}."
+            "{STANDBY_REPLICAS} must be less than or equal to group.streams.max.standby.replicas={max_standbys}, but \
+             is {value}."
         );
         return Err(ConfigError::new(STANDBY_REPLICAS, Some(&value.to_string()), message));
     }
@@ -122,7 +126,7 @@ pub fn validate_all(overrides: &BTreeMap<String, String>, broker: &Config) -> Re
     for (beat, session) in BEATS {
         let of = |name: &str| number(name).unwrap_or_else(|| broker.values.long(&format!("group.{name}")));
         if of(session) <= of(beat) {
-            let message = format!("{session}={} must be greater than {beat}={}.", of(session), of(beat));
+            let message = format!("{session} must be greater than {beat}={}, but is {}.", of(beat), of(session));
             return Err(ConfigError::new(session, overrides.get(*session).map(String::as_str), message));
         }
     }

@@ -80,8 +80,8 @@ impl Defaults<'_> {
             return;
         }
         let origin = Origin::Environment(variable.to_owned());
-        if let Some(Err(allowed)) = table::broker().get(table::base_name(key)).map(|def| def.check(value)) {
-            self.errors.push(ConfigError::invalid(key, value, allowed).at(&origin));
+        if let Some(Err(error)) = table::broker().get(table::base_name(key)).map(|def| def.validate(key, value)) {
+            self.errors.push(error.at(&origin));
         }
         self.values.fixed.insert(key.to_owned(), Given { value: value.to_owned(), origin });
     }

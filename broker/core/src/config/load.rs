@@ -172,10 +172,7 @@ pub(crate) fn check_type(name: &str, value: &str) -> Result<(), ConfigError> {
     if value.trim().is_empty() && def.default.is_none() && def.kind.is_text() {
         return Ok(());
     }
-    def.check(value).map_err(|allowed| match def.is_sensitive() {
-        true => ConfigError::invalid_secret(name, allowed),
-        false => ConfigError::invalid(name, value, allowed),
-    })
+    def.validate(name, value)
 }
 
 /// `node.id` and its old name `broker.id` are one: whichever is given stands for both.

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::broker::Config;
 use super::error::ConfigError;
+use super::invalid_value::invalid;
 use super::values::Values;
 use crate::metadata::names;
 
@@ -157,29 +158,39 @@ impl TopicRemote {
         if !self.enabled {
             return Ok(());
         }
-        let reject =
-            |why: &str| Err(ConfigError::new(ENABLE, Some("true"), format!("Topic {topic}: {ENABLE}=true {why}")));
+        let reject = |message: String| Err(ConfigError::new(ENABLE, Some("true"), message));
         if !has_url {
-            return reject(&format!("needs tiered storage, which is disabled in the broker. Set {URL} on every node."));
+            return reject(format!(
+                "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log \
+                 storage. For {ENABLE}=true on topic {topic}, set {URL} on every node."
+            ));
         }
         if names::is_internal(topic) {
-            return reject("is not allowed for an internal topic.");
+            return reject(format!("Topic {topic}: {ENABLE}=true is not allowed for an internal topic."));
         }
         if compact {
-            return reject("needs cleanup.policy=delete or an empty policy: a compacted topic cannot be tiered.");
+            return reject(format!(
+                "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty \
+                 list. Topic {topic} is compacted, so it needs {ENABLE}=false."
+            ));
         }
         let limits = [("ms", self.local_retention_ms), ("bytes", self.local_retention_bytes)];
         for ((unit, local), total) in limits.into_iter().zip(total) {
-            let rule = if total >= 0 && !(0..=total).contains(&local) {
-                "must not be -1 or more than"
+            let (name, value) = (format!("local.retention.{unit}"), local.to_string());
+            let message = if total >= 0 && local < 0 {
+                invalid(&name, &value, &format!("Value must not be -1 as retention.{unit} value is set as {total}."))
+            } else if total >= 0 && local > total {
+                invalid(&name, &value, &format!("Value must not be more than retention.{unit} property value: {total}"))
             } else if self.copy_disabled && local != total {
-                "must, with remote.log.copy.disable=true, be -2 or equal to"
+                format!(
+                    "When `remote.log.copy.disable` is set to true, the `{name}` and `retention.{unit}` must be set to \
+                     the identical value because there will be no more logs copied to the remote storage. \
+                     {name}={local} must be -2 or equal to {total}."
+                )
             } else {
                 continue;
             };
-            let (name, local) = (format!("local.retention.{unit}"), local.to_string());
-            let message = format!("Topic {topic}: {name}={local} {rule} retention.{unit}={total}.");
-            return Err(ConfigError::new(&name, Some(&local), message));
+            return Err(ConfigError::new(&name, Some(&value), message));
         }
         Ok(())
     }

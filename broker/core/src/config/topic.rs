@@ -278,7 +278,7 @@ pub fn validate(name: &str, value: &str) -> Result<(), ConfigError> {
     let Some(def) = table::topic().get(name) else {
         return Err(ConfigError::unknown("topic", name, table::nearest(name, table::topic())));
     };
-    def.check(value).map_err(|allowed| ConfigError::invalid(name, value, allowed))
+    def.validate(name, value)
 }
 
 /// Checks all settings of a topic, at creation or after a change: each by itself, against each other, and by the
@@ -296,7 +296,7 @@ pub fn validate_all(topic: &str, overrides: &BTreeMap<String, String>, broker: &
         return Err(ConfigError::new(
             "min.compaction.lag.ms",
             overrides.get("min.compaction.lag.ms").map(String::as_str),
-            format!("Topic {topic}: min.compaction.lag.ms={least} must not be more than max.compaction.lag.ms={most}."),
+            format!("conflict topic config setting min.compaction.lag.ms ({least}) > max.compaction.lag.ms ({most})"),
         ));
     }
     let policy = effective("cleanup.policy", overrides, &broker.values).unwrap_or_default();

@@ -182,9 +182,9 @@ pub fn check_settings(image: &Image, topic: &TopicImage, after: &Configs) -> Res
     let deletes = after.get(DELETE_ON_DISABLE).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
     let message = match (is_enabled(after), image.mirrors.read_only(topic.id)) {
         (false, _) if is_enabled(&topic.configs) && !deletes => format!(
-            "Topic {name}: It is invalid to disable remote storage without deleting remote data. To keep the remote data \
-             readable and stop uploads, set {ENABLE}=true,remote.log.copy.disable=true. To delete the remote data, set \
-             {ENABLE}=false,{DELETE_ON_DISABLE}=true."
+            "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data \
+             and turn to read only, please set `{ENABLE}=true,remote.log.copy.disable=true`. If you want to disable \
+             remote storage and delete all remote data, please set `{ENABLE}=false,{DELETE_ON_DISABLE}=true`."
         ),
         (true, Some(mirrored)) => format!(
             "Topic {name} is a read-only copy in mirror {0}, and a mirror topic cannot be tiered. Set {ENABLE}=true \

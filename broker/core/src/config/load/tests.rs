@@ -118,9 +118,9 @@ fn all_errors_are_found_in_one_go_each_with_value_allowed_range_and_place() {
         &errors,
         &[
             "4 errors",
-            "Invalid value 0 for configuration num.partitions: it must be a whole number from 1 to 2147483647",
+            "Invalid value 0 for configuration num.partitions: Value must be at least 1",
             "server.properties:1",
-            "Invalid value maybe for configuration auto.create.topics.enable: it must be true or false",
+            "Invalid value maybe for configuration auto.create.topics.enable: Expected value to be either true or false",
             "log.cleanup.policy",
             "server.properties:3",
             "log.roll.ms=0 must be at least 1",

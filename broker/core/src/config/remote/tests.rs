@@ -92,8 +92,8 @@ fn topic_settings_are_checked_as_in_kafka() {
     let check = |topic, own: &[(&str, &str)]| validate_all(topic, &tiered(own), &broker).map_err(|it| it.to_string());
     for (own, expected) in [
         (&[("cleanup.policy", "compact,delete")][..], "compacted"),
-        (&[("local.retention.ms", "-1")], "local.retention.ms=-1 must not be -1"),
-        (&[("retention.bytes", "5"), ("local.retention.bytes", "6")], "more than retention.bytes=5"),
+        (&[("local.retention.ms", "-1")], "local.retention.ms: Value must not be -1"),
+        (&[("retention.bytes", "5"), ("local.retention.bytes", "6")], "more than retention.bytes property value: 5"),
         (&[("remote.log.copy.disable", "true"), ("local.retention.ms", "1")], "be -2 or equal"),
     ] {
         let error = check("t", own).unwrap_err();

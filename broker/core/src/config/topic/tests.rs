@@ -127,24 +127,24 @@ fn an_unknown_setting_is_refused_with_the_nearest_known_one() {
     let error = validate("retention.mss", "1").unwrap_err().to_string();
     assert_eq!(error, "Unknown topic config name: retention.mss. Did you mean retention.ms?");
     let error = validate("zzz", "1").unwrap_err().to_string();
-    assert_eq!(error, "Unknown topic config name: zzz.");
+    assert_eq!(error, "Unknown topic config name: zzz");
 }
 
 #[test]
 fn a_value_out_of_bounds_is_refused_with_what_is_allowed() {
     for (name, value, allowed) in [
-        ("segment.bytes", "1048575", "from 1048576 to 2147483647"),
-        ("retention.ms", "-2", "from -1 to 9223372036854775807"),
+        ("segment.bytes", "1048575", "at least 1048576"),
+        ("retention.ms", "-2", "at least -1"),
         ("cleanup.policy", "delete,delete", "delete"),
         ("cleanup.policy", "shred", "compact, delete"),
         ("compression.type", "lzma", "zstd"),
         ("compression.gzip.level", "0", "-1"),
-        ("min.cleanable.dirty.ratio", "1.5", "from 0 to 1"),
+        ("min.cleanable.dirty.ratio", "1.5", "no more than 1"),
         ("preallocate", "yes", "true or false"),
-        ("min.insync.replicas", "0", "from 1"),
+        ("min.insync.replicas", "0", "at least 1"),
         ("max.message.bytes", "many", "whole number"),
-        ("retention.hold.max.ms", "-1", "from 0 to 9223372036854775807"),
-        ("retention.hold.max.bytes", "-1", "from 0 to 9223372036854775807"),
+        ("retention.hold.max.ms", "-1", "at least 0"),
+        ("retention.hold.max.bytes", "-1", "at least 0"),
         ("leader.replication.throttled.replicas", "0-1", "0:1,1:2"),
     ] {
         let error = validate(name, value).unwrap_err();
@@ -168,7 +168,9 @@ fn a_value_out_of_bounds_is_refused_with_what_is_allowed() {
 #[test]
 fn compaction_lags_in_the_wrong_order_are_refused() {
     let lags = own(&[("min.compaction.lag.ms", "10"), ("max.compaction.lag.ms", "9")]);
-    assert!(validate_all("t", &lags, &Config::default()).unwrap_err().to_string().contains("min.compaction.lag.ms=10"));
+    assert!(
+        validate_all("t", &lags, &Config::default()).unwrap_err().to_string().contains("min.compaction.lag.ms (10) >")
+    );
 }
 
 #[test]
@@ -182,5 +184,5 @@ fn the_size_rule_holds_for_a_topic_that_inherits_and_one_that_does_not() {
 #[test]
 fn a_tiered_topic_is_rejected_by_a_broker_without_an_object_store() {
     let error = validate_all("t", &own(&[("remote.storage.enable", "true")]), &Config::default()).unwrap_err();
-    assert!(error.to_string().contains("tiered storage"), "{error}");
+    assert!(error.to_string().contains("Tiered Storage functionality is disabled"), "{error}");
 }
