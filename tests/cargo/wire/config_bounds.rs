@@ -26,6 +26,7 @@ const BOUNDS: &[Row] = &[
     ("flush.messages", &["1", MAX_LONG], &["0", BEYOND_LONG], &["at least 1", "from 1"]),
     ("flush.ms", &["0", MAX_LONG], &["-1", BEYOND_LONG], &["at least 0", "from 0"]),
     ("index.interval.bytes", &["0", MAX_INT], &["-1", BEYOND_INT], &["at least 0", "from 0"]),
+    ("internal.segment.bytes", &["1", "200", MAX_INT], &["0", BEYOND_INT], &["at least 1", "from 1"]),
     ("max.compaction.lag.ms", &["1", MAX_LONG], &["0", BEYOND_LONG], &["at least 1", "from 1"]),
     ("max.message.bytes", &["0", "1048588"], &["-1", BEYOND_INT], &["at least 0", "from 0"]),
     ("message.timestamp.after.max.ms", &["0", MAX_LONG], &["-1", BEYOND_LONG], &["at least 0", "from 0"]),

@@ -127,7 +127,7 @@ pub(super) const DEFS: &[Def] = &[
         "internal.segment.bytes",
         Int,
         None,
-        Check::Range(256, MAX_INT),
+        Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
         "For tests: overrides segment.bytes, and may be below its minimum.",
