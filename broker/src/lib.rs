@@ -8,7 +8,7 @@
 //!
 //! 1. [`partition`], [`topics`]: the replicas that this broker hosts, and the metadata; `spawn` starts tasks
 //! 2. the parts of a broker: [`net`], [`peer`], [`authentication`], [`authorizer`], [`cleaner`], `clients`, [`cluster`],
-//!    [`coordinator`], [`metrics`]
+//!    [`coordinator`], `loggers`, [`metrics`]
 //! 3. [`broker`]: the state that all parts share
 //! 4. what works with that state: `control_plane`, [`replication`], `transactions`, `tasks`, `http`;
 //!    [`errors`] has the wire codes
@@ -32,6 +32,8 @@ mod control_plane;
 pub mod coordinator;
 pub mod errors;
 mod http;
+#[doc(hidden)]
+pub mod loggers;
 pub mod metrics;
 mod mirror;
 pub mod net;

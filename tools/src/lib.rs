@@ -22,7 +22,7 @@ use jackdaw_commands::{
 use jackdaw_console::top;
 use jackdaw_records::{consume, produce};
 use jackdaw_terminal::output;
-use serve::{log_dedup, log_escape};
+use serve::{log_dedup, log_escape, log_filter};
 
 /// A Kafka-compatible broker and its command-line tools
 #[derive(Parser, Debug)]
@@ -122,16 +122,16 @@ pub fn run() -> ExitCode {
 
 fn init_log() {
     std::panic::set_hook(Box::new(log_escape::report_panic));
-    let filter = tracing_subscriber::EnvFilter::try_from_env("JACKDAW_LOG").unwrap_or_else(|_| {
-        tracing_subscriber::EnvFilter::new("info,openraft=off,zookeeper_client=off,object_store=warn")
-    });
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    let startup = log_filter::startup_directives();
+    let subscriber = tracing_subscriber::fmt()
+        .with_env_filter(startup.as_str())
         .with_target(false)
         .with_ansi(std::io::IsTerminal::is_terminal(&std::io::stderr()))
         .with_writer(log_dedup::LogWriter::default())
         // It would be reported on standard error, which is what fails when the terminal is gone, and that panics.
         .log_internal_errors(false)
         .fmt_fields(log_escape::EscapedFields)
-        .init();
+        .with_filter_reloading();
+    log_filter::install(startup, subscriber.reload_handle());
+    subscriber.init();
 }

@@ -3,6 +3,7 @@
 pub(crate) mod formatted;
 pub(crate) mod log_dedup;
 pub(crate) mod log_escape;
+pub(crate) mod log_filter;
 pub(crate) mod notify;
 
 use std::io::Write;

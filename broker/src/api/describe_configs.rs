@@ -18,6 +18,7 @@ use super::incremental_alter_configs::{self, Resource};
 use super::shared::response_budget::{self, ResponseLimit, Room, TooLarge};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
+use crate::loggers;
 
 /// The memory of one entry before it is encoded, which is several times its size in the response.
 pub(super) const ENTRY_BYTES: usize = 192;
@@ -113,10 +114,9 @@ fn entries(broker: &Broker, resource: &DescribeConfigsResource) -> Result<Vec<En
             let largest = size_rule::largest_batch(&image);
             Ok(describe::broker(&config, usize::try_from(largest).unwrap_or(usize::MAX)))
         }
-        // Levels are chosen at start, for all of the broker: there is no logger to name.
         Some(Resource::BrokerLogger) => match name {
             "" => Err(invalid("Broker id must not be empty".to_owned())),
-            name => check_node(name, config.node_id, "").map(|()| Vec::new()).map_err(invalid),
+            name => check_node(name, config.node_id, "").map(|()| loggers::describe()).map_err(invalid),
         },
         Some(Resource::ClientMetrics) => match name {
             "" => Err(invalid("Client metrics subscription name must not be empty".to_owned())),

@@ -27,6 +27,7 @@ use super::errors::{self, Failure};
 use super::shared::metadata_share::MetadataShare;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
+use crate::loggers;
 use crate::tiering::disabling::Comparison;
 use crate::topics::{AlterBrokerConfigsError, AlterConfigsError};
 
@@ -133,6 +134,11 @@ impl Forwarded for IncrementalAlterConfigsRequest {
                 .with_resource_name(resource.resource_name)
         };
         IncrementalAlterConfigsResponse::default().with_responses(self.resources.into_iter().map(refused).collect())
+    }
+
+    fn is_local(&self, _ctx: &Context<'_>) -> bool {
+        self.resources.iter().all(|resource| Resource::of(resource.resource_type) == Some(Resource::BrokerLogger))
+            && !self.resources.is_empty()
     }
 
     fn objection(&self, ctx: &Context<'_>) -> Option<Failure> {
@@ -252,7 +258,7 @@ fn alter_all(
     }
     for (at, resource) in others {
         let is_broker = is_a(Resource::Broker, resource);
-        results[at] = broker.blocking(|| alter_one(broker, resource, mode, validate_only));
+        results[at] = broker.blocking(|| alter_one(ctx, resource, mode, validate_only));
         if is_broker && !validate_only && results[at].is_ok() {
             tell(ctx, resource, mode);
         }
@@ -289,7 +295,8 @@ fn named_twice(resources: &[ResourceChanges]) -> HashSet<(i8, &str)> {
     names.filter(|name| !seen.insert(*name)).collect()
 }
 
-fn alter_one(broker: &Broker, resource: &ResourceChanges, mode: Mode, validate_only: bool) -> Result<(), Failure> {
+fn alter_one(ctx: &Context<'_>, resource: &ResourceChanges, mode: Mode, validate_only: bool) -> Result<(), Failure> {
+    let broker = ctx.broker;
     alter::check_shape(&resource.changes).map_err(|error| refusal(&error))?;
     let changed = |kind: Kind, before: &Settings| mode.apply(kind, before, &resource.changes);
     let name = resource.name.as_str();
@@ -297,10 +304,7 @@ fn alter_one(broker: &Broker, resource: &ResourceChanges, mode: Mode, validate_o
         Some(Resource::Broker) => alter_broker(broker, name, validate_only, |before| changed(Kind::Broker, before)),
         Some(Resource::Group) => alter_group(broker, name, validate_only, |before| changed(Kind::Group, before)),
         // AlterConfigs of old never knew loggers.
-        Some(Resource::BrokerLogger) if mode == Mode::Incremental => Err(Failure::with(
-            ResponseError::InvalidConfig,
-            "Log levels are set at startup by the environment variable JACKDAW_LOG and cannot be changed dynamically.",
-        )),
+        Some(Resource::BrokerLogger) if mode == Mode::Incremental => alter_loggers(ctx, resource, validate_only),
         Some(Resource::ClientMetrics) => {
             alter_client_metrics(broker, name, validate_only, |before| changed(Kind::ClientMetrics, before))
         }
@@ -309,6 +313,38 @@ fn alter_one(broker: &Broker, resource: &ResourceChanges, mode: Mode, validate_o
             Err(Failure::with(ResponseError::InvalidRequest, message))
         }
     }
+}
+
+/// Changes the log levels of this node. A request that also has other resources is handled by the active controller.
+fn alter_loggers(ctx: &Context<'_>, resource: &ResourceChanges, validate_only: bool) -> Result<(), Failure> {
+    let reject = |message: String| Err(Failure::with(ResponseError::InvalidRequest, message));
+    let node = ctx.broker.node_id();
+    match resource.name.parse::<i32>() {
+        Ok(id) if id == node => {}
+        Ok(id) => {
+            return reject(format!(
+                "Unexpected node id. Expected {node}, but received {id}. Send this resource alone to node {id}."
+            ));
+        }
+        Err(_) => return reject(format!("Node id must be an integer, but it is: {}", resource.name)),
+    }
+    let on_applied = || {
+        let (principal, host) = (ctx.connection.principal(), ctx.connection.peer.ip());
+        for Change { name, operation, value } in &resource.changes {
+            match value.as_ref().filter(|_| *operation == alter::Operation::Set as i8) {
+                Some(level) => {
+                    tracing::info!(target: loggers::LEVEL_CHANGES, %principal, %host, "Updated the log level of {name} to {level}");
+                }
+                None => {
+                    tracing::info!(target: loggers::LEVEL_CHANGES, %principal, %host, "Unset the log level of {name}")
+                }
+            }
+        }
+        for (_, vitals) in ctx.broker.connections.all() {
+            vitals.activity.set_logged(loggers::logs_requests());
+        }
+    };
+    loggers::alter(&resource.changes, validate_only, on_applied).map_err(|error| refusal(&error))
 }
 
 /// Alters topics, each named once. Many of them are one change of the metadata: each change costs a commit of the quorum, and

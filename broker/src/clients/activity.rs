@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicU8, AtomicU64};
 
 use parking_lot::Mutex;
 
@@ -58,9 +58,15 @@ pub(crate) struct Activity {
     bytes_in: AtomicU64,
     bytes_out: AtomicU64,
     period_end_ms: AtomicU64,
-    is_identified: AtomicBool,
+    /// [`IDENTIFIED`] and [`LOGGED`] share a byte, so that a request checks both with one comparison.
+    flags: AtomicU8,
     details: Mutex<Details>,
 }
+
+/// The identity is final.
+const IDENTIFIED: u8 = 1;
+/// The request log is enabled.
+const LOGGED: u8 = 2;
 
 /// An [`Activity`] at one moment.
 pub(crate) struct Summary {
@@ -128,12 +134,30 @@ impl Activity {
     /// Whether the identity is final.
     #[inline]
     pub(crate) fn is_identified(&self) -> bool {
-        self.is_identified.load(Relaxed)
+        self.flags.load(Relaxed) & IDENTIFIED != 0
+    }
+
+    /// Whether the header of the next request is needed, for the identity or for the request log.
+    #[inline]
+    pub(crate) fn needs_header(&self) -> bool {
+        self.flags.load(Relaxed) != IDENTIFIED
+    }
+
+    pub(crate) fn set_logged(&self, is_logged: bool) {
+        self.set_flag(LOGGED, is_logged);
+    }
+
+    fn set_flag(&self, flag: u8, is_set: bool) {
+        if is_set {
+            self.flags.fetch_or(flag, Relaxed);
+        } else {
+            self.flags.fetch_and(!flag, Relaxed);
+        }
     }
 
     pub(crate) fn identify(&self, identity: Identity, is_final: bool) {
         self.details.lock().identity = Some(Arc::new(identity));
-        self.is_identified.store(is_final, Relaxed);
+        self.set_flag(IDENTIFIED, is_final);
     }
 
     /// `None` during the TLS handshake.

@@ -19,7 +19,7 @@ use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
-use super::identity::identify;
+use super::identity::{identify, record_header};
 use super::pre_auth;
 use super::pre_auth::Entry;
 use crate::api::produce::ProduceRun;
@@ -27,6 +27,7 @@ use crate::api::{self, ConnectionInfo, Context, Served};
 use crate::authentication::{Barred, Login};
 use crate::authorizer;
 use crate::broker::{Broker, Serving};
+use crate::loggers::THROTTLING;
 use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::backlogs::{PROGRESS_BYTES, UNCOUNTED_BYTES};
 use crate::net::buffers;
@@ -294,8 +295,8 @@ impl Connection {
         let frame = frame::parse_header(bytes, api::is_flexible)?;
         let activity = &self.vitals.activity;
         activity.received(size_of::<i32>() + frame.size, self.broker.clock.coarse_ms());
-        if !activity.is_identified() {
-            identify(activity, &self.info, &self.broker, frame.client_id.as_deref());
+        if activity.needs_header() {
+            record_header(activity, &self.info, &self.broker, &frame);
         }
         if !self.is_known {
             let is_of_node = frame.client_id.as_ref().is_some_and(|name| self.broker.is_name_of_node(name));
@@ -443,7 +444,14 @@ impl Connection {
     }
 
     fn pause(&mut self, ms: i32) {
-        let Ok(ms @ 1..) = u64::try_from(ms) else { return };
+        if let Ok(ms @ 1..) = u64::try_from(ms) {
+            self.throttle(ms);
+        }
+    }
+
+    #[cold]
+    fn throttle(&mut self, ms: u64) {
+        tracing::debug!(target: THROTTLING, peer = %self.info.peer, principal = %self.info.principal(), ms, "throttling a connection");
         let pause = sleep(Duration::from_millis(ms));
         if self.pause.as_ref().is_none_or(|before| before.deadline() < pause.deadline()) {
             self.pause = Some(Box::pin(pause));

@@ -1,13 +1,41 @@
-//! Records the client of a connection, for DescribeClients and the misuse findings.
+//! Records the client of a connection, for DescribeClients, the misuse findings and the request log.
 
-use crate::api::ConnectionInfo;
+use jackdaw_protocol::frame::Frame;
+
+use crate::api::{self, ConnectionInfo};
 use crate::authentication::Login;
 use crate::broker::{Broker, Serving};
 use crate::clients::activity::{Activity, Identity, bounded};
 use crate::cluster::channel::is_node_client_id;
+use crate::loggers;
 
 /// A connection without a client id in so many requests is taken to have none.
 const ANONYMOUS_REQUESTS: u64 = 8;
+
+/// Identifies the client by a request's header, and logs that header. The body is never logged: it may contain secrets.
+#[cold]
+pub(super) fn record_header(activity: &Activity, info: &ConnectionInfo, broker: &Broker, frame: &Frame) {
+    let client_id: Option<&str> = frame.client_id.as_deref();
+    if !activity.is_identified() {
+        identify(activity, info, broker, client_id);
+    }
+    if loggers::logs_requests() {
+        // A change of the level sets this flag only on the connections that are open then.
+        activity.set_logged(true);
+        tracing::debug!(
+            target: loggers::REQUESTS,
+            api = %api::find(frame.api_key).map_or("unknown", |row| row.name),
+            version = frame.api_version,
+            correlation_id = frame.correlation_id,
+            client_id,
+            bytes = frame.size,
+            principal = %info.principal(),
+            peer = %info.peer,
+            listener = %info.listener,
+            "request received"
+        );
+    }
+}
 
 /// Updates the identity with the current principal, and with the client id of a request if it has one. The identity is
 /// final with the first client id after authentication.

@@ -13,6 +13,7 @@ mod failover;
 mod formation;
 mod groups;
 mod health;
+mod loggers;
 mod lost_logs;
 mod mirror;
 mod monitoring;

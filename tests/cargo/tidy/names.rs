@@ -65,6 +65,8 @@ const RULES: &[Rule] = &[
         // `kafka-storage format` reads the configuration of the broker that it prepares for `serve`.
         except: &[
             "tools/src/serve.rs",
+            // It gives the broker that serve starts the log filter of the process.
+            "tools/src/serve/log_filter.rs",
             "tools/src/serve/formatted.rs",
             "tools/src/kafka_tools/storage.rs",
             "tools/src/log/import.rs",

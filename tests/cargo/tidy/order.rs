@@ -28,6 +28,7 @@ const LAYERS: &[&[&str]] = &[
         "clients",
         "cluster",
         "coordinator",
+        "loggers",
         "metrics",
         "mirror/status",
         "net",

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use jackdaw_client::configs::{describe_request, described};
-use jackdaw_client::{Client, ClientError, RESOURCE_BROKER, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name};
+use jackdaw_client::{
+    Client, ClientError, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name,
+};
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use serde::Serialize;
 
@@ -18,6 +20,8 @@ const TOPICS_PER_REQUEST: usize = 2_000;
 pub enum Resource<'a> {
     Topic(&'a str),
     Broker(i32),
+    /// The log levels of a broker or a controller.
+    Loggers(i32),
     Group(&'a str),
 }
 
@@ -72,6 +76,7 @@ impl Setting {
             "STATIC_BROKER_CONFIG" => "broker, set at startup",
             "DEFAULT_CONFIG" => "default",
             "DYNAMIC_GROUP_CONFIG" => "group",
+            "DYNAMIC_BROKER_LOGGER_CONFIG" => "logger",
             other => other,
         };
         match &self.from {
@@ -101,12 +106,14 @@ pub async fn describe(client: &Client, of: Resource<'_>) -> Result<Vec<Setting>,
     let (kind, name) = match of {
         Resource::Topic(name) => (RESOURCE_TOPIC, name.to_owned()),
         Resource::Broker(id) => (RESOURCE_BROKER, id.to_string()),
+        Resource::Loggers(id) => (RESOURCE_BROKER_LOGGER, id.to_string()),
         Resource::Group(name) => (RESOURCE_GROUP, name.to_owned()),
     };
     let request = describe_request(kind, &[&name], None).with_include_synonyms(true).with_include_documentation(true);
     let response = match of {
         // Each broker knows only its own configs.
         Resource::Broker(id) => Survey::new(client).send(id, &request).await?,
+        Resource::Loggers(id) => client.for_loggers(id).await?.send(&request).await?,
         _ => client.ask(&request).await?,
     };
     let what = resource_name(kind, &name);

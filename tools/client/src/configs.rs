@@ -1,9 +1,13 @@
 //! Reads and changes the configs of topics, brokers and groups.
 
+use std::sync::Arc;
+
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use jackdaw_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest};
+use jackdaw_protocol::messages::{
+    DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest, MetadataRequest,
+};
 
 use crate::{Client, ClientError, Connection, text};
 
@@ -24,6 +28,7 @@ pub fn resource_name(kind: i8, name: &str) -> String {
         RESOURCE_TOPIC => format!("topic {name}"),
         RESOURCE_GROUP => format!("group {name}"),
         RESOURCE_CLIENT_METRICS => format!("client metrics subscription {name}"),
+        RESOURCE_BROKER_LOGGER => format!("node {name}"),
         _ if name.is_empty() => "all brokers".to_owned(),
         _ => format!("broker {name}"),
     }
@@ -74,6 +79,13 @@ impl Client {
         described(&format!("configs of {}", resource_name(kind, name)), response)
     }
 
+    /// The connection for the loggers of a node. A controller listener serves no Metadata, so a bootstrap address that is
+    /// one must belong to that node, which checks the id.
+    pub async fn for_loggers(&self, node: i32) -> Result<Arc<Connection>, ClientError> {
+        let bootstrap = self.any().await?;
+        if bootstrap.version::<MetadataRequest>().is_ok() { self.broker(node).await } else { Ok(bootstrap) }
+    }
+
     /// Sets some configs of a resource and resets others to their defaults, in one atomic change.
     pub async fn alter_configs(
         &self,
@@ -86,7 +98,8 @@ impl Client {
         let changes: Vec<_> = set.chain(delete.iter().map(|key| (key.as_str(), None))).collect();
         let connection = match name.parse() {
             // A broker validates its own configs.
-            Ok(node) if matches!(kind, RESOURCE_BROKER | RESOURCE_BROKER_LOGGER) => self.broker(node).await?,
+            Ok(node) if kind == RESOURCE_BROKER => self.broker(node).await?,
+            Ok(node) if kind == RESOURCE_BROKER_LOGGER => self.for_loggers(node).await?,
             _ => self.controller().await?,
         };
         connection.alter_configs((kind, name), &changes, validate_only).await

@@ -11,7 +11,7 @@ use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use jackdaw_terminal::report::Report;
 use jackdaw_terminal::runtime;
 
-/// Show and change broker, topic and group configs
+/// Show and change broker, topic and group configs, and log levels
 #[derive(Debug, Args)]
 pub struct ConfigArgs {
     #[command(flatten)]
@@ -56,6 +56,9 @@ struct Of {
     /// Show the configs of this group
     #[arg(short, long)]
     group: Option<String>,
+    /// Show the log levels of the broker or controller with this node.id
+    #[arg(long, value_name = "NODE")]
+    broker_logger: Option<i32>,
 }
 
 /// Runs a `config` command.
@@ -87,6 +90,9 @@ async fn get(client: &Client, args: &GetArgs, output: OutputArgs) -> Result<(), 
     let shown: Vec<Setting> = all.into_iter().filter(is_meant).collect();
     if output.is_json() {
         output::json(&shown)?;
+    } else if args.of.broker_logger.is_some() {
+        let rows: Vec<_> = shown.iter().map(|logger| vec![logger.key.clone(), logger.value_text()]).collect();
+        output::table(&["LOGGER", "LEVEL"], &rows)?;
     } else if args.keys.is_empty() {
         let row = |setting: &Setting| vec![setting.key.clone(), setting.value_text(), setting.source_text()];
         output::table(&["SETTING", "VALUE", "SOURCE"], &shown.iter().map(row).collect::<Vec<_>>())?;
@@ -102,6 +108,9 @@ async fn get(client: &Client, args: &GetArgs, output: OutputArgs) -> Result<(), 
 }
 
 async fn describe(client: &Client, of: &Of) -> Result<Vec<Setting>, ClientError> {
+    if let Some(node) = of.broker_logger {
+        return settings::describe(client, Resource::Loggers(node)).await;
+    }
     let resource = match (&of.topic, of.broker, &of.group) {
         (Some(topic), ..) => Resource::Topic(topic),
         (_, _, Some(group)) => Resource::Group(group),

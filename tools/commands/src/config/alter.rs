@@ -1,7 +1,9 @@
 //! `jackdaw config set` and `jackdaw config unset`.
 
 use clap::Args;
-use jackdaw_client::{Client, RESOURCE_BROKER, RESOURCE_GROUP, RESOURCE_TOPIC, human, resource_name};
+use jackdaw_client::{
+    Client, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_GROUP, RESOURCE_TOPIC, human, resource_name,
+};
 use jackdaw_terminal::output::CliError;
 use jackdaw_terminal::report::Report;
 use jackdaw_terminal::secrets;
@@ -47,13 +49,17 @@ struct Resource {
     /// Change the dynamic configs of all brokers
     #[arg(long)]
     all_brokers: bool,
+    /// Change the log levels of the broker or controller with this node.id, until its restart
+    #[arg(long, value_name = "NODE")]
+    broker_logger: Option<i32>,
 }
 
 impl Resource {
     fn kind_and_name(&self) -> (i8, String) {
-        match (&self.topic, &self.group) {
-            (Some(topic), _) => (RESOURCE_TOPIC, topic.clone()),
-            (_, Some(group)) => (RESOURCE_GROUP, group.clone()),
+        match (&self.topic, &self.group, self.broker_logger) {
+            (Some(topic), ..) => (RESOURCE_TOPIC, topic.clone()),
+            (.., Some(node)) => (RESOURCE_BROKER_LOGGER, node.to_string()),
+            (_, Some(group), _) => (RESOURCE_GROUP, group.clone()),
             _ => (RESOURCE_BROKER, self.broker.map(|node| node.to_string()).unwrap_or_default()),
         }
     }
