@@ -1,6 +1,6 @@
 //! Authentication on this broker's listeners.
 //!
-//! - [`login`]: the SASL state of one connection; a pure state machine, driven by `api/sasl_handshake.rs`,
+//! - [`login`]: the SASL state of one connection; a state machine, driven by `api/sasl_handshake.rs`,
 //!   `api/sasl_authenticate.rs` and, for old clients, by `server/connection.rs`.
 //! - [`scram_users`]: credentials in the metadata; [`tokens`]: delegation tokens; `scram_credentials`: the lookup in
 //!   both.
@@ -36,17 +36,19 @@ use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::config::sasl::{Accepted, TokenRules};
+use jackdaw_broker_core::config::sasl::{Accepted, TokenRules, kerberos};
 use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::Mechanism;
+use jackdaw_security::sasl::kerberos::{GSSAPI, Service};
 use jackdaw_security::sasl::plain::Passwords;
 use jackdaw_security::sasl::scram::users::ScramUser;
 use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
 use crate::authorizer::Authorizer;
+use crate::spawn;
 use bootstrap::BootstrapUsers;
 pub(crate) use bootstrap::MetadataState;
 use keys::KeySet;
@@ -87,6 +89,7 @@ pub struct Authentication {
 /// What one listener accepts.
 pub struct Door {
     ways: Vec<Way>,
+    kerberos: Option<Arc<Service>>,
 }
 
 /// One mechanism of a listener.
@@ -118,9 +121,11 @@ impl Authentication {
             };
             Way { passwords: Passwords::new(&accepted.users), accepted: accepted.clone(), keys }
         };
-        let doors = config.sasl.listeners.iter();
-        let doors =
-            doors.map(|(name, ways)| (name.clone(), Arc::new(Door { ways: ways.iter().map(&mut way).collect() })));
+        let doors = config.sasl.listeners.iter().map(|(name, ways)| {
+            // Loading the configuration has reported any error.
+            let kerberos = kerberos::service(&config.values, name).unwrap_or_default().map(Arc::new);
+            (name.clone(), Arc::new(Door { ways: ways.iter().map(&mut way).collect(), kerberos }))
+        });
         let doors = doors.collect();
         let mut first = Access::default();
         for record in scram_users::first(&Access::default(), &config.sasl.first_users) {
@@ -151,6 +156,12 @@ impl Authentication {
     /// The login of a connection that comes to the listener of that name; none where it does not speak SASL.
     pub fn login(&self, listener: &str) -> Option<Login> {
         self.doors.get(listener).map(|door| Login::new(door.clone()))
+    }
+
+    /// Checks the library and the keytab of a listener with GSSAPI.
+    pub(crate) fn check_kerberos(&self, listener: &str) -> Result<(), String> {
+        let Some(service) = self.doors.get(listener).and_then(|door| door.kerberos.as_ref()) else { return Ok(()) };
+        spawn::in_place(|| jackdaw_kerberos::server::check(&service.keytab))
     }
 
     fn metadata_state(&self) -> MetadataState {
@@ -211,7 +222,20 @@ impl Door {
         self.ways.iter().position(|way| way.accepted.mechanism.name() == mechanism)
     }
 
-    /// The mechanisms of this listener, for clients.
+    /// The names of all mechanisms of this listener.
+    fn names(&self) -> impl Iterator<Item = &'static str> + '_ {
+        self.kerberos.iter().map(|_| GSSAPI).chain(self.mechanisms().map(Mechanism::name))
+    }
+
+    /// `connections.max.reauth.ms` of a mechanism.
+    fn session_ms(&self, mechanism: &str) -> Option<u64> {
+        match mechanism {
+            GSSAPI => self.kerberos.as_ref()?.session_ms,
+            other => self.ways[self.way(other)?].accepted.session_ms,
+        }
+    }
+
+    /// The mechanisms of this listener, except for GSSAPI.
     pub fn mechanisms(&self) -> impl Iterator<Item = Mechanism> + '_ {
         self.ways.iter().map(|way| way.accepted.mechanism)
     }

@@ -331,7 +331,7 @@ impl Door {
         let (stream, session) = self.dial().await?;
         let link = Arc::new(Link::start(stream, self.address(), &self.config));
         if let (Some(login), Some(session)) = (&self.config.login, session) {
-            tokio::spawn(authentication::renew(Arc::downgrade(&link), login.clone(), session));
+            tokio::spawn(authentication::renew(Arc::downgrade(&link), self.host.clone(), login.clone(), session));
         }
         Ok(link)
     }
@@ -341,7 +341,8 @@ impl Door {
         let mut stream = self.dial_alone().await?;
         let Some(login) = &self.config.login else { return Ok((stream, None)) };
         let (address, after) = (self.address(), self.config.connect_timeout);
-        match tokio::time::timeout(after, authentication::first(&mut stream, login, &self.config.client_id)).await {
+        let authenticated = authentication::first(&mut stream, &self.host, login, &self.config.client_id);
+        match tokio::time::timeout(after, authenticated).await {
             Ok(Ok(session)) => Ok((stream, session)),
             Ok(Err(reason)) => Err(PeerError::NoEntry { address, reason }),
             Err(_) => Err(PeerError::TimedOut { address, after }),

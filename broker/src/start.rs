@@ -132,6 +132,18 @@ struct EarlyParts {
     tls: Arc<Tls>,
 }
 
+/// Fails startup if a listener with GSSAPI could not verify any ticket.
+fn check_kerberos(config: &Config, authentication: &Authentication) -> Result<(), ListenError> {
+    config.listeners.iter().chain(&config.controller_listeners).try_for_each(|listener| {
+        authentication.check_kerberos(&listener.name).map_err(|reason| ListenError::Other {
+            name: listener.name.to_string(),
+            host: listener.host.clone(),
+            port: listener.port,
+            source: std::io::Error::other(format!("GSSAPI: {reason}")),
+        })
+    })
+}
+
 impl Broker {
     /// Opens the log directories, binds the listeners and serves. Must run on a multi-thread tokio runtime.
     pub async fn start(config: Config) -> Result<Running, StartError> {
@@ -149,6 +161,7 @@ impl Broker {
         let clock = Arc::new(Clock::new());
         let authentication = Arc::new(Authentication::new(&config, clock.clone()));
         authentication.set_metadata_state(MetadataState::Missing);
+        check_kerberos(&config, &authentication)?;
         for message in config.ignored_classes() {
             tracing::error!("{message}");
         }

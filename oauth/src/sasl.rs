@@ -10,6 +10,7 @@ use bytes::{Bytes, BytesMut};
 use jackdaw_protocol::login::{self, Ask, LoginError, Step};
 use jackdaw_security::client::Login;
 use jackdaw_security::sasl::client::{Credentials, Next};
+use jackdaw_security::sasl::kerberos::{self, GSSAPI};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::tokens;
@@ -23,7 +24,7 @@ type ReadFile = fn(&str) -> Result<Vec<u8>, String>;
 /// Why an authentication failed.
 #[derive(Debug, thiserror::Error)]
 pub enum SaslError {
-    /// No token is available.
+    /// No token or ticket is available.
     #[error("{0}")]
     Credentials(String),
     /// The server rejected the client, or its response is invalid.
@@ -74,16 +75,40 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Transport for NewConnection<'_, S
     }
 }
 
-/// Authenticates, and returns the delay before the re-authentication; none if the session does not expire.
+/// Authenticates to `host`, and returns the delay before the re-authentication; none if the session does not expire.
 pub async fn authenticate(
     transport: &mut impl Transport,
+    host: &str,
     login: &Login,
     read: ReadFile,
 ) -> Result<Option<Duration>, SaslError> {
+    if let Login::ClientCredentials(endpoint) = login
+        && let Some(client) = endpoint.kerberos()
+    {
+        return Box::pin(with_kerberos(transport, host, client)).await;
+    }
     let credentials = credentials(login, read).await.map_err(SaslError::Credentials)?;
-    let result = exchange(transport, &credentials).await;
+    let (mechanism, (mut state, first)) = (credentials.mechanism(), credentials.begin());
+    let respond: Respond = Box::new(move |message| state.take(message).map(Next::message));
+    // The server chooses SCRAM's iterations, which can take a second.
+    let may_block = mechanism.hash().is_some();
+    let result = exchange(transport, Begun { mechanism: mechanism.name(), first, respond, may_block }).await;
     if let (Err(_), Login::ClientCredentials(endpoint)) = (&result, login) {
         tokens::discard(endpoint);
+    }
+    result
+}
+
+async fn with_kerberos(
+    transport: &mut impl Transport,
+    host: &str,
+    client: &kerberos::Client,
+) -> Result<Option<Duration>, SaslError> {
+    let (mut state, first) = jackdaw_kerberos::client::begin(client, host).await.map_err(SaslError::Credentials)?;
+    let respond: Respond = Box::new(move |message| state.step(message));
+    let result = exchange(transport, Begun { mechanism: GSSAPI, first, respond, may_block: true }).await;
+    if matches!(result, Err(SaslError::Exchange(LoginError::Refused { .. }))) {
+        jackdaw_kerberos::client::note_rejection(client).await;
     }
     result
 }
@@ -100,20 +125,29 @@ async fn credentials(login: &Login, read: ReadFile) -> Result<Credentials, Strin
     }
 }
 
-async fn exchange(transport: &mut impl Transport, credentials: &Credentials) -> Result<Option<Duration>, SaslError> {
-    let (mut mechanism, first) = credentials.begin();
-    let is_scram = credentials.mechanism().hash().is_some();
-    let (mut login, mut request) = login::Login::begin(credentials.mechanism().name(), first)?;
+/// Takes the server's message, and returns the client's next one, if any.
+type Respond = Box<dyn FnMut(&[u8]) -> Result<Option<Vec<u8>>, String> + Send>;
+
+/// The client's side of a mechanism, with its first message.
+struct Begun {
+    mechanism: &'static str,
+    first: Vec<u8>,
+    respond: Respond,
+    may_block: bool,
+}
+
+async fn exchange(transport: &mut impl Transport, begun: Begun) -> Result<Option<Duration>, SaslError> {
+    let Begun { mechanism, first, mut respond, may_block } = begun;
+    let (mut login, mut request) = login::Login::begin(mechanism, first)?;
     loop {
         let response = transport.send(request).await?;
         let advance = move || {
-            let step = login.take(response, |message| mechanism.take(message).map(Next::message));
-            (step, login, mechanism)
+            let step = login.take(response, &mut respond);
+            (step, login, respond)
         };
-        // The server chooses SCRAM's iterations, which can take a second.
         let step;
-        (step, login, mechanism) =
-            if is_scram { tokio::task::spawn_blocking(advance).await.map_err(io::Error::other)? } else { advance() };
+        (step, login, respond) =
+            if may_block { tokio::task::spawn_blocking(advance).await.map_err(io::Error::other)? } else { advance() };
         match step? {
             Step::Ask(next) => request = next,
             Step::Done(lifetime_ms) => {

@@ -6,6 +6,7 @@ use crate::sasl::Mechanism;
 use crate::sasl::client::Credentials;
 use crate::sasl::client_credentials::TokenEndpoint;
 use crate::sasl::jaas::{self, Entry};
+use crate::sasl::kerberos::{self, GSSAPI};
 use crate::sasl::oauth::redacted_url;
 use crate::tls::{Dialer, Settings, TlsError};
 
@@ -30,7 +31,7 @@ pub enum Login {
     With(Credentials),
     /// The token that stands in this file when a connection is made.
     TokenFile(String),
-    /// A token from an OAuth server.
+    /// A token from an OAuth server, or a ticket from a Kerberos KDC.
     ClientCredentials(TokenEndpoint),
 }
 
@@ -92,13 +93,15 @@ fn unusable(name: &'static str, value: &str, reason: &str) -> NoEntrance {
 }
 
 fn login(properties: &Properties) -> Result<Login, NoEntrance> {
-    // What Kafka's clients take where nothing is said.
-    let name = given(properties, MECHANISM).unwrap_or("GSSAPI");
+    if let Some(client) = kerberos_client(properties)? {
+        return Ok(Login::ClientCredentials(TokenEndpoint::of_kerberos(client)));
+    }
+    let name = given(properties, MECHANISM).unwrap_or_default();
     let mechanism = Mechanism::from_name(name).ok_or_else(|| {
         unusable(
             MECHANISM,
             name,
-            "the mechanism is not supported; set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
+            "the mechanism is not supported; set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI",
         )
     })?;
     if mechanism == Mechanism::OAuthBearer {
@@ -118,14 +121,36 @@ fn login(properties: &Properties) -> Result<Login, NoEntrance> {
     credentials.map(Login::With).ok_or_else(|| nobody("has no username or no password".to_owned()))
 }
 
+/// The login modules of `sasl.jaas.config`, if it is set.
+fn modules(properties: &Properties) -> Result<Vec<Entry>, NoEntrance> {
+    let entries = given(properties, JAAS).map_or(Ok(Vec::new()), jaas::parse);
+    entries.map_err(|why| unusable(JAAS, "(hidden)", &format!("it cannot be parsed, because {why}")))
+}
+
+/// The Kerberos settings, if the properties use SASL with GSSAPI, which is the default mechanism.
+#[doc(hidden)]
+pub fn kerberos_client(properties: &Properties) -> Result<Option<kerberos::Client>, NoEntrance> {
+    let has_sasl = given(properties, PROTOCOL).is_some_and(|name| name.to_ascii_uppercase().starts_with("SASL_"));
+    let mechanism = given(properties, MECHANISM);
+    if !has_sasl || mechanism.is_some_and(|name| name != GSSAPI) {
+        return Ok(None);
+    }
+    let modules = modules(properties)?;
+    let client = match modules.iter().find(|entry| entry.is_module(kerberos::LOGIN_MODULE)) {
+        None if !modules.is_empty() => Err(format!("{JAAS} has no {}", kerberos::LOGIN_MODULE)),
+        module => kerberos::Client::new(|name| given(properties, name), module),
+    };
+    let others = "; without Kerberos, set sasl.mechanism to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER";
+    client.map(Some).map_err(|reason| unusable(MECHANISM, GSSAPI, &(reason + mechanism.map_or(others, |_| ""))))
+}
+
 fn bearer_login(properties: &Properties) -> Result<Login, NoEntrance> {
     let url = given(properties, TOKEN_URL).unwrap_or_default();
     if let Some(path) = file_of(url) {
         return Ok(Login::TokenFile(path.to_owned()));
     }
-    let entries = given(properties, JAAS).map(jaas::parse).transpose();
-    let entries = entries.map_err(|why| unusable(JAAS, "(hidden)", &format!("it cannot be parsed, because {why}")))?;
-    let endpoint = TokenEndpoint::new(url, |name| given(properties, name), entries.iter().flatten().next());
+    let modules = modules(properties)?;
+    let endpoint = TokenEndpoint::new(url, |name| given(properties, name), modules.first());
     endpoint.map(Login::ClientCredentials).map_err(|reason| unusable(TOKEN_URL, &redacted_url(url), &reason))
 }
 

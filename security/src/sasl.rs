@@ -10,6 +10,8 @@ pub mod client;
 pub mod client_credentials;
 pub mod jaas;
 pub mod jwt;
+#[doc(hidden)]
+pub mod kerberos;
 pub mod oauth;
 pub mod plain;
 pub mod scram;
@@ -27,7 +29,7 @@ pub enum Mechanism {
 }
 
 impl Mechanism {
-    /// All that are served.
+    /// All that are served, except for GSSAPI, which has its own types.
     pub const ALL: &[Mechanism] =
         &[Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512, Mechanism::OAuthBearer];
 

@@ -37,7 +37,7 @@ pub mod reload;
 #[doc(hidden)]
 pub mod requested_keys;
 mod revocation;
-mod rules;
+pub(crate) mod rules;
 mod selection;
 pub mod settings;
 mod signatures;

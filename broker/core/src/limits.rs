@@ -161,8 +161,8 @@ pub const FRAME_PAUSE: Duration = Duration::from_secs(60);
 /// So long a client may take for the handshake of TLS and to log in, where it has to.
 pub const LOGIN: Duration = Duration::from_secs(10);
 
-/// The longest request before a login, unless `sasl.server.max.receive.size` is set: with its length in front it fills 32 KiB. No
-/// mechanism that is served needs more.
+/// The longest request before a login, unless `sasl.server.max.receive.size` is set: with its length in front it fills 32 KiB.
+/// Only GSSAPI needs more, and raises the default.
 pub const LOGIN_BYTES: usize = 32 * 1024 - 4;
 
 /// What a login over TLS may take beside its longest request: the other requests, and what encryption adds.

@@ -28,6 +28,9 @@ const NO_NODE: i32 = -1;
 
 impl Handler for ApiVersionsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ApiVersionsResponse> {
+        if ctx.connection.login.as_ref().is_some_and(|login| login.interrupt()) {
+            return Reply::Now(ApiVersionsResponse::default().with_error_code(ResponseError::IllegalSaslState.code()));
+        }
         if ctx.api_version >= FEATURES_SINCE
             && !(is_software_name(&self.client_software_name) && is_software_name(&self.client_software_version))
         {

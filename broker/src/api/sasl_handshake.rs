@@ -22,7 +22,7 @@ pub(crate) fn answer(
     now_ms: u64,
 ) -> SaslHandshakeResponse {
     let begun = login.map_or(Err(NotBegun::State), |login| login.begin(&request.mechanism, version == 0, now_ms));
-    let mechanisms = || login.into_iter().flat_map(Login::mechanisms).map(|it| StrBytes::from_static_str(it.name()));
+    let mechanisms = || login.into_iter().flat_map(Login::mechanism_names).map(StrBytes::from_static_str);
     let response = SaslHandshakeResponse::default();
     match begun {
         Ok(()) => response.with_mechanisms(mechanisms().collect()),

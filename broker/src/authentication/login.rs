@@ -3,13 +3,18 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use jackdaw_broker_core::config::sasl::TokenRules;
+use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::access::Access;
+use jackdaw_kerberos::server as kerberos;
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::jwt::{self, Invalid};
+use jackdaw_security::sasl::kerberos::GSSAPI;
 use jackdaw_security::sasl::scram::server::{Challenged, Hello};
 use jackdaw_security::sasl::scram::{Hash, fresh_nonce};
 use jackdaw_security::sasl::{Mechanism, Refusal, oauth};
+use jackdaw_security::text::escape;
 use parking_lot::Mutex;
 
 use super::confirm::NO_METADATA;
@@ -19,6 +24,10 @@ use crate::authorizer::shown;
 
 /// A re-authentication that follows another one sooner is rejected: it could only keep the broker busy.
 const MIN_PAUSE_MS: u64 = 1000;
+/// The first byte of a GSS-API exchange (RFC 2743, 3.1). No API key begins with it.
+const GSS_TAG: u8 = 0x60;
+/// The characters of a Kerberos error that are logged. It may repeat names from an unverified ticket.
+const KERBEROS_ERROR_CHARACTERS: usize = 500;
 
 /// Who a connection belongs to, and how that was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,7 +90,7 @@ struct Progress {
     /// Tokens come without a request around them.
     is_raw: bool,
     /// The mechanism of the first authentication, and the earliest time of the next one.
-    before: Option<(Mechanism, u64)>,
+    before: Option<(&'static str, u64)>,
     /// The name that the client gave, escaped for the log.
     user: Option<String>,
     barred: Option<Barred>,
@@ -94,6 +103,12 @@ enum State {
     Idle,
     /// The mechanism is agreed on.
     Begun(usize),
+    /// GSSAPI is agreed on. The next token has the ticket, and goes to [`Login::verify_ticket`] first.
+    AwaitsTicket,
+    /// The result of that verification.
+    Verified(Result<kerberos::Step, String>),
+    /// The ticket is valid, and the security layer is being negotiated.
+    Negotiating(kerberos::Exchange),
     /// The client has to prove what it claims.
     Challenged(Challenged, Claim),
     /// The client was told why its token is not taken, and has to take note.
@@ -113,7 +128,12 @@ impl Login {
         Login { door, open_until_ms: AtomicU64::new(0), by_token: AtomicBool::new(false), progress: Mutex::default() }
     }
 
-    /// What may be asked for.
+    /// The names of the enabled mechanisms.
+    pub(crate) fn mechanism_names(&self) -> impl Iterator<Item = &'static str> + '_ {
+        self.door.names()
+    }
+
+    /// The enabled mechanisms, except for GSSAPI.
     pub fn mechanisms(&self) -> impl Iterator<Item = Mechanism> + '_ {
         self.door.mechanisms()
     }
@@ -134,13 +154,49 @@ impl Login {
     }
 
     /// The mechanism in use, once the client has sent its first message.
-    pub(crate) fn mechanism(&self) -> Option<Mechanism> {
+    pub(crate) fn mechanism(&self) -> Option<&'static str> {
         self.progress.lock().before.map(|(mechanism, _)| mechanism)
     }
 
     /// Whether the next frame is a token without a request around it.
     pub fn expects_raw_token(&self) -> bool {
         !self.has_been_open() && self.progress.lock().is_raw
+    }
+
+    /// Whether this frame is a token without a request around it. Clients of Kafka 0.9 begin GSSAPI so, without a handshake.
+    pub(crate) fn detect_raw_token(&self, frame: &[u8]) -> bool {
+        if self.door.kerberos.is_some() && frame.first() == Some(&GSS_TAG) {
+            let mut progress = self.progress.lock();
+            if matches!(progress.state, State::Idle) && progress.before.is_none() {
+                progress.state = State::AwaitsTicket;
+                progress.is_raw = true;
+            }
+        }
+        self.expects_raw_token()
+    }
+
+    /// Whether the next token has a Kerberos ticket.
+    pub(crate) fn awaits_ticket(&self) -> bool {
+        matches!(self.progress.lock().state, State::AwaitsTicket)
+    }
+
+    /// Verifies that token on another thread, because it needs the keytab and the replay cache. [`Login::take`] uses the result.
+    pub(crate) async fn verify_ticket(&self, token: Bytes) {
+        let Some(service) = self.door.kerberos.clone() else { return };
+        let result = tokio::time::timeout(limits::LOGIN, kerberos::accept(service, token)).await;
+        let timed_out =
+            |_| Err("the verification timed out: check the disks of the keytab and the replay cache".to_owned());
+        self.progress.lock().state = State::Verified(result.unwrap_or_else(timed_out));
+    }
+
+    /// Fails an authentication that ApiVersions has interrupted. Returns whether one was in progress.
+    pub(crate) fn interrupt(&self) -> bool {
+        let mut progress = self.progress.lock();
+        let is_in_progress = !matches!(progress.state, State::Idle);
+        if is_in_progress {
+            Login::bar(&mut progress, "unexpected ApiVersions", "received ApiVersions after SaslHandshake");
+        }
+        is_in_progress
     }
 
     /// Why the connection has to be closed, if it has to.
@@ -169,7 +225,7 @@ impl Login {
         {
             return Err(NotBegun::State);
         }
-        let Some(way) = self.door.way(mechanism) else {
+        if self.door.names().all(|name| name != mechanism) {
             let shown: String = mechanism.chars().take(40).collect();
             Login::bar(
                 &mut progress,
@@ -177,13 +233,13 @@ impl Login {
                 format!("the client requested {shown:?}: see sasl.enabled.mechanisms"),
             );
             return Err(NotBegun::Mechanism);
-        };
+        }
         progress.is_raw = is_raw;
         progress.state = match progress.before {
-            Some((before, _)) if before != self.door.ways[way].accepted.mechanism => State::OtherMechanism(format!(
+            Some((before, _)) if before != mechanism => State::OtherMechanism(format!(
                 "SASL mechanism '{mechanism}' requested by client is not supported for re-authentication of mechanism '{before}'"
             )),
-            _ => State::Begun(way),
+            _ => self.door.way(mechanism).map_or(State::AwaitsTicket, State::Begun),
         };
         Ok(())
     }
@@ -203,10 +259,16 @@ impl Login {
             State::Told(refusal) => Err(refusal),
             State::Begun(way) => {
                 let mechanism = self.door.ways[way].accepted.mechanism;
-                progress.before.get_or_insert((mechanism, 0));
+                progress.before.get_or_insert((mechanism.name(), 0));
                 progress.user = claimed_user(mechanism, token);
                 self.door.ways[way].first(token, authentication, access)
             }
+            State::AwaitsTicket => Err(Refusal::silent("the Kerberos ticket was not verified")),
+            State::Verified(result) => {
+                progress.before.get_or_insert((GSSAPI, 0));
+                kerberos_step(result)
+            }
+            State::Negotiating(exchange) => kerberos_step(exchange.step(token)),
             State::Challenged(challenged, claim) => challenged.finish(token).map(|answer| Step::Done(claim, answer)),
         };
         match step {
@@ -237,11 +299,11 @@ impl Login {
         };
         Login::bar(progress, "authentication failed", why);
         let (again, mechanism) = match progress.before {
-            Some((mechanism, _)) => (self.has_been_open(), mechanism.name()),
+            Some((mechanism, _)) => (self.has_been_open(), mechanism),
             None => (false, "none"),
         };
         let during = if again { "re-authentication" } else { "authentication" };
-        let is_scram = progress.before.is_some_and(|(mechanism, _)| mechanism.hash().is_some());
+        let is_scram = Mechanism::from_name(mechanism).and_then(Mechanism::hash).is_some();
         let hint = if is_scram && authentication.started_empty.load(Ordering::Relaxed) { NO_METADATA } else { "" };
         let usual = || {
             format!(
@@ -256,8 +318,7 @@ impl Login {
         let clock = &authentication.clock;
         let now_ms = authentication.monotonic_ms();
         let mechanism = progress.before.map(|(mechanism, _)| mechanism);
-        let own = mechanism.and_then(|mechanism| self.door.way(mechanism.name()));
-        let session_ms = own.and_then(|way| self.door.ways[way].accepted.session_ms);
+        let session_ms = mechanism.and_then(|mechanism| self.door.session_ms(mechanism));
         let until_expiry = claim.until_ms.map(|until| u64::try_from(until - clock.now_ms()).unwrap_or(0));
         let session_ms = [session_ms, until_expiry].into_iter().flatten().min();
         // As in Kafka, the first re-authentication may come at once: the first token may have been about to expire.
@@ -267,6 +328,19 @@ impl Login {
         authentication.logins.inc();
         self.open_until_ms.store(session_ms.map_or(u64::MAX, |ms| (now_ms + ms).max(1)), Ordering::Relaxed);
         i64::try_from(session_ms.unwrap_or(0)).unwrap_or(i64::MAX)
+    }
+}
+
+fn kerberos_step(result: Result<kerberos::Step, String>) -> Result<Step, Refusal> {
+    match result {
+        Ok(kerberos::Step::Challenge(exchange, token)) => Ok(Step::Goes(State::Negotiating(exchange), token)),
+        Ok(kerberos::Step::Authenticated(principal)) => {
+            Ok(Step::Done(Claim { principal, by_token: false, until_ms: None }, Vec::new()))
+        }
+        Err(error) => {
+            let error: String = error.chars().take(KERBEROS_ERROR_CHARACTERS).collect();
+            Err(Refusal::silent(format!("Kerberos: {}", escape(&error))))
+        }
     }
 }
 

@@ -13,7 +13,9 @@ use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResourc
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use jackdaw_protocol::messages::{DescribeConfigsRequest, ResponseError};
 use jackdaw_security::acl::Operation;
+use jackdaw_security::client::kerberos_client;
 use jackdaw_security::sasl::allowed_urls::{self, ALLOWED_URLS};
+use jackdaw_security::sasl::kerberos::ALLOWED_KEYTABS;
 use jackdaw_security::tls::requested_keys;
 use tokio::sync::Semaphore;
 use uuid::Uuid;
@@ -91,11 +93,16 @@ pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Res
     Discovery::default().read(broker, &source, name, mirror).await
 }
 
-/// Checks the cost of keys, and the token URL. Only requests are checked, so a stored mirror continues on every node.
+/// Checks the cost of keys, the keytab and the token URL. Only requests are checked, so a stored mirror continues on every node.
 fn check_properties(broker: &Broker, name: &str, mirror: &Mirror) -> Result<(), String> {
     let (image, config) = (broker.topics.image(), broker.config());
     let stored = image.mirrors.get(name).map(|stored| &stored.properties.0);
     requested_keys::check(&mirror.properties.0, stored).map_err(|error| error.to_string())?;
+    if stored != Some(&mirror.properties.0)
+        && let Some(client) = kerberos_client(&mirror.properties.0).map_err(|error| error.to_string())?
+    {
+        client.check_for_mirror(config.get(ALLOWED_KEYTABS).unwrap_or_default())?;
+    }
     allowed_urls::check(&mirror.properties.0, stored, config.get(ALLOWED_URLS).unwrap_or_default())
 }
 

@@ -21,7 +21,7 @@ const MIN_INTERVAL: Duration = Duration::from_millis(1100);
 /// A connection that is in use. Apache Kafka closes it if another request arrives within the SASL exchange.
 struct InUse<'a> {
     link: &'a Link,
-    /// Taken by the first request, so that other calls do not wait for an OAuth server.
+    /// Taken by the first request, so that other calls do not wait for an OAuth server or a KDC.
     exclusive: Option<Exclusive<'a>>,
 }
 
@@ -37,31 +37,37 @@ impl Transport for InUse<'_> {
 }
 
 /// Authenticates, and returns the delay before the re-authentication; none if the session does not expire.
-async fn authenticate(transport: &mut impl Transport, login: &NodeLogin) -> Result<Option<Duration>, String> {
+async fn authenticate(
+    transport: &mut impl Transport,
+    host: &str,
+    login: &NodeLogin,
+) -> Result<Option<Duration>, String> {
     let login = match login {
         NodeLogin::ClientCredentials(endpoint) => Login::ClientCredentials(endpoint.clone()),
         local => Login::With(local.credentials()?),
     };
-    let delay = sasl::authenticate(transport, &login, read_named_file).await.map_err(|error| error.to_string())?;
+    let delay =
+        sasl::authenticate(transport, host, &login, read_named_file).await.map_err(|error| error.to_string())?;
     Ok(delay.map(|delay| delay.max(MIN_INTERVAL)))
 }
 
 /// Authenticates a new connection, and returns the delay for [`renew`].
 pub(crate) async fn first<S: AsyncRead + AsyncWrite + Send + Unpin>(
     stream: &mut S,
+    host: &str,
     login: &NodeLogin,
     client_id: &str,
 ) -> Result<Option<Duration>, String> {
-    authenticate(&mut NewConnection::new(stream, client_id, limits::LOGIN_BYTES), login).await
+    authenticate(&mut NewConnection::new(stream, client_id, limits::LOGIN_BYTES), host, login).await
 }
 
 /// Re-authenticates before each session expires, until the connection ends.
-pub(crate) async fn renew(link: Weak<Link>, login: NodeLogin, mut delay: Duration) {
+pub(crate) async fn renew(link: Weak<Link>, host: String, login: NodeLogin, mut delay: Duration) {
     loop {
         tokio::time::sleep(delay).await;
         let Some(link) = link.upgrade().filter(|link| link.is_open()) else { return };
         let mut in_use = InUse { link: &link, exclusive: None };
-        match authenticate(&mut in_use, &login).await {
+        match authenticate(&mut in_use, &host, &login).await {
             Ok(Some(next)) => delay = next,
             Ok(None) => return,
             Err(error) => {

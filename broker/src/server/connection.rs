@@ -16,6 +16,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use jackdaw_broker_core::clock::Stopwatch;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
+use jackdaw_security::sasl::kerberos::GSSAPI;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
@@ -24,7 +25,7 @@ use super::pre_auth;
 use super::pre_auth::Entry;
 use crate::api::produce::ProduceRun;
 use crate::api::{self, ConnectionInfo, Context, Served};
-use crate::authentication::{Barred, Login};
+use crate::authentication::Barred;
 use crate::authorizer;
 use crate::broker::{Broker, Serving};
 use crate::loggers::THROTTLING;
@@ -55,6 +56,9 @@ enum Closing {
     Barred(#[from] Barred),
     #[error("this broker has stopped applying metadata")]
     StaleMetadata,
+    /// Only suspends the connection. As an error, it costs other requests no check.
+    #[error("a Kerberos ticket awaits verification")]
+    Ticket(Bytes),
 }
 
 impl Closing {
@@ -91,7 +95,8 @@ struct Connection {
     /// Frames are left in `input` because there was no room to work on them.
     held_back: bool,
     run: ProduceRun,
-    /// The request after a run that waits for a disk. It is handled once that run is appended.
+    /// The request after a run that waits for a disk, or one with a Kerberos ticket. It is handled once that run is appended, or
+    /// the ticket verified.
     postponed: Option<Box<(&'static api::Row, Frame, InFlight)>>,
     answers: Answers,
     /// The memory of unread responses that the registry has counted.
@@ -160,7 +165,14 @@ impl Connection {
 
     async fn serve(&mut self) -> Closing {
         let closing = loop {
-            if let Err(closing) = self.work() {
+            let ticket = match self.work() {
+                Ok(()) => None,
+                Err(Closing::Ticket(token)) => Some(token),
+                Err(closing) => break closing,
+            };
+            if let Some(token) = ticket
+                && let Err(closing) = Box::pin(self.verify_ticket(token)).await
+            {
                 break closing;
             }
             if let Err(closing) = poll_fn(|cx| self.poll_progress(cx)).await {
@@ -285,7 +297,7 @@ impl Connection {
 
     /// Where every request begins. It ends in the response queue: see [`crate::metrics::requests`].
     fn take_frame(&mut self, bytes: Bytes) -> Result<(), Closing> {
-        if self.entry.is_some() && self.info.login.as_ref().is_some_and(Login::expects_raw_token) {
+        if self.entry.is_some() && self.info.login.as_ref().is_some_and(|login| login.detect_raw_token(&bytes)) {
             return self.take_raw_token(&bytes);
         }
         // Unlike an authorization error, this sends clients to other brokers.
@@ -312,6 +324,14 @@ impl Connection {
         }
         if let Some(login) = &self.info.login {
             pre_auth::check(login, row, self.broker.clock.coarse_ms())?;
+            if pre_auth::is_of_login(row)
+                && (row.min..=row.max).contains(&frame.api_version)
+                && let Some(token) = pre_auth::ticket_in(login, &frame)
+            {
+                let request = self.broker.requests.begin(position, size_of::<i32>() + frame.size, self.since_read);
+                self.postponed = Some(Box::new((row, frame, request)));
+                return Err(Closing::Ticket(token));
+            }
         }
         let request = self.broker.requests.begin(position, size_of::<i32>() + frame.size, self.since_read);
         if !(row.min..=row.max).contains(&frame.api_version) {
@@ -365,13 +385,28 @@ impl Connection {
         if pre_auth::is_of_login(row) { self.follow_login() } else { Ok(()) }
     }
 
-    /// A token that comes after SaslHandshake version 0.
+    /// Waits for the verification of a Kerberos ticket, which came in the postponed request or as a raw token.
+    async fn verify_ticket(&mut self, token: Bytes) -> Result<(), Closing> {
+        let info = self.info.clone();
+        let Some(login) = &info.login else { return Ok(()) };
+        login.verify_ticket(token.clone()).await;
+        if self.postponed.is_some() { Ok(()) } else { self.take_raw_token(&token) }
+    }
+
+    /// A token that comes after SaslHandshake version 0, or without a handshake.
     fn take_raw_token(&mut self, token: &Bytes) -> Result<(), Closing> {
         let Some(login) = &self.info.login else { return Ok(()) };
+        if login.awaits_ticket() {
+            return Err(Closing::Ticket(token.clone()));
+        }
         let image = self.broker.topics.image();
         // A refused client gets no answer: there is no form for one.
         if let Ok(answer) = login.take(token, &self.broker.authentication, &image.access, &self.info.authenticated) {
-            self.answers.place().token(&answer.token);
+            // GSSAPI ends with the client's token.
+            let is_over = login.has_been_open() && login.mechanism() == Some(GSSAPI);
+            if !is_over {
+                self.answers.place().token(&answer.token);
+            }
         }
         self.follow_login()
     }
@@ -387,7 +422,7 @@ impl Connection {
             identify(&self.vitals.activity, &self.info, &self.broker, None);
             if let Some(mechanism) = login.mechanism().filter(|_| self.broker.authorizer.is_some()) {
                 let info = &self.info;
-                authorizer::log_authenticated(info.principal(), info.peer.ip(), &info.listener, mechanism.name());
+                authorizer::log_authenticated(info.principal(), info.peer.ip(), &info.listener, mechanism);
             }
             self.stream.read_ahead();
             self.splitter = Splitter::new(self.broker.config().socket_request_max_bytes);
@@ -632,7 +667,7 @@ impl Connection {
         // Each try comes from another port: without it, equal lines are counted instead of written.
         let address = peer.ip();
         match closing {
-            Closing::ByPeer | Closing::Io(_) | Closing::StaleMetadata => {
+            Closing::ByPeer | Closing::Io(_) | Closing::StaleMetadata | Closing::Ticket(_) => {
                 tracing::debug!(%peer, %closing, "connection closed")
             }
             Closing::Refused(refused) => tracing::warn!(peer = %address, %refused, "connection refused"),

@@ -4,11 +4,13 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use jackdaw_broker_core::limits;
+use jackdaw_protocol::frame::Frame;
 use jackdaw_protocol::messages::{ApiVersionsRequest, Request, SaslAuthenticateRequest, SaslHandshakeRequest};
 use tokio::time::{Instant, Sleep};
 
-use crate::api::Row;
+use crate::api::{self, Row};
 use crate::authentication::{Barred, Login};
 
 /// A connection on which nobody has logged in yet.
@@ -48,14 +50,24 @@ pub(crate) async fn until(end: Option<Instant>, work: impl Future<Output = ()>) 
     }
 }
 
-/// Whether a request is a step of a login.
+/// Whether a request is allowed before authentication, and can advance or fail it.
 pub(crate) fn is_of_login(row: &Row) -> bool {
-    [SaslHandshakeRequest::KEY, SaslAuthenticateRequest::KEY].contains(&row.key)
+    [SaslHandshakeRequest::KEY, SaslAuthenticateRequest::KEY, ApiVersionsRequest::KEY].contains(&row.key)
+}
+
+/// The token of a request, if it needs [`Login::verify_ticket`] before it is handled.
+#[cold]
+pub(crate) fn ticket_in(login: &Login, frame: &Frame) -> Option<Bytes> {
+    if frame.api_key != SaslAuthenticateRequest::KEY || !login.awaits_ticket() {
+        return None;
+    }
+    // The handler reports an invalid request.
+    api::decode::<SaslAuthenticateRequest>(frame.api_version, frame.body.clone()).ok().map(|request| request.auth_bytes)
 }
 
 /// Lets a request in if somebody has logged in, and that still holds, or if a login needs it.
 pub(crate) fn check(login: &Login, row: &Row, coarse_ms: u64) -> Result<(), Barred> {
-    if login.is_open(coarse_ms) || is_of_login(row) || row.key == ApiVersionsRequest::KEY {
+    if login.is_open(coarse_ms) || is_of_login(row) {
         return Ok(());
     }
     Err(match login.has_been_open() {

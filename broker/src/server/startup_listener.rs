@@ -14,6 +14,7 @@ use jackdaw_security::Principal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Semaphore;
 
+use super::pre_auth;
 use crate::api::{self, Authenticated, Handler, sasl_authenticate, sasl_handshake};
 use crate::authentication::{Authentication, Barred, Login};
 use crate::authorizer::shown;
@@ -72,6 +73,9 @@ async fn answer_one((mut stream, principal): Admitted, peer: SocketAddr, listene
     let splitter = Splitter::new(early.longest_login.max(limits::LOGIN_BYTES));
     while let Some(request) = next_request(&mut stream, &mut input, splitter).await {
         if let Some(login) = login.as_ref().filter(|login| !login.has_been_open()) {
+            if let Some(token) = pre_auth::ticket_in(login, &request) {
+                login.verify_ticket(token).await;
+            }
             let Some(answer) = take_login(login, request, authentication, &who) else { return };
             let barred = login.barred();
             if let Some(barred) = &barred {

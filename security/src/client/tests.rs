@@ -36,7 +36,8 @@ fn what_cannot_be_used_is_told_with_what_to_write_and_without_a_secret() {
     let two = format!("{SCRAM} required username=a password=geheim; {SCRAM} required username=b password=geheim;");
     for (settings, words) in [
         (&[(PROTOCOL, "TLS")][..], "security.protocol=TLS: set it to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"),
-        (&[sasl], "sasl.mechanism=GSSAPI: the mechanism is not supported; set it to PLAIN"),
+        (&[sasl], "sasl.mechanism=GSSAPI: No serviceName defined in either JAAS or Kafka config"),
+        (&[sasl, ("sasl.mechanism", "NTLM")], "sasl.mechanism=NTLM: the mechanism is not supported; set it to PLAIN"),
         (
             &[sasl, plain],
             "sasl.jaas.config is not set: write sasl.jaas.config=org.apache.kafka.common.security.plain.Plain",

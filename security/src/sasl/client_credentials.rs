@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::Secret;
 use super::client::Credentials;
 use super::jaas::Entry;
+use super::kerberos;
 use crate::text;
 
 const CLIENT_ID: &str = "sasl.oauthbearer.client.credentials.client.id";
@@ -22,7 +23,8 @@ const MAX_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// The number of characters of an error response that are reported.
 const ERROR_CHARACTERS: usize = 300;
 
-/// An OAuth server's token endpoint, and this client's credentials for it.
+/// An OAuth server's token endpoint, and this client's credentials for it. With GSSAPI it stands for the KDC, and its
+/// URL is empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenEndpoint {
     url: Secret,
@@ -30,6 +32,7 @@ pub struct TokenEndpoint {
     form: String,
     tls: BTreeMap<String, Secret>,
     extensions: BTreeMap<String, Secret>,
+    kerberos: Option<Box<kerberos::Client>>,
 }
 
 impl TokenEndpoint {
@@ -66,7 +69,27 @@ impl TokenEndpoint {
             form: format!("grant_type=client_credentials{scope}"),
             tls,
             extensions: module.map(extensions).transpose()?.unwrap_or_default(),
+            kerberos: None,
         })
+    }
+
+    /// The endpoint of a client that gets Kerberos tickets instead of tokens.
+    #[doc(hidden)]
+    pub fn of_kerberos(client: kerberos::Client) -> TokenEndpoint {
+        TokenEndpoint {
+            url: Secret::default(),
+            authorization: Secret::default(),
+            form: String::new(),
+            tls: BTreeMap::new(),
+            extensions: BTreeMap::new(),
+            kerberos: Some(Box::new(client)),
+        }
+    }
+
+    /// The Kerberos settings, if the mechanism is GSSAPI.
+    #[doc(hidden)]
+    pub fn kerberos(&self) -> Option<&kerberos::Client> {
+        self.kerberos.as_deref()
     }
 
     /// What a client authenticates with, given a token of this endpoint.

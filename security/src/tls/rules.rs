@@ -19,17 +19,23 @@ enum Rule {
     /// The name as it is.
     Default,
     Rewrite {
-        whole: Box<Regex>,
-        pattern: Box<Regex>,
-        /// The name of each group, by its number.
-        groups: Vec<Option<String>>,
+        pattern: Pattern,
         replacement: String,
         case: Case,
     },
 }
 
+/// A regular expression in Java's syntax. The rules for Kerberos principals use it too.
+#[derive(Clone, Debug)]
+pub(crate) struct Pattern {
+    whole: Box<Regex>,
+    anywhere: Box<Regex>,
+    /// The name of each group, by its number.
+    groups: Vec<Option<String>>,
+}
+
 #[derive(Clone, Copy, Debug)]
-enum Case {
+pub(crate) enum Case {
     Kept,
     Lower,
     Upper,
@@ -104,11 +110,7 @@ fn rule(text: &str) -> Result<(Option<Rule>, &str), String> {
         Some(b'U') => (Case::Upper, &behind[1..]),
         _ => (Case::Kept, behind),
     };
-    let invalid = |reason: String| format!("the pattern {pattern:?} is invalid: {reason}");
-    let Translated { pattern, groups } = java_regex::translate(pattern).map_err(invalid)?;
-    let regex = |text: &str| Regex::new(text).map_err(|error| invalid(error.to_string()));
-    let (whole, pattern) = (Box::new(regex(&format!("^(?:{pattern})$"))?), Box::new(regex(&pattern)?));
-    Ok((Some(Rule::Rewrite { whole, pattern, groups, replacement: replacement.to_owned(), case }), behind))
+    Ok((Some(Rule::Rewrite { pattern: Pattern::new(pattern)?, replacement: replacement.to_owned(), case }), behind))
 }
 
 /// Splits at the first slash that has no backslash before it.
@@ -123,7 +125,7 @@ fn to_slash(text: &str) -> Option<(&str, &str)> {
 }
 
 /// Why a rule cannot be applied to a subject.
-struct Failed(&'static str);
+pub(crate) struct Failed(pub(crate) &'static str);
 
 /// As in Kafka. Copying the text would give all clients the same principal.
 const UNKNOWN_GROUP: Failed = Failed("the matching rule uses a ${NAME} that its pattern does not define");
@@ -132,37 +134,63 @@ const TOO_COMPLEX: Failed = Failed("a pattern exceeded the backtracking limit");
 impl Rule {
     /// None if the rule does not match.
     fn apply(&self, name: &str) -> Option<Result<String, Failed>> {
-        let Rule::Rewrite { whole, pattern, groups, replacement, case } = self else {
+        let Rule::Rewrite { pattern, replacement, case } = self else {
             return Some(Ok(name.to_owned()));
         };
-        match whole.is_match(name) {
-            Ok(true) => {}
-            Ok(false) => return None,
-            Err(_) => return Some(Err(TOO_COMPLEX)),
+        match pattern.matches(name) {
+            Ok(true) => Some(pattern.replace(name, replacement, usize::MAX).map(|name| case.apply(name))),
+            Ok(false) => None,
+            Err(failed) => Some(Err(failed)),
         }
-        Some(replace_all(pattern, groups, name, replacement).map(|made| match case {
-            Case::Kept => made,
-            Case::Lower => made.to_lowercase(),
-            Case::Upper => made.to_uppercase(),
-        }))
     }
 }
 
-/// As Java's `replaceAll`: a pattern that matches the empty string matches once more at the end.
-fn replace_all(pattern: &Regex, groups: &[Option<String>], name: &str, replacement: &str) -> Result<String, Failed> {
-    let (mut made, mut at, mut copied) = (String::new(), 0, 0);
-    while let Some(found) = pattern.captures_from_pos(name, at).map_err(|_| TOO_COMPLEX)? {
-        let Some(all) = found.get(0) else { break };
-        made.push_str(&name[copied..all.start()]);
-        expand(groups, &found, replacement, &mut made)?;
-        copied = all.end();
-        at = match name[all.end()..].chars().next() {
-            _ if !all.as_str().is_empty() => all.end(),
-            Some(next) => all.end() + next.len_utf8(),
-            None => break,
-        };
+impl Case {
+    pub(crate) fn apply(self, name: String) -> String {
+        match self {
+            Case::Kept => name,
+            Case::Lower => name.to_lowercase(),
+            Case::Upper => name.to_uppercase(),
+        }
     }
-    Ok(made + &name[copied..])
+}
+
+impl Pattern {
+    pub(crate) fn new(java: &str) -> Result<Pattern, String> {
+        let invalid = |reason: String| format!("the pattern {java:?} is invalid: {reason}");
+        let Translated { pattern, groups } = java_regex::translate(java).map_err(invalid)?;
+        let regex = |text: &str| Regex::new(text).map(Box::new).map_err(|error| invalid(error.to_string()));
+        Ok(Pattern { whole: regex(&format!("^(?:{pattern})$"))?, anywhere: regex(&pattern)?, groups })
+    }
+
+    /// Whether it matches all of the name.
+    pub(crate) fn matches(&self, name: &str) -> Result<bool, Failed> {
+        self.whole.is_match(name).map_err(|_| TOO_COMPLEX)
+    }
+
+    /// Whether each `$` of a replacement is escaped, or is followed by a name or by the number of a group.
+    pub(crate) fn has_groups_of(&self, replacement: &str) -> bool {
+        let is_group = |c: char| c == '{' || c.to_digit(10).is_some_and(|n| self.anywhere.captures_len() > n as usize);
+        replacement.replace(r"\\", "_").replace(r"\$", "_").split('$').skip(1).all(|rest| rest.starts_with(is_group))
+    }
+
+    /// Replaces up to `limit` matches. As in Java, a pattern that matches the empty string matches once more at the end.
+    pub(crate) fn replace(&self, name: &str, replacement: &str, limit: usize) -> Result<String, Failed> {
+        let (mut made, mut at, mut copied) = (String::new(), 0, 0);
+        for _ in 0..limit {
+            let Some(found) = self.anywhere.captures_from_pos(name, at).map_err(|_| TOO_COMPLEX)? else { break };
+            let Some(all) = found.get(0) else { break };
+            made.push_str(&name[copied..all.start()]);
+            expand(&self.groups, &found, replacement, &mut made)?;
+            copied = all.end();
+            at = match name[all.end()..].chars().next() {
+                _ if !all.as_str().is_empty() => all.end(),
+                Some(next) => all.end() + next.len_utf8(),
+                None => break,
+            };
+        }
+        Ok(made + &name[copied..])
+    }
 }
 
 /// `$1` is the first group, as many digits as there are groups for; `${name}` is a named group; `\` takes the next

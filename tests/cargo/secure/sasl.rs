@@ -109,6 +109,17 @@ fn only_who_logs_in_is_served() {
     assert!(serves(&mut client));
 }
 
+#[test]
+fn api_versions_after_the_handshake_fails_the_authentication() {
+    let broker = start(&[]);
+    let mut client = connect(&broker);
+    assert_eq!(client.call(1, &SaslHandshakeRequest::default().with_mechanism(text("PLAIN"))).error_code, 0);
+    assert_eq!(client.call(3, &software()).error_code, 34);
+    assert!(client.try_recv_frame().is_none());
+    let mut client = enter(&broker, &password(Mechanism::Plain, "alice", "auch geheim")).unwrap();
+    assert_eq!(client.call(3, &software()).error_code, 0);
+}
+
 fn software() -> ApiVersionsRequest {
     ApiVersionsRequest::default().with_client_software_name(text("x")).with_client_software_version(text("1"))
 }

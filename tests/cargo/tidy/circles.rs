@@ -12,6 +12,7 @@ use crate::tree::{Source, sources, top};
 const CRATES: &[(&str, usize)] = &[
     ("protocol", 10),
     ("security", 10),
+    ("kerberos", 10),
     ("oauth", 10),
     ("storage", 10),
     ("quorum", 10),

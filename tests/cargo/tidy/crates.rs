@@ -18,6 +18,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
             "jackdaw-storage",
             "jackdaw-quorum",
             "jackdaw-security",
+            "jackdaw-kerberos",
             "jackdaw-oauth",
             "jackdaw-tiered",
             "jackdaw-broker-core",
@@ -105,7 +106,12 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ("tiered", &["jackdaw-protocol", "jackdaw-storage"], &["clap", "memmap2", "kafka-protocol"]),
     ("quorum", &[], &["mio", "socket2", "clap", "kafka-protocol"]),
     ("security", &[], &["tokio", "mio", "socket2", "clap", "kafka-protocol"]),
-    ("oauth", &["jackdaw-protocol", "jackdaw-security"], &["mio", "socket2", "clap", "kafka-protocol"]),
+    ("kerberos", &["jackdaw-security"], &["mio", "socket2", "clap", "kafka-protocol"]),
+    (
+        "oauth",
+        &["jackdaw-kerberos", "jackdaw-protocol", "jackdaw-security"],
+        &["mio", "socket2", "clap", "kafka-protocol"],
+    ),
     // A judge that shares no code with what it judges.
     ("tools/checker", &[], &["tokio", "mio", "socket2", "rustix", "tracing", "clap", "kafka-protocol"]),
 ];

@@ -197,10 +197,10 @@ const RULES: &[Rule] = &[
         example: ("storage/src/log/append.rs", "pub async fn append() {}"),
     },
     Rule {
-        rule: "unsafe stands in two files: the map, and the buffer trait that is unsafe to implement",
+        rule: "unsafe is in three files: the map, the buffer trait that is unsafe to implement, and the Kerberos calls",
         words: &["unsafe"],
-        within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "tools/"],
-        except: &["storage/src/disk/map.rs", "protocol/src/splice.rs"],
+        within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "kerberos/", "tools/"],
+        except: &["storage/src/disk/map.rs", "protocol/src/splice.rs", "kerberos/src/library.rs"],
         tests_too: false,
         example: ("broker/src/net/outgoing.rs", "unsafe { slice.get_unchecked(0) }"),
     },

@@ -276,7 +276,7 @@ impl Connection {
         if let Some(login) = self.login.as_ref().filter(|_| sending.renew_at.is_some_and(|at| at <= Instant::now())) {
             sending.is_halfway = true;
             let mut in_use = InUse { connection: self, write: &mut sending.write };
-            let renewed = authenticate(&mut in_use, login).await;
+            let renewed = authenticate(&mut in_use, &self.address, login).await;
             sending.is_halfway = false;
             sending.renew_at = renewed.map_err(|error| match error {
                 SaslError::NoResponse(reason) => self.closed::<R>(reason),

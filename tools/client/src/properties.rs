@@ -9,6 +9,7 @@ use jackdaw_security::properties::{self, Pair};
 use jackdaw_security::providers::{PROVIDERS, Providers};
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::jaas::file::JaasFile;
+use jackdaw_security::sasl::kerberos;
 use jackdaw_security::sasl::oauth::redacted_url;
 use parking_lot::Mutex;
 
@@ -18,6 +19,7 @@ const JAAS: &str = "sasl.jaas.config";
 const CONNECTION_KEYS: &[&str] = &[
     PROVIDERS,
     JAAS,
+    kerberos::SERVICE_NAME,
     "sasl.mechanism",
     "sasl.oauthbearer.client.credentials.client.id",
     "sasl.oauthbearer.client.credentials.client.secret",
@@ -44,6 +46,8 @@ const CONNECTION_KEYS: &[&str] = &[
 /// Keys of librdkafka, and what Kafka's Java clients have in their place.
 const LIBRDKAFKA_KEYS: &[(&str, &str)] = &[
     ("enable.ssl.certificate.verification", "ssl.truststore.location with the broker's CA"),
+    ("sasl.kerberos.keytab", "the option keyTab of sasl.jaas.config"),
+    ("sasl.kerberos.principal", "the option principal of sasl.jaas.config"),
     ("sasl.mechanisms", "sasl.mechanism"),
     ("sasl.oauthbearer.client.id", "sasl.oauthbearer.client.credentials.client.id"),
     ("sasl.oauthbearer.client.secret", "sasl.oauthbearer.client.credentials.client.secret"),
@@ -103,13 +107,17 @@ pub fn entrance_of(properties: BTreeMap<String, String>) -> Result<Entrance, Str
 fn with_jaas_file(mut properties: BTreeMap<String, String>) -> Result<BTreeMap<String, String>, String> {
     let get = |key: &str| properties.get(key).map_or("", |value| value.trim());
     let env = environment();
+    let module = match get("sasl.mechanism") {
+        "" | kerberos::GSSAPI => Some(kerberos::LOGIN_MODULE),
+        name => Mechanism::from_name(name).map(Mechanism::login_module),
+    };
     if get("security.protocol").to_ascii_uppercase().starts_with("SASL_")
         && get(JAAS).is_empty()
-        && let Some(mechanism) = Mechanism::from_name(get("sasl.mechanism"))
+        && let Some(module) = module
         && let Some(path) = JaasFile::path_in(&env)
     {
         let file = JaasFile::load(&path, &env, read_file)?;
-        if let Some(entry) = file.module(file.client_section(), mechanism.login_module())? {
+        if let Some(entry) = file.module(file.client_section(), module)? {
             properties.insert(JAAS.to_owned(), entry.to_setting());
         }
     }

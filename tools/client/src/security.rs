@@ -36,15 +36,19 @@ pub async fn enter(address: &str, client_id: &str, entrance: &Entrance) -> Resul
     let mut renew_at = None;
     if let Some(login) = &entrance.login {
         let mut connection = NewConnection::new(tokio::io::join(&mut read, &mut write), client_id, MAX_SASL_RESPONSE);
-        renew_at = authenticate(&mut connection, login).await.map_err(|error| sasl_failure(address, error))?;
+        renew_at = authenticate(&mut connection, address, login).await.map_err(|error| sasl_failure(address, error))?;
     }
     Ok(Entered { read, write, renew_at })
 }
 
 /// Authenticates, and returns when to re-authenticate; none if the session does not expire.
-pub(crate) async fn authenticate(transport: &mut impl Transport, login: &Login) -> Result<Option<Instant>, SaslError> {
+pub(crate) async fn authenticate(
+    transport: &mut impl Transport,
+    address: &str,
+    login: &Login,
+) -> Result<Option<Instant>, SaslError> {
     let started = Instant::now();
-    Ok(sasl::authenticate(transport, login, read_file).await?.map(|delay| started + delay))
+    Ok(sasl::authenticate(transport, host_of(address), login, read_file).await?.map(|delay| started + delay))
 }
 
 /// A lost connection is retriable, and a rejection is not.
@@ -80,6 +84,10 @@ fn explain_rejection(error: LoginError) -> String {
     }
 }
 
+fn host_of(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
+}
+
 async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), ClientError> {
     let failed = |error: io::Error| ClientError::connect(address, &error);
     let stream = TcpStream::connect(address).await.map_err(failed)?;
@@ -93,7 +101,7 @@ async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), Cl
         return Ok((Box::new(read), Box::new(write)));
     };
     let insecure = |reason: String| ClientError::Insecure { address: address.to_owned(), reason };
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+    let host = host_of(address);
     let name =
         ServerName::try_from(host.to_owned()).map_err(|_| insecure(format!("{host:?} is not a valid host name")))?;
     let stream = TlsConnector::from(tls.config.clone()).connect(name, stream).await;

@@ -31,6 +31,8 @@ const OWN_EXECUTABLE: &str = "/proc/self/exe";
 
 /// The variables for logging, CA certificates, name resolution and linking. Any other may hold the broker's secrets.
 const INHERITED_VARIABLES: &[&str] = &[
+    "KRB5CCNAME",
+    "KRB5_CONFIG",
     "HOSTALIASES",
     "JACKDAW_LOG",
     "LD_LIBRARY_PATH",

@@ -1,5 +1,8 @@
 //! SASL: what the listeners accept, and how this node logs in at others.
 
+#[doc(hidden)]
+pub mod kerberos;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,6 +12,7 @@ use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::client_credentials::TokenEndpoint;
 use jackdaw_security::sasl::jaas::file::JaasFile;
 use jackdaw_security::sasl::jaas::{self, Entry};
+use jackdaw_security::sasl::kerberos::GSSAPI;
 pub use jackdaw_security::sasl::oauth::redacted_url;
 use jackdaw_security::sasl::scram::users::{self, ScramUser};
 use jackdaw_security::sasl::{Mechanism, Secret, jwt};
@@ -26,6 +30,9 @@ const TO_BROKERS: &str = "sasl.mechanism.inter.broker.protocol";
 const TO_CONTROLLERS: &str = "sasl.mechanism.controller.protocol";
 const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+const MAX_RECEIVE_SIZE: &str = "sasl.server.max.receive.size";
+/// Its default with GSSAPI. A ticket of Active Directory lists the user's groups, in up to 64 KiB.
+const KERBEROS_RECEIVE_SIZE: usize = 128 * 1024 - 4;
 /// The login modules of Apache Kafka and of the JDK.
 const KNOWN_MODULES: [&str; 4] = ["Krb5LoginModule", "OAuthBearerLoginModule", "PlainLoginModule", "ScramLoginModule"];
 const CUSTOM_MODULE: &str = "names a custom login module, which Jackdaw cannot load: use \
@@ -34,7 +41,7 @@ const CUSTOM_MODULE: &str = "names a custom login module, which Jackdaw cannot l
 /// All of it. It holds passwords, and prints none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sasl {
-    /// What each listener accepts that speaks SASL, by its name.
+    /// What each listener accepts that speaks SASL, by its name. GSSAPI is not listed.
     pub listeners: BTreeMap<Arc<str>, Vec<Accepted>>,
     /// How this node logs in at other brokers; none where their listener does not speak SASL.
     pub to_brokers: Option<NodeLogin>,
@@ -52,10 +59,9 @@ pub struct Sasl {
 impl Sasl {
     /// What does not depend on the listeners.
     pub(super) fn from_values(values: &Values) -> Self {
-        const MOST: &str = "sasl.server.max.receive.size";
         Self {
             delegation_tokens: DelegationTokens::from_values(values),
-            max_receive_size: values.given(MOST).map_or(LOGIN_BYTES, |_| values.size(MOST)),
+            max_receive_size: values.given(MAX_RECEIVE_SIZE).map_or(LOGIN_BYTES, |_| values.size(MAX_RECEIVE_SIZE)),
             failure_delay_ms: values.long("connection.failed.authentication.delay.ms").unsigned_abs(),
             ..Self::default()
         }
@@ -110,7 +116,7 @@ pub enum NodeLogin {
     With(Credentials),
     /// With the token that stands in this file when the connection is made.
     TokenFile(PathBuf),
-    /// With a token from an OAuth server, which `jackdaw_oauth::token` requests.
+    /// With a token from an OAuth server, which `jackdaw_oauth::token` requests, or with a Kerberos ticket.
     ClientCredentials(TokenEndpoint),
 }
 
@@ -175,6 +181,10 @@ pub(super) fn read(
 ) -> Sasl {
     let mut sasl = Sasl::from_values(values);
     for listener in listeners.clients.iter().chain(&listeners.controllers).filter(|own| own.protocol.has_sasl()) {
+        errors.extend(kerberos::service(values, &listener.name).err());
+        if kerberos::is_enabled(values, &listener.name) && values.given(MAX_RECEIVE_SIZE).is_none() {
+            sasl.max_receive_size = KERBEROS_RECEIVE_SIZE;
+        }
         match accepted(values, jaas_file, listener) {
             Ok(accepted) => {
                 if accepted.iter().any(|way| matches!(way.tokens, Some(TokenRules::Unsecured(_)))) {
@@ -238,7 +248,11 @@ pub(super) fn add_first_users(sasl: &mut Sasl, texts: &[String], errors: &mut Ve
 
 /// The places where a setting of a listener's mechanism may stand, the narrowest first.
 fn places(listener: &str, mechanism: Mechanism, name: &str) -> [String; 3] {
-    let (listener, mechanism) = (listener.to_ascii_lowercase(), mechanism.name().to_ascii_lowercase());
+    places_of(listener, mechanism.name(), name)
+}
+
+fn places_of(listener: &str, mechanism: &str, name: &str) -> [String; 3] {
+    let (listener, mechanism) = (listener.to_ascii_lowercase(), mechanism.to_ascii_lowercase());
     [
         format!("listener.name.{listener}.{mechanism}.{name}"),
         format!("listener.name.{listener}.{name}"),
@@ -354,15 +368,22 @@ fn is_custom(entry: &Entry) -> bool {
     !KNOWN_MODULES.iter().any(|known| entry.is_module(known))
 }
 
+/// The setting with the mechanisms of a listener, and their names.
+fn enabled<'a>(values: &'a Values, listener: &str) -> (String, Vec<&'a str>) {
+    let own = format!("listener.name.{}.{MECHANISMS}", listener.to_ascii_lowercase());
+    let key = if values.given(&own).is_some() { own } else { MECHANISMS.to_owned() };
+    let names = definition::list(values.given(&key).or_else(|| values.fallback(&key)).unwrap_or_default());
+    (key, names)
+}
+
 fn accepted(values: &Values, jaas_file: NamedJaasFile<'_>, listener: &Listener) -> Result<Vec<Accepted>, ConfigError> {
-    let own = format!("listener.name.{}.{MECHANISMS}", listener.name.to_ascii_lowercase());
-    let key = if values.given(&own).is_some() { &own } else { MECHANISMS };
-    let names = definition::list(values.given(key).or_else(|| values.fallback(key)).unwrap_or_default());
+    let (key, names) = enabled(values, &listener.name);
+    let key = key.as_str();
     let known = |name: &&str| Mechanism::from_name(name);
     let mut accepted: Vec<Accepted> = Vec::new();
-    for name in &names {
+    for name in names.iter().filter(|name| **name != GSSAPI) {
         let Some(mechanism) = known(name) else {
-            let served: Vec<_> = Mechanism::ALL.iter().map(|mechanism| mechanism.name()).collect();
+            let served: Vec<_> = Mechanism::ALL.iter().map(|mechanism| mechanism.name()).chain([GSSAPI]).collect();
             let message = format!(
                 "Listener {} enables {name} ({key}), which Jackdaw does not support: choose from {}.",
                 listener.name,
@@ -374,7 +395,7 @@ fn accepted(values: &Values, jaas_file: NamedJaasFile<'_>, listener: &Listener) 
             accepted.push(accept(&Scope { values, jaas_file, listener: &listener.name, mechanism })?);
         }
     }
-    if accepted.is_empty() {
+    if names.is_empty() {
         let message =
             format!("Listener {} uses SASL, but {key} is empty: set a mechanism, such as PLAIN.", listener.name);
         return Err(fault(values, key, message));
@@ -473,10 +494,15 @@ fn node_login(
     key: &str,
 ) -> Result<NodeLogin, ConfigError> {
     let name = values.effective(key).unwrap_or_default();
+    if name == GSSAPI {
+        return kerberos::client(values, listener, key)
+            .map(TokenEndpoint::of_kerberos)
+            .map(NodeLogin::ClientCredentials);
+    }
     let Some(mechanism) = Mechanism::from_name(name) else {
         let message = format!(
             "Listener {listener}, which connects the nodes, uses SASL, but {key}={name} is not a supported \
-             mechanism: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER."
+             mechanism: set it to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI."
         );
         return Err(fault(values, key, message));
     };

@@ -32,7 +32,6 @@ const MAX_INT: i64 = i32::MAX as i64;
 const MAX_LONG: i64 = i64::MAX;
 
 /// What a setting says of itself while the feature that it is for is not served.
-const NO_KERBEROS: &str = "Has no effect: GSSAPI (Kerberos) is not supported.";
 const NO_JAVA_CLASSES: &str = "Has no effect: Java classes are not loaded.";
 const ONLY_BUILT_IN: &str =
     "Java classes are not loaded: any value other than a class of Apache Kafka or the JDK fails startup.";
@@ -128,7 +127,7 @@ pub fn nearest(name: &str, table: &BTreeMap<&'static str, &'static Def>) -> Opti
     (score >= LIKE).then_some(best)
 }
 
-const MECHANISMS: &[&str] = &["plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
+const MECHANISMS: &[&str] = &["gssapi", "plain", "scram-sha-256", "scram-sha-512", "oauthbearer"];
 
 /// The setting behind a name that may be prefixed for one listener (`listener.name.NAME.`) and,
 /// for SASL, one mechanism.

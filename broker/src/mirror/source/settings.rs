@@ -26,7 +26,8 @@ const CONNECTION_BYTES: usize = 2048;
 /// The memory of the connections to all bootstrap servers of a mirror.
 const MAX_BOOTSTRAP_BYTES: usize = 4 * 1024 * 1024;
 
-/// The settings of a mirror's connections. The properties come from a request, so they may name no file of this broker.
+/// The settings of a mirror's connections. The properties come from a request, so they may name no file of this broker,
+/// except for a keytab that the controller has allowed.
 pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -> Result<PeerConfig, SourceError> {
     let no_files = |_: &str| Err("a mirror reads no files on the brokers; give the store inline, in PEM".to_owned());
     // This may decrypt a key, and read the system's CAs.

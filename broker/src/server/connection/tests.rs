@@ -11,7 +11,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use super::*;
 use crate::api::Serving;
-use crate::authentication::Authentication;
+use crate::authentication::{Authentication, Login};
 use crate::testing::TestBroker;
 
 /// ApiVersions 0, and SaslHandshake 1 for a mechanism that is not to be had.

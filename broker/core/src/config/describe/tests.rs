@@ -73,6 +73,7 @@ const OWN: &[&str] = &[
     "retention.hold.groups",
     "retention.hold.max.bytes",
     "retention.hold.max.ms",
+    "sasl.kerberos.mirror.allowed.keytabs",
     "ssl.crl.location",
     "transaction.state.max.bytes",
     "transactional.id.eviction.idle.ms",

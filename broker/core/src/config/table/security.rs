@@ -1,10 +1,12 @@
 //! SASL, delegation tokens and authorization.
 
-use super::{FIXED_TOKEN_TIMES, MAX_INT, MAX_LONG, NO_ASSERTIONS, NO_JAVA_CLASSES, NO_KERBEROS, ONLY_BUILT_IN, row};
+use super::{FIXED_TOKEN_TIMES, MAX_INT, MAX_LONG, NO_ASSERTIONS, NO_JAVA_CLASSES, ONLY_BUILT_IN, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, Double, Int, List, Long, Password, Short, String};
 use crate::config::definition::Update::{ClusterWide, PerBroker, ReadOnly};
 use crate::config::definition::{Check, Def};
+
+const FIXED_RENEWAL: &str = "Has no effect: Kerberos tickets are replaced after half of their lifetime.";
 
 pub(super) const DEFS: &[Def] = &[
     row(
@@ -122,7 +124,7 @@ pub(super) const DEFS: &[Def] = &[
         Medium,
         PerBroker,
         "The SASL mechanisms that clients may authenticate with: any of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, \
-         OAUTHBEARER. Kafka's default, GSSAPI, is not supported. Can be set per listener: \
+         OAUTHBEARER, GSSAPI (Kerberos). Can be set per listener: \
          listener.name.NAME.sasl.enabled.mechanisms.",
     ),
     row(
@@ -134,15 +136,58 @@ pub(super) const DEFS: &[Def] = &[
         PerBroker,
         "As listener.name.NAME.plain.sasl.jaas.config: the users that may authenticate with PLAIN \
          (user_ALICE=\"password\"). For any mechanism: the credentials with which this node authenticates to other \
-         nodes (username, password). Without a listener and mechanism prefix, it applies to all that have no value \
+         nodes (username, password). For GSSAPI: the keytab and the principal. \
+         Without a listener and mechanism prefix, it applies to all that have no value \
          of their own. Without any, the JAAS file that KAFKA_OPTS names is used.",
     ),
-    row("sasl.kerberos.kinit.cmd", String, Some("/usr/bin/kinit"), Check::Any, Medium, PerBroker, NO_KERBEROS),
-    row("sasl.kerberos.min.time.before.relogin", Long, Some("60000"), Check::Any, Medium, PerBroker, NO_KERBEROS),
-    row("sasl.kerberos.principal.to.local.rules", List, Some("DEFAULT"), Check::Any, Medium, PerBroker, NO_KERBEROS),
-    row("sasl.kerberos.service.name", String, None, Check::Any, Medium, PerBroker, NO_KERBEROS),
-    row("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Check::Any, Medium, PerBroker, NO_KERBEROS),
-    row("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Check::Any, Medium, PerBroker, NO_KERBEROS),
+    row(
+        "sasl.kerberos.kinit.cmd",
+        String,
+        Some("/usr/bin/kinit"),
+        Check::Any,
+        Medium,
+        PerBroker,
+        "Has no effect: tickets are requested with the keytab, without kinit.",
+    ),
+    row(
+        "sasl.kerberos.min.time.before.relogin",
+        Long,
+        Some("60000"),
+        Check::Any,
+        Medium,
+        PerBroker,
+        "The shortest time, in milliseconds, between two replacements of Kerberos tickets that another node has rejected.",
+    ),
+    row(
+        "sasl.kerberos.mirror.allowed.keytabs",
+        List,
+        Some(""),
+        Check::Any,
+        Low,
+        ReadOnly,
+        "The exact paths of the keytabs that a mirror may use. The active controller checks them.",
+    ),
+    row(
+        "sasl.kerberos.principal.to.local.rules",
+        List,
+        Some("DEFAULT"),
+        Check::Any,
+        Medium,
+        PerBroker,
+        "The rules that map a Kerberos principal to a user name; the first that matches applies. DEFAULT takes the \
+         first component of a principal in the default realm.",
+    ),
+    row(
+        "sasl.kerberos.service.name",
+        String,
+        None,
+        Check::Any,
+        Medium,
+        PerBroker,
+        "The first component of the Kerberos principals of the other nodes, usually kafka.",
+    ),
+    row("sasl.kerberos.ticket.renew.jitter", Double, Some("0.05"), Check::Any, Medium, PerBroker, FIXED_RENEWAL),
+    row("sasl.kerberos.ticket.renew.window.factor", Double, Some("0.8"), Check::Any, Medium, PerBroker, FIXED_RENEWAL),
     row("sasl.login.callback.handler.class", Class, None, Check::Any, Medium, ReadOnly, NO_JAVA_CLASSES),
     row("sasl.login.class", Class, None, Check::Any, Medium, ReadOnly, NO_JAVA_CLASSES),
     row("sasl.login.connect.timeout.ms", Int, None, Check::Any, Low, ReadOnly, FIXED_TOKEN_TIMES),

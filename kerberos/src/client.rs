@@ -1,0 +1,129 @@
+//! The client's side: obtains a ticket, authenticates the server, and declines a security layer.
+//!
+//! The tickets of a keytab are cached in memory. The library replaces them at their first use after half of their lifetime.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use jackdaw_security::sasl::kerberos::{Client, Keytab, Tickets};
+use tokio::sync::Mutex;
+
+use crate::library::{Context, Credential, Library, Name, Usage};
+use crate::{LAYER_MESSAGE, NO_LAYER};
+
+/// The state of a ticket cache. Its lock is held during calls to the KDC, so an unreachable KDC occupies one thread for each.
+#[derive(Default)]
+struct Cache {
+    has_worked: bool,
+    /// A server has rejected a ticket, which may be for a key that it no longer has.
+    is_suspect: bool,
+    emptied_at: Option<Instant>,
+}
+
+fn cache(tickets: &Tickets) -> Arc<Mutex<Cache>> {
+    static CACHES: parking_lot::Mutex<BTreeMap<Tickets, Arc<Mutex<Cache>>>> = parking_lot::Mutex::new(BTreeMap::new());
+    let mut caches = CACHES.lock();
+    // Requests for mirrors can name any number of principals that do not exist.
+    caches.retain(|_, cache| Arc::strong_count(cache) > 1 || cache.try_lock().is_ok_and(|cache| cache.has_worked));
+    caches.entry(tickets.clone()).or_default().clone()
+}
+
+/// An exchange whose first token has been created.
+pub struct Exchange {
+    context: Context,
+    credential: Credential,
+    target: Name,
+    expected: Expected,
+}
+
+/// The server's next token.
+#[derive(Clone, Copy)]
+enum Expected {
+    Proof,
+    Offer,
+    End,
+}
+
+/// Begins an exchange with the broker on `host`, and returns the first token.
+pub async fn begin(client: &Client, host: &str) -> Result<(Exchange, Vec<u8>), String> {
+    let mut cache = cache(&client.tickets).lock_owned().await;
+    let (client, host) = (client.clone(), host.to_owned());
+    tokio::task::spawn_blocking(move || cache.begin(&client, &host)).await.map_err(|error| error.to_string())?
+}
+
+/// Notes that a server has rejected a ticket, so that a later exchange requests a new one.
+pub async fn note_rejection(client: &Client) {
+    let cache = cache(&client.tickets);
+    cache.lock().await.is_suspect = true;
+}
+
+impl Cache {
+    fn begin(&mut self, client: &Client, host: &str) -> Result<(Exchange, Vec<u8>), String> {
+        let (library, service) = (Library::get()?, &client.service);
+        let target = library.service(service, host)?;
+        let credential = match &client.tickets {
+            Tickets::Keytab(keytab) => self.credential(library, keytab, client.min_relogin)?,
+            Tickets::Cache { name, principal } => {
+                let store = name.clone().map(|name| (c"ccache", name));
+                let found = library.credential(principal.as_deref(), Usage::Initiate, store.as_slice());
+                found.map_err(|error| format!("the Kerberos ticket cache is unusable: {error}; run kinit"))?
+            }
+        };
+        let mut context = Context::new(library);
+        let first = context.initiate(&credential, &target, &[]).map_err(|error| {
+            let kinit = if matches!(client.tickets, Tickets::Cache { .. }) { "run kinit, or " } else { "" };
+            format!(
+                "cannot get a Kerberos ticket for {service}/{host}: {error}; {kinit}check sasl.kerberos.service.name, \
+                 the host name and krb5.conf"
+            )
+        })?;
+        Ok((Exchange { context, credential, target, expected: Expected::Proof }, first.token))
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the commands have no other clock")]
+    fn credential(&mut self, library: &Library, keytab: &Keytab, min_relogin: Duration) -> Result<Credential, String> {
+        let Keytab { path, principal } = keytab;
+        let name = format!("MEMORY:jackdaw {path:?} {principal:?}");
+        if std::mem::take(&mut self.is_suspect) && self.emptied_at.is_none_or(|at| at.elapsed() >= min_relogin) {
+            library.destroy_cache(&name);
+            self.emptied_at = Some(Instant::now());
+        }
+        let store = [(c"client_keytab", format!("FILE:{path}")), (c"ccache", name.clone())];
+        let found = library.credential(Some(principal.as_str()), Usage::Initiate, &store);
+        self.has_worked |= found.is_ok();
+        found.map_err(|error| {
+            // It has no valid ticket, and would delay the library's next attempt.
+            library.destroy_cache(&name);
+            format!(
+                "cannot authenticate to the KDC as {principal} with the keytab {path}: {error}; check it with \
+                 `kinit -k -t {path} {principal}`"
+            )
+        })
+    }
+}
+
+impl Exchange {
+    /// Takes the server's token, and returns the client's next one; none at the end.
+    pub fn step(&mut self, token: &[u8]) -> Result<Option<Vec<u8>>, String> {
+        let invalid = |error: String| format!("the server's Kerberos response is invalid: {error}");
+        match self.expected {
+            Expected::Proof => {
+                let outcome = self.context.initiate(&self.credential, &self.target, token).map_err(invalid)?;
+                if !outcome.is_complete {
+                    return Err(invalid("it does not authenticate the server".to_owned()));
+                }
+                self.expected = Expected::Offer;
+                Ok(Some(outcome.token))
+            }
+            Expected::Offer => match self.context.verify(token).map_err(invalid)?[..] {
+                [layers, _, _, _] if layers & NO_LAYER != 0 => {
+                    self.expected = Expected::End;
+                    self.context.sign(&LAYER_MESSAGE).map(Some)
+                }
+                _ => Err(invalid("it requires a security layer".to_owned())),
+            },
+            Expected::End => Ok(None),
+        }
+    }
+}
