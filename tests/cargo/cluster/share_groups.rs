@@ -2,9 +2,11 @@
 
 use std::process::Command;
 
+use jackdaw_protocol::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use jackdaw_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use jackdaw_protocol::messages::{
-    DeleteGroupsRequest, DescribeShareGroupOffsetsRequest, FindCoordinatorRequest, GroupId,
+    DeleteGroupsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, FindCoordinatorRequest,
+    GroupId,
 };
 use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::requests::{list_offsets_request, text};
@@ -139,4 +141,19 @@ fn a_reset_is_lost_only_in_an_unclean_election_that_a_command_has_announced() {
     assert_eq!(offsets(&cluster), [(10, 0)]);
     reset(&cluster, 4);
     assert_eq!(offsets(&cluster), [(4, 6)]);
+}
+
+#[test]
+fn a_deletion_of_offsets_reports_rejected_topics_without_a_share_coordinator() {
+    let cluster = ClusterOptions::nodes(3).set("share.coordinator.state.topic.replication.factor", 4).start();
+    cluster.create_topic(TOPIC, 1, 3, &[]);
+    let missing = DeleteShareGroupOffsetsRequestTopic::default().with_topic_name(text("missing").into());
+    let request =
+        DeleteShareGroupOffsetsRequest::default().with_group_id(GroupId(text(GROUP))).with_topics(vec![missing]);
+    call(&cluster, 1, &heartbeat(GROUP, "a", 0, &[TOPIC]), |response| response.error_code == 0);
+    assert_eq!(call(&cluster, 0, &request, |_| true).error_code, 68, "NON_EMPTY_GROUP");
+    call(&cluster, 1, &heartbeat(GROUP, "a", -1, &[]), |response| response.error_code == 0);
+    let response = call(&cluster, 0, &request, |_| true);
+    assert_eq!(response.error_code, 0, "{response:?}");
+    assert_eq!(response.responses[0].error_code, 3, "UNKNOWN_TOPIC_OR_PARTITION");
 }

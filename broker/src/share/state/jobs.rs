@@ -96,6 +96,11 @@ pub(crate) async fn delete_topics(
     group: GroupId,
     topics: BTreeSet<Uuid>,
 ) -> Result<Report, GroupError> {
+    if topics.is_empty() {
+        // A job would wait for the previous one, which lasts long while the share coordinator is unavailable.
+        let has_members = !broker.groups.describe_share_group(&group)?.members.is_empty();
+        return if has_members { Err(GroupError::NonEmptyGroup) } else { Ok(Report::default()) };
+    }
     run_detached(broker, NO_PRINCIPAL.into(), group, Job::DeleteTopics(topics), Resets::new()).await
 }
 
