@@ -80,6 +80,7 @@ scenario_installers() { # NAME
   case $1 in
     cross-read) installers clients "${old_clients[@]}" java-4.3.1 ;;
     console) echo 'tests/scenarios/console install' ;;
+    kerberos) echo 'tests/scenarios/kerberos install' ;;
     first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
     migration) echo 'benches/peers/kafka install 4.3.1' ;;
     migration-from-2.8) printf '%s\n' 'benches/peers/kafka install '{4.3.1,2.8.2} ;;
@@ -94,6 +95,7 @@ scenario_installers() { # NAME
       printf 'tests/clients/%s/workload install\n' java-4.4.0 streams-4.4.0 streams-and-connect-4.3.1 confluent-kafka franz-go ;;
     *)
       scenario_installers console
+      scenario_installers kerberos
       echo 'tests/clients/java/tool 4.3.1 install'
       for name in $(names clients workload | except "${soak_clients[@]}" streams-4.4.0); do echo "tests/clients/$name/workload install"; done
       for name in $(names clients | except "${old_clients[@]}" "${soak_clients[@]}"); do installers clients "$name"; done ;;

@@ -9,7 +9,7 @@ basic_clients=(confluent-kafka java-4.3.1 kafkajs)
 basic_broker_programs=(crash behavior wire bad_input commands)
 extended_cluster_programs=(cluster secure disks pipes zookeeper)
 extended_java_programs=(dump_log pages)
-extended_scenarios=(kafka-tools emulated-tools secured rolling-restart mirror-maker migration client-telemetry console tiered-history)
+extended_scenarios=(kafka-tools emulated-tools secured kerberos rolling-restart mirror-maker migration client-telemetry console tiered-history)
 extended_examples=(page-views python)
 # The clients that Kafka 4 does not serve. The extended tier has those that are quick to install and cover both old message formats.
 extended_old_clients=(java-0.8.2.2 java-0.10.2.2 kafka-python-1.3.1)

@@ -53,6 +53,27 @@ fn allow(client: &mut Client, operation: Operation, resource_type: ResourceType,
 }
 
 #[test]
+fn a_mirror_cannot_borrow_the_kerberos_credentials_of_a_broker() {
+    let target = start(&["PLAINTEXT"], &[("sasl.kerberos.mirror.allowed.keytabs", "/keytabs/mirror")]);
+    let keytab = |path: &str| format!("Krb5LoginModule required useKeyTab=true keyTab=\"{path}\" principal=kafka;");
+    for (module, expected) in [
+        (keytab("/keytabs/broker"), "keyTab=/keytabs/broker is not allowed"),
+        (keytab("/keytabs/mirror/../broker"), "is not allowed"),
+        (String::new(), "cannot use a ticket cache"),
+    ] {
+        // GSSAPI is the default mechanism.
+        let properties = [
+            ("security.protocol", "sasl_plaintext"),
+            ("sasl.kerberos.service.name", "kafka"),
+            ("sasl.jaas.config", module.as_str()),
+        ];
+        let request = create_request(address_of(&target, "PLAINTEXT"), &properties);
+        let message = target.client().call(0, &request).error_message.unwrap();
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+#[test]
 fn a_mirror_needs_only_the_permissions_of_a_consumer_and_shows_no_password() {
     let (files, authority) = (Files::new(), Authority::new("test"));
     let keystore = files.write("keystore.pem", authority.issue("broker").pem());

@@ -29,12 +29,12 @@ const MAX_MEMORY_BYTES: u64 = 1 << 30;
 /// The running executable, even after its file was replaced or removed.
 const OWN_EXECUTABLE: &str = "/proc/self/exe";
 
-/// The variables for logging, CA certificates, name resolution and linking. Any other may hold the broker's secrets.
+/// The variables for logging, CA certificates, Kerberos, name resolution and linking. Any other may hold the broker's secrets.
 const INHERITED_VARIABLES: &[&str] = &[
-    "KRB5CCNAME",
-    "KRB5_CONFIG",
     "HOSTALIASES",
     "JACKDAW_LOG",
+    "KRB5CCNAME",
+    "KRB5_CONFIG",
     "LD_LIBRARY_PATH",
     "LOCALDOMAIN",
     "NO_COLOR",

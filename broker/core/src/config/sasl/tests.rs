@@ -215,3 +215,33 @@ fn bootstrap_passwords_are_kept_per_mechanism_and_are_not_plain_users() {
     let mut plain = sasl.listeners.values().flatten().filter(|accepted| accepted.mechanism == Mechanism::Plain);
     assert!(plain.all(|accepted| !accepted.users.contains_key("bob")));
 }
+
+const KEYTAB: &str = "Krb5LoginModule required useKeyTab=true keyTab=\"/k\" principal=\"kafka/h@R\" serviceName=kafka;";
+
+#[test]
+fn a_listener_may_have_gssapi_with_other_mechanisms() {
+    let config = with_plain(&[
+        ("listener.name.clients.sasl.enabled.mechanisms", "GSSAPI,PLAIN"),
+        ("listener.name.clients.gssapi.sasl.jaas.config", KEYTAB),
+        ("listener.name.clients.gssapi.connections.max.reauth.ms", "7"),
+    ]);
+    let service = kerberos::service(&config.values, "CLIENTS").unwrap().unwrap();
+    assert_eq!((service.keytab.path.as_str(), service.session_ms), ("/k", Some(7)));
+    assert_eq!(config.sasl.listeners["CLIENTS"][0].session_ms, None);
+    assert!(kerberos::service(&config.values, "CONTROLLER").unwrap().is_none());
+    assert!(config.sasl.max_receive_size > 64 * 1024);
+}
+
+#[test]
+fn invalid_kerberos_settings_fail_startup() {
+    let keytab = ("sasl.jaas.config", KEYTAB);
+    assert!(load(&[keytab]).is_ok());
+    for (setting, expected) in [
+        (("sasl.kerberos.service.name", "other"), "Conflicting serviceName"),
+        (("sasl.kerberos.principal.to.local.rules", "RULE:x"), "Invalid rule: RULE:x"),
+        (("sasl.kerberos.min.time.before.relogin", "soon"), "soon"),
+        (("sasl.jaas.config", "Krb5LoginModule required useTicketCache=true;"), "needs useKeyTab=true"),
+    ] {
+        assert!(refused(&[keytab, setting]).contains(expected), "{expected}");
+    }
+}
