@@ -3,6 +3,7 @@
 //! The tickets of a keytab are cached in memory. The library replaces them at their first use after half of their lifetime.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,6 +12,9 @@ use tokio::sync::Mutex;
 
 use crate::library::{Context, Credential, Library, Name, Usage};
 use crate::{LAYER_MESSAGE, NO_LAYER};
+
+/// How long an exchange waits for the KDC before it uses cached tickets that are due for replacement.
+const KDC_GRACE: Duration = Duration::from_millis(500);
 
 /// The state of a ticket cache. Its lock is held during calls to the KDC, so an unreachable KDC occupies one thread for each.
 #[derive(Default)]
@@ -47,6 +51,24 @@ enum Expected {
 
 /// Begins an exchange with the broker on `host`, and returns the first token.
 pub async fn begin(client: &Client, host: &str) -> Result<(Exchange, Vec<u8>), String> {
+    let mut renewing = pin!(attempt(client, host));
+    if let Tickets::Keytab(keytab) = &client.tickets {
+        if let Ok(result) = tokio::time::timeout(KDC_GRACE, &mut renewing).await {
+            return result;
+        }
+        let tickets = Tickets::Cache { name: Some(cache_name(keytab)), principal: Some(keytab.principal.clone()) };
+        if let Ok(begun) = attempt(&Client { tickets, ..client.clone() }, host).await {
+            return Ok(begun);
+        }
+    }
+    renewing.await
+}
+
+fn cache_name(Keytab { path, principal }: &Keytab) -> String {
+    format!("MEMORY:jackdaw {path:?} {principal:?}")
+}
+
+async fn attempt(client: &Client, host: &str) -> Result<(Exchange, Vec<u8>), String> {
     let mut cache = cache(&client.tickets).lock_owned().await;
     let (client, host) = (client.clone(), host.to_owned());
     tokio::task::spawn_blocking(move || cache.begin(&client, &host)).await.map_err(|error| error.to_string())?
@@ -65,8 +87,10 @@ impl Cache {
         let credential = match &client.tickets {
             Tickets::Keytab(keytab) => self.credential(library, keytab, client.min_relogin)?,
             Tickets::Cache { name, principal } => {
-                let store = name.clone().map(|name| (c"ccache", name));
-                let found = library.credential(principal.as_deref(), Usage::Initiate, store.as_slice());
+                // Only an empty keytab keeps the library from contacting the KDC for a renewal. A missing one does not.
+                let mut store = vec![(c"client_keytab", "MEMORY:jackdaw-empty".to_owned())];
+                store.extend(name.clone().map(|name| (c"ccache", name)));
+                let found = library.credential(principal.as_deref(), Usage::Initiate, &store);
                 found.map_err(|error| format!("the Kerberos ticket cache is unusable: {error}; run kinit"))?
             }
         };
@@ -84,7 +108,7 @@ impl Cache {
     #[expect(clippy::disallowed_methods, reason = "the commands have no other clock")]
     fn credential(&mut self, library: &Library, keytab: &Keytab, min_relogin: Duration) -> Result<Credential, String> {
         let Keytab { path, principal } = keytab;
-        let name = format!("MEMORY:jackdaw {path:?} {principal:?}");
+        let name = cache_name(keytab);
         if std::mem::take(&mut self.is_suspect) && self.emptied_at.is_none_or(|at| at.elapsed() >= min_relogin) {
             library.destroy_cache(&name);
             self.emptied_at = Some(Instant::now());

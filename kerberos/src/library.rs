@@ -81,7 +81,7 @@ macro_rules! functions {
 functions! {
     gss_import_name(&mut u32, &Input<'_>, &Oid, &mut Handle) -> u32;
     gss_display_name(&mut u32, Handle, &mut Output, Unused) -> u32;
-    gss_acquire_cred_from(&mut u32, Handle, u32, &OidSet<'_>, c_int, Option<&Store>, &mut Handle, Unused, Unused) -> u32;
+    gss_acquire_cred_from(&mut u32, Handle, u32, &OidSet<'_>, c_int, &Store, &mut Handle, Unused, Unused) -> u32;
     gss_init_sec_context(
         &mut u32, Handle, &mut Handle, Handle, &Oid, u32, u32, Unused, &Input<'_>, Unused, &mut Output, Unused, Unused
     ) -> u32;
@@ -217,12 +217,12 @@ impl Library {
         let handle = name.as_ref().map_or(null_mut(), |name| name.0.0);
         let values = store.iter().map(|(_, value)| c_string(value)).collect::<Result<Vec<_>, _>>()?;
         let pairs: Vec<_> = store.iter().zip(&values).map(|((key, _), value)| [key.as_ptr(), value.as_ptr()]).collect();
-        let store = (!pairs.is_empty()).then_some(Store(pairs.len() as u32, pairs.as_ptr()));
+        let store = Store(pairs.len() as u32, pairs.as_ptr());
         let (mechanisms, usage) = (OidSet(1, &KERBEROS_V5), usage as c_int);
         let (acquire, mut owned) = (self.gss_acquire_cred_from, Owned(null_mut(), self.gss_release_cred));
         // SAFETY: `name`, `values` and `pairs` outlive the call.
         self.call(|minor, _| unsafe {
-            acquire(minor, handle, INDEFINITE, &mechanisms, usage, store.as_ref(), &mut owned.0, null(), null())
+            acquire(minor, handle, INDEFINITE, &mechanisms, usage, &store, &mut owned.0, null(), null())
         })?;
         Ok(Credential(owned))
     }
