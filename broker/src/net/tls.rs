@@ -9,7 +9,7 @@ use std::convert::Infallible;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -69,6 +69,23 @@ pub struct Tls {
     complaints: Arc<Complaints>,
     /// None where no listener has TLS.
     greeters: Option<Greeters>,
+    /// Empty during startup, when [`Tls::restore`] applies the settings.
+    watched: OnceLock<Watched>,
+}
+
+/// The configuration of the running broker.
+struct Watched {
+    config: Arc<ArcSwap<Config>>,
+    clock: Arc<Clock>,
+    /// The last configuration whose dynamic TLS settings were applied.
+    applied: tokio::sync::Mutex<Arc<Config>>,
+}
+
+/// Whether the dynamic TLS settings of a listener differ.
+fn differ_dynamically(listener: &str, before: &Config, after: &Config) -> bool {
+    let prefix = format!("listener.name.{}.ssl.", listener.to_ascii_lowercase());
+    let (before, after) = (&before.values.dynamic, &after.values.dynamic);
+    before.keys().chain(after.keys()).any(|name| name.starts_with(&prefix) && before.get(name) != after.get(name))
 }
 
 /// The TLS settings of outgoing connections.
@@ -149,7 +166,14 @@ impl Tls {
             let endpoint = endpoints.entry(name.clone()).or_insert_with(|| Arc::new(Endpoint::new(name, usage, None)));
             Some(Arc::new(Dial(Target::Node { endpoint: endpoint.clone(), complaints: complaints.clone() })))
         });
-        let tls = Tls { endpoints, brokers, controllers, complaints, greeters: greeters.transpose()? };
+        let tls = Tls {
+            endpoints,
+            brokers,
+            controllers,
+            complaints,
+            greeters: greeters.transpose()?,
+            watched: OnceLock::new(),
+        };
         tls.restore(config, required)?;
         Ok(tls)
     }
@@ -214,12 +238,42 @@ impl Tls {
         }
     }
 
+    /// Applies changed dynamic settings without waiting for the next polls. A handshake calls this first, so that it uses
+    /// the settings that DescribeConfigs shows.
+    async fn apply_dynamic(&self) {
+        let Some(watched) = self.watched.get() else { return };
+        let mut applied = watched.applied.lock().await;
+        let current = watched.config.load_full();
+        if Arc::ptr_eq(&*applied, &current) {
+            return;
+        }
+        let now_s = u64::try_from(watched.clock.now_ms()).unwrap_or(0) / 1000;
+        for (listener, endpoint) in &self.endpoints {
+            if !differ_dynamically(listener, &applied, &current) {
+                continue;
+            }
+            let (listener, endpoint, config) = (listener.clone(), endpoint.clone(), current.clone());
+            // An endpoint applies what two polls in a row have read. The request has validated the files.
+            let poll_twice = move || {
+                for settings in (0..2).filter_map(|_| config.tls_of(&listener)) {
+                    endpoint.poll(settings, now_s);
+                }
+            };
+            // The panic hook reports a panic.
+            let _ = spawn::blocking(poll_twice).await;
+        }
+        *applied = current;
+    }
+
     /// Looks again and again at settings and files, until the task is dropped.
     pub async fn watch(self: Arc<Tls>, config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) {
         if self.endpoints.is_empty() {
             return;
         }
+        let applied = tokio::sync::Mutex::new(config.load_full());
+        self.watched.get_or_init(|| Watched { config: config.clone(), clock: clock.clone(), applied });
         for round in 0u32.. {
+            self.apply_dynamic().await;
             let (tls, config, clock) = (self.clone(), config.clone(), clock.clone());
             let look = move || {
                 let now_s = u64::try_from(clock.now_ms()).unwrap_or(0) / 1000;
@@ -260,6 +314,9 @@ impl Tls {
     /// What the log is to say.
     async fn take(&self, stream: TcpStream, listener: &str, deadline: Instant) -> Result<Admitted, Failure> {
         let Some(endpoint) = self.endpoints.get(listener) else { return Ok((Stream::Plain(stream), None)) };
+        if tokio::time::timeout_at(deadline, self.apply_dynamic()).await.is_err() {
+            return Err(Failure::Ended(NOT_LOADED.to_owned()));
+        }
         let Some((server, greeters)) = endpoint.server().zip(self.greeters.as_ref()) else {
             return Err(Failure::Ended(NOT_LOADED.to_owned()));
         };

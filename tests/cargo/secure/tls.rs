@@ -303,7 +303,8 @@ fn another_keystore_can_be_named_at_run_time_for_one_listener() {
     let refused = set("ssl.keystore.location").error_message.unwrap();
     assert!(refused.contains("listener.name.NAME.ssl.keystore.location"), "{refused:?}");
     assert_eq!(set("listener.name.ssl.ssl.keystore.location").error_code, 0);
-    wait_for_certificate(&broker, &authority, &second);
+    let next = handshake(address_of(&broker, "SSL"), &authority.client(None)).unwrap();
+    assert_eq!(next.peer_certificates().unwrap()[0], second.certificate());
 }
 
 /// Sets a dynamic setting of one broker: the error code and its message.
