@@ -11,12 +11,13 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     basic) wanted+=(python3 node npm javac mvn) ;;
     programs) wanted+=(python3 curl) ;;
     operator) wanted+=(python3) ;;
-    scripts) wanted+=(python3 shellcheck) ;;
+    scripts) wanted+=(python3 shellcheck javac mvn) ;;
     examples) wanted+=(python3 javac mvn) ;;
     instructions) wanted+=(python3 valgrind) ;;
     clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
     *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl openssl) ;;
   esac
+  [[ $1 != suites ]] || wanted+=(ip unshare)
   [[ $1 != extended && $1 != scenarios ]] || wanted+=(chromium)
   case $1 in
     basic) cargo fmt --version &>/dev/null || rustup component add rustfmt || cannot "rustfmt is missing. Add it to the Rust toolchain." ;;
@@ -71,7 +72,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     soak)
       for part in chaos benchmarks scenarios; do installers $part; done
       installers scenarios "${soak_scenarios[@]}"
-      installers suites "${soak_suites[@]}"
+      installers suites kafka "${soak_suites[@]}"
       installers examples "${soak_examples[@]}" ;;
   esac
 }

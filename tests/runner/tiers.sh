@@ -48,10 +48,10 @@ other_tiers() {
 
 Not run in this tier:
   tests/run extended   lints, the other clients, kafka-python's suite, clusters, security, disks, the comparison with Apache Kafka,
-                       the commands in the manual, memory and instruction counts, packages, short chaos runs
+                       the quickest of Kafka's own tests, the commands in the manual, memory and instruction counts, packages, short chaos runs
   tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
                        chaos with 1,000 partitions and with tiering, 200 seeds of operator mistakes,
-                       trial runs of the benchmarks, the other build profiles,
+                       all of Kafka's own tests, trial runs of the benchmarks, the other build profiles,
                        the suites of librdkafka, rskafka and rust-rdkafka, `cargo install` from the repository,
                        the remaining old clients, Java 4.4, failover of all group types, Storm, the first MirrorMaker,
                        a migration from Kafka 2.8, a rolling upgrade from the released build, the Java and Go test suites under `jackdaw dev`
@@ -107,6 +107,7 @@ soak_tier() {
   lanes soak_compute_lane soak_cluster_lane soak_exactly_once_lane soak_chaos_lane
   lanes soak_client_lane soak_example_lane # afterwards, because the other lanes leave no CPU for their timeouts
   on_release operator {0..180..20}+20
+  within $((12 * 3600)) suites kafka-all # alone, because many of its tests have short timeouts
 }
 soak_client_lane() { clients "${soak_clients[@]}"; scenarios "${soak_scenarios[@]}"; }
 soak_example_lane() { examples "${soak_examples[@]}"; suites "${soak_suites[@]}"; }
