@@ -36,13 +36,9 @@ public final class Gauges {
     Map<MetricName, Metric> ours =
         Map.of(
             new MetricName("kafka.network", "SocketServer", "ExpiredConnectionsKilledCount"),
-            stub(Gauge.class)
-                .on("value", a -> sum(FAILED_OR_EXPIRED))
-                .build(),
+            stub(Gauge.class).on("value", a -> sum(FAILED_OR_EXPIRED)).build(),
             new MetricName("kafka.controller", "ControllerStats", "UncleanLeaderElectionsPerSec"),
-            stub(Meter.class)
-                .on("count", a -> (long) sum(UNCLEAN_ELECTIONS))
-                .build());
+            stub(Meter.class).on("count", a -> (long) sum(UNCLEAN_ELECTIONS)).build());
     // Tests clear the registry when they end, while other lanes still need it.
     Map<MetricName, Metric> registry =
         new ConcurrentHashMap<>(ours) {
@@ -60,10 +56,10 @@ public final class Gauges {
     }
   }
 
-private static <T extends Metric> Stub<T> stub(Class<T> type) {
-// The JMX reporter calls this method of every metric.
-return new Stub<>(Lane.current(), type).on("processWith", a -> null);
-}
+  private static <T extends Metric> Stub<T> stub(Class<T> type) {
+    // The JMX reporter calls this method of every metric.
+    return new Stub<>(Lane.current(), type).on("processWith", a -> null);
+  }
 
   /**
    * Kafka's helpers read a missing metric as 0, so only a caller that needs no others gets these.

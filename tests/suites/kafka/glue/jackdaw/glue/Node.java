@@ -210,6 +210,7 @@ public final class Node {
           new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(log.toFile());
       builder.environment().keySet().removeIf(variable -> !variable.equals("JACKDAW_LOG"));
       builder.environment().put("CLUSTER_ID", shared.clusterId());
+      builder.environment().put("KRB5RCACHEDIR", lane.dir.toString());
       if (lane.jaasFile != null) builder.environment().put("KAFKA_OPTS", securityOptions());
       process = builder.start();
       runsBroker = asBroker;

@@ -28,6 +28,7 @@ final class PrincipalProxy {
         });
   }
 
+  @SuppressWarnings("try") // closing the connection early ends the copy in the other direction
   private static void serve(Socket client, int nodePort, String user) {
     try (client;
         Wire node = new Wire(nodePort, user)) {
