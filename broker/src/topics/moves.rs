@@ -21,6 +21,9 @@ use super::hosting::Hosting;
 use super::registry::FindError;
 use crate::partition::{Flusher, Partition};
 
+/// The longest `TOPIC-PARTITION` that fits into a file name with the suffix of a copy: a dot, an id and `-future`.
+const MAX_MOVABLE_NAME: usize = 255 - (1 + 32 + "-future".len());
+
 /// Why a partition is not moved.
 #[derive(Debug, thiserror::Error)]
 pub enum MoveError {
@@ -131,6 +134,11 @@ impl Hosting {
     /// # Errors
     /// It does not begin. For a partition that does not exist the directory is remembered.
     pub(super) fn move_partition(self: &Arc<Self>, topic: &str, index: i32, path: &str) -> Result<(), MoveError> {
+        // First, as in Kafka: no other directory would help.
+        let name = format!("{topic}-{index}");
+        if name.len() > MAX_MOVABLE_NAME {
+            return Err(StorageError::BadName { name }.into());
+        }
         let dir = self.dir_of_path(path)?;
         if self.is_cordoned(dir) {
             return Err(MoveError::Cordoned(path.into()));

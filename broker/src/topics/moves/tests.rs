@@ -149,3 +149,13 @@ fn metadata_take_effect_while_a_slow_disk_takes_in_what_was_copied_of_a_moved_pa
     topics.stop();
     flushers.iter().for_each(|flusher| flusher.stop());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_that_is_too_long_to_move_is_reported_before_an_unknown_directory() {
+    let root = tempfile::tempdir().unwrap();
+    let running = Broker::start(two_dirs(root.path(), (RATE, "1000000"))).await.unwrap();
+    let moved = |length| running.broker.topics.move_partition(&"x".repeat(length), 0, "unknown");
+    assert!(matches!(moved(213), Err(MoveError::UnknownDir(_))));
+    assert!(matches!(moved(214), Err(MoveError::Storage(jackdaw_storage::StorageError::BadName { .. }))));
+    running.stop().await;
+}
