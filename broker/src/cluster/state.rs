@@ -33,6 +33,8 @@ pub struct Lifecycle {
     pub(crate) turn: AtomicUsize,
     /// The partitions whose ELR this broker has left after a crash, and may rejoin.
     pub(crate) suspensions: Mutex<BTreeMap<PartitionId, Suspension>>,
+    /// Another replica has shown that one of this broker's logs lost committed records in a crash, so others may have too.
+    pub(crate) has_lost_records: AtomicBool,
 }
 
 impl Default for Lifecycle {
@@ -45,6 +47,7 @@ impl Default for Lifecycle {
             refused: watch::Sender::new(None),
             turn: AtomicUsize::new(0),
             suspensions: Mutex::default(),
+            has_lost_records: AtomicBool::new(false),
         }
     }
 }

@@ -4,6 +4,10 @@
 //! replica that ends below another one's high watermark has lost committed records, and is reported as suspect. A high watermark
 //! can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
 //!
+//! A replica outside the ISR and the ELR proves less than an eligible one: it may have stopped when the snapshot was taken. While an
+//! eligible replica is down, its evidence therefore counts only after `crash.leader.election.wait.ms`, and never if it or another
+//! replica has shown that this broker lost committed records.
+//!
 //! The check runs after the listeners are open and before the broker is unfenced, so brokers that start together can respond to
 //! each other. A broker that is down delays startup only briefly; the partitions that need it wait longer (`suspensions`).
 
@@ -12,6 +16,7 @@ pub(crate) mod suspensions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -76,7 +81,8 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
     // A directory that was just added has no mark of a clean shutdown either.
     let has_crashed = broker.flushers().iter().any(|it| !it.dir().is_fresh() && it.dir().previous_broker_epoch() < 0);
     let eligible = eligible_replicas(broker).await;
-    let verdicts = verdicts(broker, &eligible).await;
+    let is_wait_over = !has_crashed || suspensions::wait(broker).is_zero();
+    let verdicts = verdicts(broker, &eligible, is_wait_over).await;
     let (image, mut incomplete, mut successors, mut unconfirmed) =
         (broker.topics.image(), Vec::new(), Vec::new(), Vec::new());
     for (id, verdict) in verdicts {
@@ -117,7 +123,7 @@ async fn eligible_replicas(broker: &Broker) -> Vec<PartitionId> {
 }
 
 /// Compares these replicas with all others. One whose log cannot be compared gets no verdict.
-async fn verdicts(broker: &Broker, partitions: &[PartitionId]) -> Vec<(PartitionId, Verdict)> {
+async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: bool) -> Vec<(PartitionId, Verdict)> {
     let (image, mut by_broker) = (broker.topics.image(), BTreeMap::<i32, Vec<PartitionId>>::new());
     for id in partitions {
         let Some(partition) = partition_image(&image, *id) else { continue };
@@ -141,25 +147,41 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId]) -> Vec<(Partition
             compared.entry(comparison.replica.partition).or_default().push(comparison);
         }
     }
-    let image = broker.topics.image();
+    let has_loss = !incomplete.is_empty();
+    let had_loss = broker.lifecycle.has_lost_records.fetch_or(has_loss, Ordering::Relaxed);
+    let (image, trusts_ineligible) = (broker.topics.image(), is_wait_over && !has_loss && !had_loss);
     let verdict_of = |&id: &PartitionId| {
         if incomplete.contains(&id) {
             return Some((id, Verdict::Incomplete));
         }
         let (partition, rules) = locate(broker, &image, id).filter(|_| longer_logs::is_comparable(broker, id))?;
-        Some((id, verdict(partition, rules, broker.node_id(), &compared.remove(&id).unwrap_or_default())))
+        let others = compared.remove(&id).unwrap_or_default();
+        Some((id, verdict(partition, rules, broker.node_id(), &others, trusts_ineligible)))
     };
     partitions.iter().filter_map(verdict_of).collect()
 }
 
-/// Judges the replica of `node` by the `others` that have responded.
-fn verdict(partition: &PartitionImage, rules: ElectionDefaults, node: i32, others: &[Comparison]) -> Verdict {
+/// Judges the replica of `node` by the `others` that have responded. With `trusts_ineligible`, any of them can stand in for an
+/// eligible replica that is down.
+fn verdict(
+    partition: &PartitionImage,
+    rules: ElectionDefaults,
+    node: i32,
+    others: &[Comparison],
+    trusts_ineligible: bool,
+) -> Verdict {
     let is_suspended = !is_counted_on(partition, node);
     let response_of = |replica: i32| others.iter().find(|it| it.replica.broker == replica);
     let is_leader_offline = response_of(partition.leader).is_some_and(|it| it.end == UNKNOWN);
     if is_suspended && partition.leader != PartitionImage::NO_LEADER && !is_leader_offline {
         return Verdict::Unconfirmed; // it joins the ISR as a follower instead
     }
+    // An awaited replica whose log is offline has not returned: its disk may only need to be mounted.
+    let is_absent =
+        |replica: &i32| *replica != node && response_of(*replica).is_none_or(|it| is_suspended && it.end == UNKNOWN);
+    let awaits_one = !rules.unclean && partition.isr.iter().chain(partition.elr()).any(is_absent);
+    let is_evidence =
+        |it: &&Comparison| !awaits_one || trusts_ineligible || is_counted_on(partition, it.replica.broker);
     // A committed tail would be on a second replica. An empty log may have replaced that one.
     let is_tail_uncommitted = rules.min_insync_replicas > 1
         && others.len() + 1 == partition.replicas.len()
@@ -171,18 +193,16 @@ fn verdict(partition: &PartitionImage, rules: ElectionDefaults, node: i32, other
     };
     // An eligible one comes first, because a later epoch alone does not show that a log has every committed record.
     let rank = |it: &&Comparison| (is_counted_on(partition, it.replica.broker), it.last_epoch, it.end);
-    if let Some(best) = others.iter().filter(can_succeed).max_by_key(rank) {
+    if let Some(best) = others.iter().filter(is_evidence).filter(can_succeed).max_by_key(rank) {
         return Verdict::Succeeded(best.replica);
     }
     // While a replica is eligible, the last known ELR lists the brokers that have returned without a disk.
     let is_recreated = |it: &Comparison| it.end == 0 && partition.last_known_elr().contains(&it.replica.broker);
-    let has_witness =
-        others.iter().any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps) && !is_recreated(it));
-    // An awaited replica whose log is offline has not returned: its disk may only need to be mounted.
-    let is_absent =
-        |replica: &i32| *replica != node && response_of(*replica).is_none_or(|it| is_suspended && it.end == UNKNOWN);
-    let is_one_absent = partition.isr.iter().chain(partition.elr()).any(is_absent);
-    if is_one_absent && !has_witness && !rules.unclean { Verdict::Unconfirmed } else { Verdict::Trusted }
+    let has_witness = others
+        .iter()
+        .filter(is_evidence)
+        .any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps) && !is_recreated(it));
+    if awaits_one && !has_witness { Verdict::Unconfirmed } else { Verdict::Trusted }
 }
 
 fn partition_image(image: &Image, (id, index): PartitionId) -> Option<&PartitionImage> {

@@ -258,9 +258,10 @@ impl LogElections {
                 continue;
             }
             let remaining_ms = case.remaining(pending, now).map(|left| left.as_millis().try_into().unwrap_or(u64::MAX));
-            if case.choice.policy != Policy::Operator && !case.choice.awaited.is_empty() {
+            let awaited = case.awaited();
+            if !awaited.is_empty() {
                 overview.waiting += 1;
-                overview.awaited.extend(&case.choice.awaited);
+                overview.awaited.extend(awaited);
                 overview.remaining_ms = overview.remaining_ms.into_iter().chain(remaining_ms).min();
             }
             if overview.listed.len() < limit {
@@ -321,6 +322,15 @@ impl<'a> Case<'a> {
             (choice.best, choice.awaited, choice.wait) = (Some(eligible), Vec::new(), Some(Duration::ZERO));
         }
         Some(Case { topic, index: id.1, partition, min_insync_replicas: rules.min_insync_replicas, choice })
+    }
+
+    /// The brokers whose return can end the wait. Without an automatic election, these are the eligible ones that a running
+    /// replica defers to.
+    fn awaited(&self) -> Vec<i32> {
+        let Choice { policy, best, awaited, .. } = &self.choice;
+        let ends_wait =
+            |broker: &i32| *policy != Policy::Operator || (best.is_some() && self.partition.elr().contains(broker));
+        awaited.iter().copied().filter(ends_wait).collect()
     }
 
     /// The time until the best replica is elected; none if waiting does not elect it.

@@ -20,13 +20,13 @@ use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
 /// How another replica's log relates to that of the crashed broker.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Relation {
-    /// It is offline, empty, or diverges without being able to take over.
+    /// It is offline or empty, or has other records without being able to take over.
     Unknown = 0,
     /// It ends below the high watermark.
     Behind = 1,
     /// It ends at the high watermark.
     Level = 2,
-    /// It ends above the high watermark, and cannot take over.
+    /// It ends above the high watermark, and has no further record that could be committed.
     Overlaps = 3,
     /// It is not eligible, and has replaced the tail in a later leader epoch.
     Replaces = 4,
@@ -154,10 +154,11 @@ fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Rel
         Ordering::Equal => Relation::Level,
         Ordering::Greater => Relation::Overlaps,
     };
-    let no_successor = Some((otherwise, own_epoch, own_end));
     if !is_better {
-        return no_successor;
+        return Some((otherwise, own_epoch, own_end));
     }
+    // It has records that the crashed replica lacks, so it confirms nothing.
+    let no_successor = Some((Relation::Unknown, own_epoch, own_end));
     if log.tiering().is_some() || log.local_start_offset() > own_start {
         // A leader adopts the start of the head. A later one may be that of a replica that has lost track of its remote part.
         let is_in_head = image.tiered.head(id.0, id.1).is_some_and(|head| own_start.max(start) <= head.log_start);

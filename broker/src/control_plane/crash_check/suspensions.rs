@@ -1,11 +1,11 @@
 //! A crashed replica that no other one confirms *suspends* its eligibility while another eligible replica is down.
 //!
 //! It leaves the ELR, so the absent replica leads when it returns. Until some replica leads, nothing can be committed, and this
-//! one has as much as before. So the broker repeats the comparison, and resumes the eligibility if a witness returns first.
+//! one has as much as before. So the broker repeats the comparison, and resumes the eligibility if another replica confirms it.
 //! The same holds if the absent replica is elected with an offline log; the controller then moves the leadership to the ELR.
 //! Suspensions are not stored: after a restart, the replica is simply not eligible.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::extensions::{RESUME_TAG, SUSPEND_TAG, write_partition_values, write_partitions};
 
-use super::{Verdict, is_eligible, locate, verdicts};
+use super::{Verdict, is_eligible, locate, partition_image, verdicts};
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::control_plane::lifecycle::register_with;
@@ -23,19 +23,41 @@ use crate::control_plane::lifecycle::register_with;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The time between two comparisons while no broker returns.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+/// The number of partitions that the warning names.
+const NAMED_PARTITIONS: usize = 5;
+
+/// How long only eligible replicas can confirm a log.
+pub(super) fn wait(broker: &Broker) -> Duration {
+    let ms = broker.config().get("crash.leader.election.wait.ms").and_then(|ms| ms.trim().parse().ok());
+    ms.map_or(Duration::MAX, Duration::from_millis)
+}
 
 pub(super) async fn suspend(broker: &Arc<Broker>, suspensions: &[(PartitionId, Suspension)]) -> Result<(), Refused> {
     broker.lifecycle.suspensions.lock().extend(suspensions.iter().copied());
     for report in suspensions.chunks(REPORTED_AT_ONCE) {
         let partitions: Vec<PartitionId> = report.iter().map(|(id, _)| *id).collect();
-        tracing::warn!(
-            partitions = partitions.len(),
-            "no other replica confirms these logs after an unclean shutdown, and an eligible replica is down; they do not lead \
-             until a replica returns. If none will, run `jackdaw topic elect --unclean`"
-        );
+        log_suspension(broker, &partitions);
         register_with(broker, SUSPEND_TAG, write_partitions(&partitions)).await?;
     }
     Ok(())
+}
+
+fn log_suspension(broker: &Broker, partitions: &[PartitionId]) {
+    let image = broker.topics.image();
+    let located = partitions.iter().filter_map(|id| partition_image(&image, *id));
+    let mut awaited: BTreeSet<i32> = located.flat_map(|it| it.isr.iter().chain(it.elr())).copied().collect();
+    awaited.remove(&broker.node_id());
+    let name = |(id, index): &PartitionId| Some(format!("{}-{index}", image.topic_by_id(*id)?.name));
+    let named: Vec<String> = partitions.iter().filter_map(name).take(NAMED_PARTITIONS).collect();
+    tracing::warn!(
+        partitions = partitions.len(),
+        first = named.join(","),
+        awaited_brokers = ?awaited,
+        wait_ms = wait(broker).as_millis(),
+        "no other replica confirms these logs after an unclean shutdown, and an eligible replica is down; they do not lead \
+         until it returns, or until another replica confirms them after crash.leader.election.wait.ms. Keep this broker \
+         running. To stop waiting, run `jackdaw topic elect --unclean`"
+    );
 }
 
 /// Whether this broker has suspended its eligibility, and nothing was committed since.
@@ -46,19 +68,20 @@ pub(super) fn can_resume(broker: &Broker, image: &Image, id: PartitionId) -> boo
     })
 }
 
-/// Repeats the comparison whenever a broker returns, until no suspension is left.
+/// Repeats the comparison whenever a broker returns and when the wait ends, until no suspension is left.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let (node, mut compared, mut retry_at) = (broker.node_id(), None, Duration::ZERO);
-    let mut version = None;
+    let (mut version, began) = (None, broker.clock.monotonic());
     while !broker.lifecycle.suspensions.lock().is_empty() && !broker.lifecycle.is_stopping() {
         let (image, is_retry_due) = (broker.topics.image(), broker.clock.monotonic() >= retry_at);
-        if version.replace(image.version) != Some(image.version) || is_retry_due {
+        let is_wait_over = broker.clock.monotonic().saturating_sub(began) >= wait(&broker);
+        if version.replace((image.version, is_wait_over)) != Some((image.version, is_wait_over)) || is_retry_due {
             let mut due = remaining(&broker, &image);
             due.retain(|id, _| can_resume(&broker, &image, *id) && !is_eligible(&image, *id, node));
             let brokers: Vec<_> = image.brokers.values().map(|it| (it.registration.epoch, it.fenced)).collect();
-            let state = (due, brokers);
+            let state = (due, brokers, is_wait_over);
             if compared.as_ref() != Some(&state) || is_retry_due {
-                if let Err(refused) = resume(&broker, &state.0).await {
+                if let Err(refused) = resume(&broker, &state.0, is_wait_over).await {
                     broker.lifecycle.refused.send_replace(Some(refused));
                     return;
                 }
@@ -85,9 +108,9 @@ fn remaining(broker: &Broker, image: &Image) -> BTreeMap<PartitionId, i32> {
     epochs
 }
 
-async fn resume(broker: &Arc<Broker>, due: &BTreeMap<PartitionId, i32>) -> Result<(), Refused> {
+async fn resume(broker: &Arc<Broker>, due: &BTreeMap<PartitionId, i32>, is_wait_over: bool) -> Result<(), Refused> {
     let (partitions, mut entries): (Vec<PartitionId>, _) = (due.keys().copied().collect(), Vec::new());
-    for (partition, verdict) in verdicts(broker, &partitions).await {
+    for (partition, verdict) in verdicts(broker, &partitions, is_wait_over).await {
         let successor = match verdict {
             Verdict::Trusted => {
                 Successor { partition, broker: broker.node_id(), broker_epoch: broker.lifecycle.epoch() }

@@ -21,13 +21,19 @@ fn empty_cluster_of(replicas: &[i32]) -> Cluster {
     let mut cluster = ClusterOptions::nodes(1).and_brokers(replicas.len() as i32).set("min.insync.replicas", 2).start();
     replicas.iter().for_each(|id| cluster.launch(*id));
     replicas.iter().for_each(|id| wait_active(&cluster, *id, true));
-    let mut create = requests::create_request("orders", -1, &[]);
+    create_topic(&cluster, "orders", replicas);
+    cluster
+}
+
+fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
+    let mut create = requests::create_request(name, -1, &[]);
     create.topics[0].replication_factor = -1;
     let ids = replicas.iter().copied().map(BrokerId).collect();
     create.topics[0].assignments = vec![CreatableReplicaAssignment::default().with_broker_ids(ids)];
     assert_eq!(cluster.client(1).call(7, &create).topics[0].error_code, 0);
-    cluster.wait_isr("orders", 0, replicas);
-    cluster
+    let mut isr = replicas.to_vec();
+    isr.sort_unstable();
+    cluster.wait_isr(name, 0, &isr);
 }
 
 fn produce(cluster: &Cluster) {
@@ -47,6 +53,11 @@ fn wait_active(cluster: &Cluster, id: i32, is_active: bool) {
     cluster.wait_for("the broker's state", |cluster| {
         (cluster.metadata_of(1, None)?.brokers.iter().any(|it| it.node_id.0 == id) == is_active).then_some(())
     });
+}
+
+/// Lets every replica confirm a crashed one from now on.
+fn end_wait(cluster: &Cluster) {
+    cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=0"]);
 }
 
 fn start(cluster: &mut Cluster, id: i32) {
@@ -89,6 +100,7 @@ fn assert_records(cluster: &Cluster, isr: &[i32], rounds: usize) {
 #[test]
 fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_runs() {
     let mut cluster = cluster_of(&[2, 3, 4]);
+    end_wait(&cluster);
     stop(&mut cluster, 4);
     produce(&cluster);
     take_snapshot(&mut cluster, 2);
@@ -103,13 +115,72 @@ fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_runs() {
     assert_records(&cluster, &[2, 3, 4], 3);
 }
 
+/// Broker 4 stops `later_rounds` after a snapshot of broker 2, and only broker 3 has the last round. Returns while 3 is down.
+fn roll_back_with_a_stale_replica(later_rounds: usize) -> Cluster {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    (0..later_rounds).for_each(|_| produce(&cluster));
+    stop(&mut cluster, 4);
+    forget_high_watermarks(cluster.data_dir(4));
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    crash(&mut cluster, 2);
+    start(&mut cluster, 4);
+    start_on_snapshot(&mut cluster, 2);
+    cluster
+}
+
 #[test]
-fn two_of_three_crashed_replicas_recover_although_the_eligible_one_starts_alone() {
+fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_has_the_same_log() {
+    let mut cluster = roll_back_with_a_stale_replica(0);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    cluster.wait_for("the awaited broker's name", |cluster| {
+        let report = cluster.try_jackdaw(&["cluster", "health"]).err()?;
+        report.contains("waits for the logs of broker 3").then_some(())
+    });
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 2);
+}
+
+#[test]
+fn stale_replica_that_continues_a_snapshot_waits_for_the_eligible_one() {
+    let mut cluster = roll_back_with_a_stale_replica(1);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the stale replica leads");
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 3);
+}
+
+#[test]
+fn broker_that_lost_records_of_one_partition_waits_without_limit_for_the_others() {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    end_wait(&cluster);
+    create_topic(&cluster, "payments", &[4, 2, 3]);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    cluster.wait_isr("payments", 0, &[2, 3, 4]);
+    cluster.produce("payments", 0, &Producer::new(&cluster).batch(0, 1));
+    stop(&mut cluster, 4);
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    crash(&mut cluster, 2);
+    start(&mut cluster, 4);
+    start_on_snapshot(&mut cluster, 2);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 2);
+}
+
+#[test]
+fn two_of_three_crashed_replicas_recover_when_the_wait_ends() {
     let mut cluster = cluster_of(&[2, 3, 4]);
     [4, 3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 3);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
     start(&mut cluster, 4);
+    end_wait(&cluster);
     assert_records(&cluster, &[3, 4], 1);
 }
 
@@ -127,6 +198,7 @@ fn unconfirmed_replica_leads_when_the_awaited_one_returns_without_its_disk() {
 #[test]
 fn two_intact_replicas_recover_although_the_awaited_one_is_elected_with_a_failed_disk() {
     let mut cluster = cluster_of(&[2, 3, 4]);
+    end_wait(&cluster);
     let disk = cluster.data_dir(2).to_owned();
     stop(&mut cluster, 2);
     cluster.configure(2, "log.dirs", format!("{0},{0}-second", disk.display()));
@@ -144,6 +216,7 @@ fn two_intact_replicas_recover_although_the_awaited_one_is_elected_with_a_failed
 #[test]
 fn replica_without_its_disk_does_not_confirm_the_snapshot_of_an_empty_log() {
     let mut cluster = empty_cluster_of(&[2, 3, 4]);
+    end_wait(&cluster);
     take_snapshot(&mut cluster, 2);
     start(&mut cluster, 2);
     cluster.wait_isr("orders", 0, &[2, 3, 4]);

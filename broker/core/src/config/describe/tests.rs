@@ -40,6 +40,7 @@ const DELIBERATE: &[(&str, &str)] = &[
 /// What Kafka does not have.
 const OWN: &[&str] = &[
     "admin.response.max.bytes",
+    "crash.leader.election.wait.ms",
     "group.state.max.bytes",
     "log.check.compressed.records",
     "log.cleaner.replica.wait.ms",

@@ -121,6 +121,17 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          durable with one sync. 0 disables the journal: each partition is then synced separately.",
     ),
     row(
+        "crash.leader.election.wait.ms",
+        Long,
+        Some("300000"),
+        Check::Range(0, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. After an unclean shutdown, how long a broker's partitions wait for an eligible replica that is down. \
+         Afterwards, any replica can confirm their logs. If this broker's disk was rolled back, records that only the absent \
+         replica has are then lost.",
+    ),
+    row(
         "recovery.leader.election.wait.ms",
         Long,
         Some("1800000"),

@@ -1,8 +1,8 @@
 //! After a crash, an eligible replica transfers its eligibility to a *successor*: a replica that has its whole log, and more. Pure.
 //!
 //! The additional records are usually an uncommitted tail, but they are acknowledged ones if the crashed broker's disk went back in
-//! time. No replica can tell which. The successor has every record of the eligible replica, so it is safe to elect in both cases,
-//! and no absent replica has to be awaited. Internal to Jackdaw.
+//! time. No replica can tell which. The successor has every record of the eligible replica, so it is the better leader in both cases.
+//! An absent member of the ELR may have still more, so the broker waits for that one first. Internal to Jackdaw.
 //!
 //! A crashed replica that cannot be compared leaves the ELR to an absent member. It can reverse this [`Suspension`] later.
 
