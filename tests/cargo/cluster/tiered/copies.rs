@@ -14,7 +14,8 @@ use tempfile::TempDir;
 use super::ownership::copy_dir;
 use super::restore::{end_offset, jackdaw, options, wait_restorable, wait_served};
 use super::support::{
-    Bucket, EARLIEST, TIERED, assert_history, fill, listed, record, tiered_topic, until, wait_local_start, with_store,
+    Bucket, EARLIEST, TIERED, assert_history, fill, listed, record, tiered_topic, until, wait_local_start,
+    wait_unfenced, with_store,
 };
 
 /// Copies the directory of a running broker at one instant, as a snapshot of its disk does.
@@ -237,4 +238,17 @@ fn a_node_that_moves_to_another_disk_in_a_running_cluster_causes_no_hold() {
     cluster.start_node(node);
     until("the copy to count as an original", || marker.origin().ok().filter(|it| *it == Origin::Original));
     assert!(cluster.jackdaw(&["cluster", "confirm-restore"]).contains("no restore awaits"));
+}
+
+#[test]
+fn a_broker_without_the_controller_role_needs_no_marker() {
+    let bucket = Bucket::new();
+    let mut cluster = bucket.cluster(1).and_brokers(1).start();
+    cluster.start_node(2);
+    wait_unfenced(&mut cluster.client(2), 2);
+    cluster.create_topic("orders", 1, 2, TIERED);
+    let client = &mut cluster.client(cluster.leader("orders", 0));
+    fill(client, "orders", 0, 0..30);
+    wait_local_start(client, "orders", 0, 15);
+    assert_eq!(cluster.client(2).call(0, &DescribeTieringRequest::default()).checkpoint_error, None);
 }

@@ -53,8 +53,11 @@ fn started(image: &Image, is_copy: bool, until_ms: i64) -> Option<Record> {
     })
 }
 
-/// Returns when this node's directory is marked as an original.
+/// Returns when this node's directory is marked as an original. Only controllers have a marker, which is stored with the metadata.
 pub(super) async fn mark_directory(broker: &Broker, tiering: &Tiering) {
+    if !broker.cluster.roles().controller {
+        return;
+    }
     let mut first_stamp = None;
     loop {
         let result = try_mark(broker, tiering, &mut first_stamp).await;
