@@ -82,8 +82,8 @@ struct State<M> {
 pub struct StateMachine<M> {
     state: Arc<Mutex<State<M>>>,
     disk: Arc<dyn Disk>,
-    /// Held while a snapshot goes to the disk: one is built beside an installation.
-    saving: Arc<tokio::sync::Mutex<()>>,
+    /// Held while a snapshot goes to the disk: one is built beside an installation. True after [`StateMachine::close`].
+    saving: Arc<tokio::sync::Mutex<bool>>,
     applied: watch::Sender<At>,
     kept: watch::Sender<Kept>,
     room: Arc<Room>,
@@ -228,9 +228,18 @@ impl<M: Machine> StateMachine<M> {
         Err(StorageIOError::write_snapshot(Some(meta.signature()), AnyError::new(&error)).into())
     }
 
+    /// Waits for a snapshot that is being written, and rejects later ones. openraft builds them in a task that outlives its
+    /// shutdown, and the next node in this directory must not find one that is ahead of the state that it has loaded.
+    pub(crate) async fn close(&self) {
+        *self.saving.lock().await = true;
+    }
+
     async fn try_to_save(&self, meta: &Meta, bytes: &Arc<Vec<u8>>) -> io::Result<()> {
         let saving = Arc::clone(&self.saving);
-        let _saving = saving.lock().await;
+        let is_closed = saving.lock().await;
+        if *is_closed {
+            return Err(io::Error::other("the node has shut down"));
+        }
         let known = self.state.lock().snapshot.as_ref().and_then(|known| known.last_log_id);
         // One may have been installed meanwhile, and must not give way to an older one.
         if known > meta.last_log_id {

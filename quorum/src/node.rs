@@ -416,5 +416,6 @@ impl<M: Machine> Quorum<M> {
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(%error, "the metadata quorum did not shut down cleanly");
         }
+        self.inner.machine.close().await;
     }
 }

@@ -218,6 +218,45 @@ async fn a_node_that_stops_leaves_a_snapshot_where_its_journal_is_long_and_none_
     quorum.shutdown().await;
 }
 
+/// A machine whose snapshots report that they have begun, and then wait until the test unlocks `gate`.
+struct Gated {
+    begun: tokio::sync::mpsc::UnboundedSender<()>,
+    gate: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Machine for Gated {
+    fn apply(&mut self, _: At, _: Command) -> Reply {
+        Reply::default()
+    }
+
+    fn snapshot(&self) -> Box<dyn FnOnce() -> Vec<u8> + Send> {
+        let _ = self.begun.send(());
+        let gate = self.gate.clone();
+        Box::new(move || {
+            drop(gate.blocking_lock());
+            Vec::new()
+        })
+    }
+
+    fn restore(&mut self, _: &[u8]) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_that_is_built_during_the_shutdown_is_not_written_afterwards() {
+    let (directory, gate) = (in_memory(), Arc::new(tokio::sync::Mutex::new(())));
+    let (locked, (begun, mut snapshots)) = (gate.lock().await, tokio::sync::mpsc::unbounded_channel());
+    let options = Options { snapshot_interval: Some(Duration::from_millis(50)), ..options(directory.path()) };
+    let quorum = Quorum::start(options, Gated { begun, gate: gate.clone() }, Arc::new(NoTransport)).await.unwrap();
+    tokio::time::timeout(WAIT, snapshots.recv()).await.unwrap();
+    quorum.shutdown().await;
+    drop((quorum, locked));
+    // The channel closes when the last task has dropped the machine.
+    while tokio::time::timeout(WAIT, snapshots.recv()).await.unwrap().is_some() {}
+    assert!(!directory.path().join("quorum/quorum.snapshot").exists());
+}
+
 /// Keeps what is sent.
 struct Tap(Mutex<Vec<Bytes>>, Quorum<Words>);
 
