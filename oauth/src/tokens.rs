@@ -1,7 +1,7 @@
 //! The access tokens of this process. All connections with the same credentials share one token and one request for it.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use hyper::StatusCode;
 use jackdaw_security::sasl::Secret;
@@ -59,6 +59,11 @@ fn now() -> Instant {
     Instant::now()
 }
 
+#[expect(clippy::disallowed_methods, reason = "a token states its times for other processes")]
+fn now_ms() -> i64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis().try_into().unwrap_or(i64::MAX))
+}
+
 fn entry(endpoint: &TokenEndpoint) -> Arc<Entry> {
     let mut cache = CACHE.lock();
     if let Some(entry) = cache.iter().find(|entry| entry.endpoint == *endpoint) {
@@ -79,6 +84,9 @@ fn entry(endpoint: &TokenEndpoint) -> Arc<Entry> {
 /// # Errors
 /// Why no token is available. The message contains no secret.
 pub async fn token(endpoint: &TokenEndpoint, read: fn(&str) -> Result<Vec<u8>, String>) -> Result<Secret, String> {
+    if let Some(unsigned) = endpoint.unsigned_token() {
+        return Ok(unsigned.issue(now_ms()));
+    }
     let entry = entry(endpoint);
     let (usable, recent) = {
         let state = entry.state.lock();

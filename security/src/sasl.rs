@@ -16,6 +16,8 @@ pub mod oauth;
 pub mod plain;
 pub mod scram;
 pub mod token;
+#[doc(hidden)]
+pub mod unsigned_token;
 
 use std::fmt;
 

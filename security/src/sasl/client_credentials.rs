@@ -10,6 +10,7 @@ use super::Secret;
 use super::client::Credentials;
 use super::jaas::Entry;
 use super::kerberos;
+use super::unsigned_token::{self, UnsignedToken};
 use crate::text;
 
 const CLIENT_ID: &str = "sasl.oauthbearer.client.credentials.client.id";
@@ -23,8 +24,8 @@ const MAX_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// The number of characters of an error response that are reported.
 const ERROR_CHARACTERS: usize = 300;
 
-/// An OAuth server's token endpoint, and this client's credentials for it. With GSSAPI it stands for the KDC, and its
-/// URL is empty.
+/// An OAuth server's token endpoint, and this client's credentials for it. With GSSAPI it stands for the KDC, and with
+/// unsigned tokens for the client itself; its URL is then empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenEndpoint {
     url: Secret,
@@ -32,11 +33,20 @@ pub struct TokenEndpoint {
     form: String,
     tls: BTreeMap<String, Secret>,
     extensions: BTreeMap<String, Secret>,
-    kerberos: Option<Box<kerberos::Client>>,
+    issuer: Issuer,
+}
+
+/// What issues a client's tokens or tickets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Issuer {
+    Server,
+    Kdc(Box<kerberos::Client>),
+    Client(Box<UnsignedToken>),
 }
 
 impl TokenEndpoint {
     /// Reads the credentials for an `http` or `https` URL. Kafka 4.1's settings override the older options of the login module.
+    /// Without a URL, the module's `unsecuredLogin*` options describe unsigned tokens.
     ///
     /// # Errors
     /// What is wrong with the URL's setting, and its fix.
@@ -45,6 +55,12 @@ impl TokenEndpoint {
         setting: impl Fn(&str) -> Option<&'a str>,
         module: Option<&'a Entry>,
     ) -> Result<TokenEndpoint, String> {
+        if let Some(module) = module.filter(|module| url.is_empty() && UnsignedToken::is_configured(module)) {
+            return Ok(TokenEndpoint {
+                extensions: extensions(module, unsigned_token::EXTENSION_PREFIX)?,
+                ..TokenEndpoint::without_server(Issuer::Client(Box::new(UnsignedToken::new(module)?)))
+            });
+        }
         if !url.starts_with("http://") && !url.starts_with("https://") {
             return Err(
                 "set it to the https URL of the OAuth server's token endpoint, or to file:///PATH of a token".into()
@@ -68,28 +84,38 @@ impl TokenEndpoint {
             authorization: format!("Basic {}", BASE64_STANDARD.encode(pair)).into(),
             form: format!("grant_type=client_credentials{scope}"),
             tls,
-            extensions: module.map(extensions).transpose()?.unwrap_or_default(),
-            kerberos: None,
+            extensions: module.map(|module| extensions(module, "extension_")).transpose()?.unwrap_or_default(),
+            issuer: Issuer::Server,
         })
     }
 
     /// The endpoint of a client that gets Kerberos tickets instead of tokens.
     #[doc(hidden)]
     pub fn of_kerberos(client: kerberos::Client) -> TokenEndpoint {
+        TokenEndpoint::without_server(Issuer::Kdc(Box::new(client)))
+    }
+
+    fn without_server(issuer: Issuer) -> TokenEndpoint {
         TokenEndpoint {
             url: Secret::default(),
             authorization: Secret::default(),
             form: String::new(),
             tls: BTreeMap::new(),
             extensions: BTreeMap::new(),
-            kerberos: Some(Box::new(client)),
+            issuer,
         }
     }
 
     /// The Kerberos settings, if the mechanism is GSSAPI.
     #[doc(hidden)]
     pub fn kerberos(&self) -> Option<&kerberos::Client> {
-        self.kerberos.as_deref()
+        if let Issuer::Kdc(client) = &self.issuer { Some(client) } else { None }
+    }
+
+    /// The contents of the tokens, if the client issues them itself.
+    #[doc(hidden)]
+    pub fn unsigned_token(&self) -> Option<&UnsignedToken> {
+        if let Issuer::Client(token) = &self.issuer { Some(token) } else { None }
     }
 
     /// What a client authenticates with, given a token of this endpoint.
@@ -118,11 +144,11 @@ impl TokenEndpoint {
     }
 }
 
-/// The options `extension_NAME` of the login module, by name.
-fn extensions(module: &Entry) -> Result<BTreeMap<String, Secret>, String> {
+/// The options of the login module that have this prefix, by the rest of their names.
+fn extensions(module: &Entry, prefix: &str) -> Result<BTreeMap<String, Secret>, String> {
     let mut extensions = BTreeMap::new();
     for (option, value) in &module.options {
-        let Some(name) = option.strip_prefix("extension_") else { continue };
+        let Some(name) = option.strip_prefix(prefix) else { continue };
         let is_name = !name.is_empty() && name != "auth" && name.bytes().all(|byte| byte.is_ascii_alphabetic());
         let is_text = |byte: u8| byte.is_ascii_graphic() || b" \t\r\n".contains(&byte);
         if !is_name || value.reveal().is_empty() || !value.reveal().bytes().all(is_text) {

@@ -541,3 +541,9 @@ fn the_nodes_of_a_cluster_log_in_at_each_other_by_tokens() {
         .set("sasl.oauthbearer.token.endpoint.url", format!("file://{}", files.write("token", TOKEN)));
     keep_records(nodes);
 }
+
+#[test]
+fn nodes_without_a_token_endpoint_authenticate_with_unsigned_tokens() {
+    let module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
+    keep_records(nodes("OAUTHBEARER", &format!("{module} required unsecuredLoginStringClaim_sub=\"admin\";")));
+}
