@@ -25,12 +25,15 @@ struct Cache {
     emptied_at: Option<Instant>,
 }
 
-fn cache(tickets: &Tickets) -> Arc<Mutex<Cache>> {
-    static CACHES: parking_lot::Mutex<BTreeMap<Tickets, Arc<Mutex<Cache>>>> = parking_lot::Mutex::new(BTreeMap::new());
+/// Exchanges with an existing cache wait only for those with the same host, because another host's may wait for the KDC.
+fn cache(tickets: &Tickets, host: &str) -> Arc<Mutex<Cache>> {
+    type Key = (Tickets, Option<String>);
+    static CACHES: parking_lot::Mutex<BTreeMap<Key, Arc<Mutex<Cache>>>> = parking_lot::Mutex::new(BTreeMap::new());
+    let host = matches!(tickets, Tickets::Cache { .. }).then(|| host.to_owned());
     let mut caches = CACHES.lock();
     // Requests for mirrors can name any number of principals that do not exist.
     caches.retain(|_, cache| Arc::strong_count(cache) > 1 || cache.try_lock().is_ok_and(|cache| cache.has_worked));
-    caches.entry(tickets.clone()).or_default().clone()
+    caches.entry((tickets.clone(), host)).or_default().clone()
 }
 
 /// An exchange whose first token has been created.
@@ -69,14 +72,14 @@ fn cache_name(Keytab { path, principal }: &Keytab) -> String {
 }
 
 async fn attempt(client: &Client, host: &str) -> Result<(Exchange, Vec<u8>), String> {
-    let mut cache = cache(&client.tickets).lock_owned().await;
+    let mut cache = cache(&client.tickets, host).lock_owned().await;
     let (client, host) = (client.clone(), host.to_owned());
     tokio::task::spawn_blocking(move || cache.begin(&client, &host)).await.map_err(|error| error.to_string())?
 }
 
 /// Notes that a server has rejected a ticket, so that a later exchange requests a new one.
-pub async fn note_rejection(client: &Client) {
-    let cache = cache(&client.tickets);
+pub async fn note_rejection(client: &Client, host: &str) {
+    let cache = cache(&client.tickets, host);
     cache.lock().await.is_suspect = true;
 }
 
@@ -109,12 +112,20 @@ impl Cache {
     fn credential(&mut self, library: &Library, keytab: &Keytab, min_relogin: Duration) -> Result<Credential, String> {
         let Keytab { path, principal } = keytab;
         let name = cache_name(keytab);
+        let acquire = |cache: &str| {
+            let store = [(c"client_keytab", format!("FILE:{path}")), (c"ccache", cache.to_owned())];
+            library.credential(Some(principal.as_str()), Usage::Initiate, &store)
+        };
         if std::mem::take(&mut self.is_suspect) && self.emptied_at.is_none_or(|at| at.elapsed() >= min_relogin) {
-            library.destroy_cache(&name);
+            // The tickets for other hosts are still valid, so they stay unless the KDC can replace them.
+            let trial = format!("{name} trial");
+            if acquire(&trial).is_ok() {
+                library.destroy_cache(&name);
+            }
+            library.destroy_cache(&trial);
             self.emptied_at = Some(Instant::now());
         }
-        let store = [(c"client_keytab", format!("FILE:{path}")), (c"ccache", name.clone())];
-        let found = library.credential(Some(principal.as_str()), Usage::Initiate, &store);
+        let found = acquire(&name);
         self.has_worked |= found.is_ok();
         found.map_err(|error| {
             // It has no valid ticket, and would delay the library's next attempt.

@@ -88,6 +88,8 @@ functions! {
     gss_accept_sec_context(
         &mut u32, &mut Handle, Handle, &Input<'_>, Unused, &mut Handle, Unused, &mut Output, Unused, Unused, Unused
     ) -> u32;
+    gss_inquire_context(&mut u32, Handle, Unused, &mut Handle, Unused, Unused, Unused, Unused, Unused) -> u32;
+    gss_compare_name(&mut u32, Handle, Handle, &mut c_int) -> u32;
     gss_wrap(&mut u32, Handle, c_int, u32, &Input<'_>, Unused, &mut Output) -> u32;
     gss_unwrap(&mut u32, Handle, &Input<'_>, &mut Output, Unused, Unused) -> u32;
     gss_display_status(&mut u32, u32, c_int, Unused, &mut u32, &mut Output) -> u32;
@@ -214,7 +216,16 @@ impl Library {
         store: &[(&CStr, String)],
     ) -> Result<Credential, String> {
         let name = principal.map(|text| self.name(text, &PRINCIPAL_NAME)).transpose()?;
-        let handle = name.as_ref().map_or(null_mut(), |name| name.0.0);
+        self.acquire(name.as_ref(), usage, store)
+    }
+
+    /// A server's credential with the keys of `service` on all hosts. The library tries each, whatever its version. It blocks.
+    pub(crate) fn keys_of_service(&self, service: &str, store: &[(&CStr, String)]) -> Result<Credential, String> {
+        self.acquire(Some(&self.name(service, &HOST_BASED_NAME)?), Usage::Accept, store)
+    }
+
+    fn acquire(&self, name: Option<&Name>, usage: Usage, store: &[(&CStr, String)]) -> Result<Credential, String> {
+        let handle = name.map_or(null_mut(), |name| name.0.0);
         let values = store.iter().map(|(_, value)| c_string(value)).collect::<Result<Vec<_>, _>>()?;
         let pairs: Vec<_> = store.iter().zip(&values).map(|((key, _), value)| [key.as_ptr(), value.as_ptr()]).collect();
         let store = Store(pairs.len() as u32, pairs.as_ptr());
@@ -297,6 +308,20 @@ impl Context {
         // SAFETY: the name is live.
         let name = library.call(|minor, out| unsafe { (library.gss_display_name)(minor, client.0, out, null()) })?;
         Ok((String::from_utf8(name.token).map_err(|_| "the client's principal is not UTF-8")?, outcome.token))
+    }
+
+    /// Whether the accepted ticket was encrypted with a key of `principal`. It blocks.
+    pub(crate) fn is_for(&mut self, principal: &str) -> Result<bool, String> {
+        let (library, context) = (self.library, self.handle);
+        let (expected, mut is_equal) = (library.name(principal, &PRINCIPAL_NAME)?, 0);
+        let mut server = Owned(null_mut(), library.gss_release_name);
+        // SAFETY: the context is live or null.
+        library.call(|minor, _| unsafe {
+            (library.gss_inquire_context)(minor, context, null(), &mut server.0, null(), null(), null(), null(), null())
+        })?;
+        // SAFETY: the names are live or null, which the library rejects.
+        library.call(|minor, _| unsafe { (library.gss_compare_name)(minor, server.0, expected.0.0, &mut is_equal) })?;
+        Ok(is_equal != 0)
     }
 
     /// Wraps a message with a checksum.

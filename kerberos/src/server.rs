@@ -52,12 +52,30 @@ pub async fn accept(service: Arc<Service>, token: impl AsRef<[u8]> + Send + 'sta
 
 fn verify(service: &Service, token: &[u8]) -> Result<Step, String> {
     let library = Library::get()?;
-    let mut context = Context::new(library);
-    let (name, response) = context.accept(&credential(library, &service.keytab)?, token)?;
+    let (context, name, response) = accept_with(library, &credential(library, &service.keytab)?, token)
+        .or_else(|error| accept_any_key_version(library, &service.keytab, token).ok_or(error))?;
     let principal = service.rules.principal(&name, library.default_realm().as_deref())?;
     let exchange = Exchange { context, principal, has_offered_layers: false };
     // Without mutual authentication, the offer follows at once.
     if response.is_empty() { exchange.step(&[]) } else { Ok(Step::Challenge(exchange, response)) }
+}
+
+/// The context, the client's principal, and the response for mutual authentication.
+type Accepted = (Context, String, Vec<u8>);
+
+fn accept_with(library: &'static Library, credential: &Credential, token: &[u8]) -> Result<Accepted, String> {
+    let mut context = Context::new(library);
+    let (name, response) = context.accept(credential, token)?;
+    Ok((context, name, response))
+}
+
+/// As Java does, accepts the right key under another version than the KDC's, which is usual in a keytab from `ktutil`.
+fn accept_any_key_version(library: &'static Library, keytab: &Keytab, token: &[u8]) -> Option<Accepted> {
+    let (service, _) = keytab.principal.split_once('/')?;
+    let keys = library.keys_of_service(service, &[(c"keytab", format!("FILE:{}", keytab.path))]).ok()?;
+    let (mut context, name, response) = accept_with(library, &keys, token).ok()?;
+    // The keytab may have keys of other hosts too.
+    context.is_for(&keytab.principal).ok()?.then_some((context, name, response))
 }
 
 impl Exchange {

@@ -108,7 +108,7 @@ async fn with_kerberos(
     let respond: Respond = Box::new(move |message| state.step(message));
     let result = exchange(transport, Begun { mechanism: GSSAPI, first, respond, may_block: true }).await;
     if matches!(result, Err(SaslError::Exchange(LoginError::Refused { .. }))) {
-        jackdaw_kerberos::client::note_rejection(client).await;
+        jackdaw_kerberos::client::note_rejection(client, host).await;
     }
     result
 }

@@ -2,6 +2,7 @@
 
 raw: no handshake, as in Kafka 0.9. v0: raw tokens after SaslHandshake 0. one-way: no mutual authentication.
 encrypt: chooses a layer that is not offered. as-admin: sends another authorization id. replay, truncate: what happens to the ticket.
+for=HOST: presents a ticket for the broker on that host.
 """
 
 import socket
@@ -51,7 +52,8 @@ class Connection:
 flags = [gssapi.RequirementFlag.integrity]
 if "one-way" not in options:
     flags.append(gssapi.RequirementFlag.mutual_authentication)
-service = gssapi.Name("kafka@localhost", gssapi.NameType.hostbased_service)
+host = next((option.removeprefix("for=") for option in options if option.startswith("for=")), "localhost")
+service = gssapi.Name(f"kafka@{host}", gssapi.NameType.hostbased_service)
 context = gssapi.SecurityContext(name=service, usage="initiate", flags=flags)
 ticket = context.step()
 if "replay" in options:

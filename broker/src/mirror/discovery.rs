@@ -98,7 +98,8 @@ fn check_properties(broker: &Broker, name: &str, mirror: &Mirror) -> Result<(), 
     let (image, config) = (broker.topics.image(), broker.config());
     let stored = image.mirrors.get(name).map(|stored| &stored.properties.0);
     requested_keys::check(&mirror.properties.0, stored).map_err(|error| error.to_string())?;
-    if stored != Some(&mirror.properties.0)
+    let has_same_source = image.mirrors.get(name).is_some_and(|it| it.bootstrap_servers == mirror.bootstrap_servers);
+    if (stored != Some(&mirror.properties.0) || !has_same_source)
         && let Some(client) = kerberos_client(&mirror.properties.0).map_err(|error| error.to_string())?
     {
         client.check_for_mirror(config.get(ALLOWED_KEYTABS).unwrap_or_default())?;

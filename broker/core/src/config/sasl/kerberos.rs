@@ -83,7 +83,10 @@ pub fn service(values: &Values, listener: &str) -> Result<Option<Service>, Confi
         let (key, _) = enabled(values, listener);
         fault(values, &key, format!("Listener {listener} enables GSSAPI ({key}), but {reason}."))
     })?;
-    let rules = Rules::parse(setting(values, listener, RULES).unwrap_or_default());
+    // Kafka ignores rules with the mechanism's prefix, so they must not give a client another user here.
+    let [_, places @ ..] = places_of(listener, GSSAPI, RULES);
+    let rules = places.iter().find_map(|place| values.given(place)).or_else(|| values.fallback(RULES));
+    let rules = Rules::parse(rules.unwrap_or_default());
     let rules = rules.map_err(|reason| fault(values, RULES, format!("{reason}.")))?;
     let session_ms = setting(values, listener, "connections.max.reauth.ms").and_then(|ms| ms.parse::<u64>().ok());
     Ok(Some(Service { keytab, rules, session_ms: session_ms.filter(|ms| *ms > 0) }))

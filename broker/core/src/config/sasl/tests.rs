@@ -233,6 +233,18 @@ fn a_listener_may_have_gssapi_with_other_mechanisms() {
 }
 
 #[test]
+fn kerberos_rules_with_the_prefix_of_the_mechanism_are_ignored() {
+    let user = |prefix: &str| {
+        let rules = format!("listener.name.clients.{prefix}sasl.kerberos.principal.to.local.rules");
+        let config = load(&[("sasl.jaas.config", KEYTAB), (&rules, "RULE:[1:$1]/U")]).unwrap().config;
+        let service = kerberos::service(&config.values, "CLIENTS").unwrap().unwrap();
+        service.rules.principal("alice@EXAMPLE.COM", Some("EXAMPLE.COM")).unwrap().to_string()
+    };
+    assert_eq!(user(""), "User:ALICE");
+    assert_eq!(user("gssapi."), "User:alice");
+}
+
+#[test]
 fn invalid_kerberos_settings_fail_startup() {
     let keytab = ("sasl.jaas.config", KEYTAB);
     assert!(load(&[keytab]).is_ok());
