@@ -116,6 +116,8 @@ fn brokers_and_dedicated_controllers_have_their_own_levels_and_need_no_quorum() 
     jackdaw(controller, "config set kafka.raft=DEBUG --broker-logger 1");
     assert_eq!(level(controller, 1, "kafka.raft"), "DEBUG");
     assert_eq!(level(cluster.address(2), 2, "kafka.raft"), "INFO");
+    let error = cluster.try_jackdaw(&["config", "get", "--broker-logger", "1"]).unwrap_err();
+    assert!(error.contains("its controller listener"), "{error}");
     cluster.kill(1);
     jackdaw(cluster.address(2), "config set kafka.raft=WARN --broker-logger 2");
     assert_eq!(level(cluster.address(2), 2, "kafka.raft"), "WARN");

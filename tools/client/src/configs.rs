@@ -6,7 +6,7 @@ use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResourc
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use jackdaw_protocol::messages::{
-    DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest, MetadataRequest,
+    DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest, MetadataRequest, ResponseError,
 };
 
 use crate::{Client, ClientError, Connection, text};
@@ -83,7 +83,17 @@ impl Client {
     /// one must belong to that node, which checks the id.
     pub async fn for_loggers(&self, node: i32) -> Result<Arc<Connection>, ClientError> {
         let bootstrap = self.any().await?;
-        if bootstrap.version::<MetadataRequest>().is_ok() { self.broker(node).await } else { Ok(bootstrap) }
+        if bootstrap.version::<MetadataRequest>().is_err() {
+            return Ok(bootstrap);
+        }
+        self.broker(node).await.map_err(|error| match error {
+            ClientError::NoLeader { .. } => ClientError::kafka(
+                format!("loggers of node {node}"),
+                ResponseError::InvalidRequest.code(),
+                Some("it is not a running broker; for a dedicated controller, give its controller listener to -b"),
+            ),
+            error => error,
+        })
     }
 
     /// Sets some configs of a resource and resets others to their defaults, in one atomic change.
