@@ -108,15 +108,16 @@ fn tell_of_orphans(image: &Image, broker: i32) {
             topic,
             partitions,
             broker,
-            "partitions have no leader: this broker may have had the best log, and restarted without its data. If its \
-             old disk is available, stop the broker and restore the disk; otherwise elect an out-of-sync replica, \
+            "partitions have no leader: this broker may have had the best log, and restarted without its data or awaits \
+             another replica after a crash. Start the other replicas, and if this broker's old disk is available, stop \
+             it and restore the disk; otherwise elect an out-of-sync replica, \
              which can lose records: kafka-leader-election --election-type unclean"
         );
     }
 }
 
 /// Topics with the number of their partitions that have no leader because this broker, the last in sync, has come back without its
-/// disk.
+/// disk or is suspended.
 fn orphans(image: &Image, broker: i32) -> impl Iterator<Item = (&str, usize)> {
     let is_orphan = move |partition: &&PartitionImage| {
         let (known, has_nobody) = (partition.last_known_elr(), partition.isr.is_empty() && partition.elr().is_empty());

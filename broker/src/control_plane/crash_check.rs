@@ -23,7 +23,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::log_election::PartitionId;
-use jackdaw_broker_core::controller::registration::successors::{Successor, Suspension};
+use jackdaw_broker_core::controller::registration::successors::{Successor, Suspension, awaited_by, may_have_more};
 use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
 use jackdaw_broker_core::metadata::election::{least, rules};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
@@ -151,12 +151,18 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: boo
     let had_loss = broker.lifecycle.has_lost_records.fetch_or(has_loss, Ordering::Relaxed);
     let (image, trusts_ineligible) = (broker.topics.image(), is_wait_over && !has_loss && !had_loss);
     let verdict_of = |&id: &PartitionId| {
-        if incomplete.contains(&id) {
-            return Some((id, Verdict::Incomplete));
-        }
-        let (partition, rules) = locate(broker, &image, id).filter(|_| longer_logs::is_comparable(broker, id))?;
         let others = compared.remove(&id).unwrap_or_default();
-        Some((id, verdict(partition, rules, broker.node_id(), &others, trusts_ineligible)))
+        let located = locate(broker, &image, id).filter(|_| longer_logs::is_comparable(broker, id));
+        let judged = located.map(|(it, rules)| verdict(it, rules, broker.node_id(), &others, trusts_ineligible));
+        let best = others.iter().max_by_key(|it| (it.last_epoch, it.end)).map(|it| it.replica);
+        match judged {
+            // The controller elects no log by itself after the last eligible replica is suspended.
+            Some(Verdict::Succeeded(it)) if Some(it) == best && !is_eligible(&image, id, broker.node_id()) => {
+                Some((id, Verdict::Succeeded(it)))
+            }
+            _ if incomplete.contains(&id) => Some((id, Verdict::Incomplete)),
+            judged => Some((id, judged?)),
+        }
     };
     partitions.iter().filter_map(verdict_of).collect()
 }
@@ -176,10 +182,11 @@ fn verdict(
     if is_suspended && partition.leader != PartitionImage::NO_LEADER && !is_leader_offline {
         return Verdict::Unconfirmed; // it joins the ISR as a follower instead
     }
-    // An awaited replica whose log is offline has not returned: its disk may only need to be mounted.
-    let is_absent =
-        |replica: &i32| *replica != node && response_of(*replica).is_none_or(|it| is_suspended && it.end == UNKNOWN);
-    let awaits_one = !rules.unclean && partition.isr.iter().chain(partition.elr()).any(is_absent);
+    // An eligible replica whose log is offline has not returned: its disk may only need to be mounted.
+    let is_absent = |replica: i32| {
+        response_of(replica).is_none_or(|it| is_suspended && it.end == UNKNOWN && is_counted_on(partition, replica))
+    };
+    let awaits_one = !rules.unclean && awaited_by(partition, node).any(is_absent);
     let is_evidence =
         |it: &&Comparison| !awaits_one || trusts_ineligible || is_counted_on(partition, it.replica.broker);
     // A committed tail would be on a second replica. An empty log may have replaced that one.
@@ -196,8 +203,7 @@ fn verdict(
     if let Some(best) = others.iter().filter(is_evidence).filter(can_succeed).max_by_key(rank) {
         return Verdict::Succeeded(best.replica);
     }
-    // While a replica is eligible, the last known ELR lists the brokers that have returned without a disk.
-    let is_recreated = |it: &Comparison| it.end == 0 && partition.last_known_elr().contains(&it.replica.broker);
+    let is_recreated = |it: &Comparison| it.end == 0 && may_have_more(partition, it.replica.broker);
     let has_witness = others
         .iter()
         .filter(is_evidence)

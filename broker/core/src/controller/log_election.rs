@@ -30,6 +30,7 @@ pub use report::{LogEnd, ReplicaState, Report, decode_reports, encode_reports};
 
 use super::disks::Offline;
 use super::leaders::{ELECTIONS_PER_PASS, ElectError};
+use super::registration::successors::awaited_by;
 use super::registration::{BrokerEpochError, check_epoch};
 use crate::config::Config;
 use crate::metadata::election::{Election, Goal, least, rules, settle};
@@ -324,13 +325,15 @@ impl<'a> Case<'a> {
         Some(Case { topic, index: id.1, partition, min_insync_replicas: rules.min_insync_replicas, choice })
     }
 
-    /// The brokers whose return can end the wait. Without an automatic election, these are the eligible ones that a running
-    /// replica defers to.
+    /// The brokers whose return can end the wait. Without an automatic election, these are the ones that a running replica defers to.
     fn awaited(&self) -> Vec<i32> {
-        let Choice { policy, best, awaited, .. } = &self.choice;
-        let ends_wait =
-            |broker: &i32| *policy != Policy::Operator || (best.is_some() && self.partition.elr().contains(broker));
-        awaited.iter().copied().filter(ends_wait).collect()
+        let Choice { policy, best, awaited, replicas, .. } = &self.choice;
+        if *policy != Policy::Operator {
+            return awaited.clone();
+        }
+        let is_absent =
+            |broker: &i32| replicas.iter().any(|it| it.broker == *broker && it.state == ReplicaState::Absent);
+        best.iter().flat_map(|best| awaited_by(self.partition, *best)).filter(is_absent).collect()
     }
 
     /// The time until the best replica is elected; none if waiting does not elect it.

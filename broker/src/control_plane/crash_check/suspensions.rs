@@ -3,14 +3,14 @@
 //! It leaves the ELR, so the absent replica leads when it returns. Until some replica leads, nothing can be committed, and this
 //! one has as much as before. So the broker repeats the comparison, and resumes the eligibility if another replica confirms it.
 //! The same holds if the absent replica is elected with an offline log; the controller then moves the leadership to the ELR.
-//! Suspensions are not stored: after a restart, the replica is simply not eligible.
+//! After a restart, the replica cannot resume its eligibility, but a crashed replica still waits for it, and yields to its longer log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
-use jackdaw_broker_core::controller::registration::successors::{Successor, Suspension};
+use jackdaw_broker_core::controller::registration::successors::{Successor, Suspension, awaited_by};
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::extensions::{RESUME_TAG, SUSPEND_TAG, write_partition_values, write_partitions};
@@ -45,8 +45,7 @@ pub(super) async fn suspend(broker: &Arc<Broker>, suspensions: &[(PartitionId, S
 fn log_suspension(broker: &Broker, partitions: &[PartitionId]) {
     let image = broker.topics.image();
     let located = partitions.iter().filter_map(|id| partition_image(&image, *id));
-    let mut awaited: BTreeSet<i32> = located.flat_map(|it| it.isr.iter().chain(it.elr())).copied().collect();
-    awaited.remove(&broker.node_id());
+    let awaited: BTreeSet<i32> = located.flat_map(|it| awaited_by(it, broker.node_id())).collect();
     let name = |(id, index): &PartitionId| Some(format!("{}-{index}", image.topic_by_id(*id)?.name));
     let named: Vec<String> = partitions.iter().filter_map(name).take(NAMED_PARTITIONS).collect();
     tracing::warn!(

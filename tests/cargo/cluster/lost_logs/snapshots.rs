@@ -60,6 +60,13 @@ fn end_wait(cluster: &Cluster) {
     cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=0"]);
 }
 
+fn wait_until_awaited(cluster: &Cluster, id: i32) {
+    cluster.wait_for("the awaited broker's name", |cluster| {
+        let report = cluster.try_jackdaw(&["cluster", "health"]).err()?;
+        report.contains(&format!("waits for the logs of broker {id}")).then_some(())
+    });
+}
+
 fn start(cluster: &mut Cluster, id: i32) {
     cluster.start_node(id);
     wait_active(cluster, id, true);
@@ -136,10 +143,7 @@ fn roll_back_with_a_stale_replica(later_rounds: usize) -> Cluster {
 fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_has_the_same_log() {
     let mut cluster = roll_back_with_a_stale_replica(0);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
-    cluster.wait_for("the awaited broker's name", |cluster| {
-        let report = cluster.try_jackdaw(&["cluster", "health"]).err()?;
-        report.contains("waits for the logs of broker 3").then_some(())
-    });
+    wait_until_awaited(&cluster, 3);
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
 }
@@ -150,6 +154,24 @@ fn stale_replica_that_continues_a_snapshot_waits_for_the_eligible_one() {
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the stale replica leads");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 3);
+}
+
+#[test]
+fn snapshot_waits_for_the_replica_that_has_left_the_elr_to_wait_for_it() {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    stop(&mut cluster, 4);
+    produce(&cluster);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    [4, 3].into_iter().for_each(|id| start(&mut cluster, id));
+    stop(&mut cluster, 3);
+    start_on_snapshot(&mut cluster, 2);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    wait_until_awaited(&cluster, 3);
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 2);
 }
 
 #[test]

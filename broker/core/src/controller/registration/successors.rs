@@ -5,6 +5,7 @@
 //! An absent member of the ELR may have still more, so the broker waits for that one first. Internal to Jackdaw.
 //!
 //! A crashed replica that cannot be compared leaves the ELR to an absent member. It can reverse this [`Suspension`] later.
+//! The last known ELR notes it like a broker without its disk, so that the other member waits for it in turn ([`may_have_more`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +50,7 @@ fn transfer(image: &Image, broker: i32, successor: &Successor, defaults: Electio
     let (lost, min_isr) = ([broker], rules(topic, &image.cluster_configs, defaults).min_insync_replicas);
     let goal = Goal { lost: &lost, ..Goal::elect(Election::Online, min_isr) };
     let mut state = settle(&partition, &goal, &|replica| image.is_active(replica))?.state();
-    // While a replica is eligible, this lists only brokers that lack a disk.
+    // While a replica is eligible, this lists only brokers that lack a disk or are suspended.
     state.last_known_elr.retain(|replica| *replica != broker);
     Some(Record::PartitionChanged { id, partition: index, state })
 }
@@ -101,13 +102,33 @@ impl Suspension {
     }
 }
 
-/// The records that remove `broker` from the ELR of these partitions. The last eligible replica stays.
+/// Whether a replica that is not eligible may still have committed records that the others lack, because it is suspended or
+/// has returned without its disk. The last known ELR lists these replicas while one is eligible, and otherwise all others.
+pub fn may_have_more(partition: &PartitionImage, replica: i32) -> bool {
+    let has_eligible = !partition.isr.is_empty() || !partition.elr().is_empty();
+    partition.last_known_elr().contains(&replica) == has_eligible
+}
+
+/// The replicas that a crashed one on `broker` waits for, while they are down.
+pub fn awaited_by(partition: &PartitionImage, broker: i32) -> impl Iterator<Item = i32> {
+    let is_awaited = |replica: i32| is_counted_on(partition, replica) || may_have_more(partition, replica);
+    partition.replicas.iter().copied().filter(move |replica| *replica != broker && is_awaited(*replica))
+}
+
+/// The records that remove `broker` from the ELR of these partitions. It stays where it has no replica to wait for.
 pub fn suspensions(image: &Image, broker: i32, partitions: &[(Uuid, i32)], defaults: ElectionDefaults) -> Vec<Record> {
     let defaults = least(image, defaults);
     let suspension = |&(id, partition): &(Uuid, i32)| {
         let (topic, index) = (image.topic_by_id(id)?, usize::try_from(partition).ok()?);
-        topic.partitions.get(index).filter(|it| it.elr().contains(&broker) && has_other_eligible(it, broker))?;
-        Some(Record::PartitionChanged { id, partition, state: without(image, topic, index, broker, false, defaults)? })
+        topic
+            .partitions
+            .get(index)
+            .filter(|it| it.elr().contains(&broker) && awaited_by(it, broker).next().is_some())?;
+        let mut state = without(image, topic, index, broker, true, defaults)?;
+        if state.isr.is_empty() && state.elr.is_empty() {
+            state.last_known_elr.retain(|replica| *replica != broker);
+        }
+        Some(Record::PartitionChanged { id, partition, state })
     };
     let distinct: BTreeSet<_> = partitions.iter().take(REPORTED_AT_ONCE).collect();
     distinct.into_iter().filter_map(suspension).collect()
@@ -132,7 +153,7 @@ pub fn resumptions(image: &Image, reported: &[(Successor, i32)], defaults: Elect
             return None;
         }
         if !has_other_eligible(&partition, successor.broker) {
-            // From the brokers that have their disks, back to those that lack one.
+            // From the brokers that have their disks, back to those that lack one or are suspended.
             let lacks_disk = |replica: &i32| !partition.last_known_elr().contains(replica);
             let listed = partition.replicas.iter().copied().filter(lacks_disk).collect();
             partition.rare.get_or_insert_default().last_known_elr = listed;
