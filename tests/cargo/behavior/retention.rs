@@ -128,6 +128,8 @@ fn what_retention_took_is_not_back_after_a_kill_or_a_stop() {
         segment(&mut client, "gone", hours);
     }
     starts_at(&mut client, "gone", 20);
+    // The log start offset advances before the files are renamed.
+    until("the segment is deleted", || !broker.data_dir().join("gone-0/00000000000000000010.log").exists());
     broker.kill();
     broker.start_again();
     let mut client = broker.client();

@@ -205,6 +205,14 @@ fn opens_whole(dir: &Path, name: &str, table: &BTreeMap<String, String>) {
     }
     // Committed offsets go after this time without a member.
     let mut broker = Options::new().set("offsets.retention.minutes", i32::MAX).data_dir(dir).start();
+    // With a second broker in the metadata, this one leads only after its first heartbeat, which can follow its ready line.
+    let mut client = broker.client();
+    broker.wait_for("the leaders", || {
+        CODECS.iter().all(|codec| {
+            let response = client.call(requests::FETCH, &requests::fetch_request(codec, 0, 0, 0, 0));
+            response.responses[0].partitions[0].error_code == 0
+        })
+    });
     if is_format_4 {
         group_kinds::check(&mut broker.client());
     }
