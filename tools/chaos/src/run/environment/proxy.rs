@@ -4,7 +4,8 @@
 //! A proxy cannot change TCP packets: it simulates packet loss as a retransmission delay, and does not reorder packets.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
 use std::net::TcpListener as StdListener;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -13,6 +14,7 @@ use rand::Rng;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
 
 use super::links::Links;
 
@@ -36,7 +38,7 @@ pub(crate) fn start(public: u16, private: u16, node: usize, links: &Links, pids:
             let Ok((client, peer)) = listener.accept().await else { continue };
             let (links, pids) = (links.clone(), Arc::clone(&pids));
             tokio::spawn(async move {
-                let from = owner(peer.port(), public, &pids);
+                let from = find_owner(peer.port(), public, pids).await;
                 if let Ok(server) = TcpStream::connect(("127.0.0.1", private)).await {
                     carry(client, server, from, node, &links).await;
                 } else {
@@ -46,6 +48,13 @@ pub(crate) fn start(public: u16, private: u16, node: usize, links: &Links, pids:
         }
     });
     Ok(())
+}
+
+/// Runs [`owner`] off the workers, which carry all open connections: the kernel needs milliseconds to list its sockets.
+async fn find_owner(port: u16, to: u16, pids: Pids) -> usize {
+    static THREADS: Semaphore = Semaphore::const_new(2);
+    let _permit = THREADS.acquire().await;
+    tokio::task::spawn_blocking(move || owner(port, to, &pids)).await.unwrap_or(0)
 }
 
 /// The node that has connected from this port, or the clients' host, 0.
@@ -65,9 +74,9 @@ fn owner(port: u16, to: u16, pids: &Pids) -> usize {
 
 /// The inode of the connected socket with these ports, as the kernel lists it.
 fn inode(port: u16, to: u16) -> Option<String> {
-    let lists = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| std::fs::read_to_string(path).unwrap_or_default());
+    let lists = ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().filter_map(|path| File::open(path).ok());
     let (own, other) = (format!(":{port:04X}"), format!(":{to:04X}"));
-    lists.iter().flat_map(|list| list.lines().skip(1)).find_map(|line| {
+    lists.flat_map(|list| BufReader::new(list).lines().map_while(Result::ok).skip(1)).find_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let is_it = fields.len() > 9 && fields[1].ends_with(&own) && fields[2].ends_with(&other);
         is_it.then(|| fields[9].to_owned())
