@@ -9,6 +9,9 @@ import traceback
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
+# The least of retry.backoff.ms by default, with its jitter.
+RETRY_BACKOFF_SECONDS = 0.08
+
 options = json.loads(sys.argv[1])
 rng = random.Random(options["seed"])
 names = {(topic, partition): name for name, topic, partition in options["keys"]}
@@ -218,13 +221,15 @@ class Member:
             return True
         offsets = dict(self.positions)
         begin("poll", [["commit", {names[where]: offset for where, offset in offsets.items()}]])
+        began = time.monotonic()
         try:
             done = self.consumer.commit(offsets=[TopicPartition(t, p, o) for (t, p), o in offsets.items()], asynchronous=False)
             failed = [str(part.error) for part in done or [] if part.error is not None]
         except KafkaException as error:
             refused = (KafkaError.ILLEGAL_GENERATION, KafkaError.UNKNOWN_MEMBER_ID, KafkaError.REBALANCE_IN_PROGRESS)
             failed = [str(error)]
-            if error.args[0].code() in refused:
+            # After its retry backoff, librdkafka may have repeated a commit that had taken effect.
+            if error.args[0].code() in refused and time.monotonic() - began < RETRY_BACKOFF_SECONDS:
                 end("fail", "poll", error=failed[0])
                 # A cooperative member keeps keys through the rebalance, and reads none of them again: it commits them later.
                 if options["assignor"] != "cooperative-sticky":
