@@ -38,7 +38,7 @@ use crate::journal::Journal;
 use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
-use crate::suspects::{MISSING_DISK, Suspects};
+use crate::suspects::{MISSING_DISK, SUSPENDED_REPLICAS, Suspects, write_suspensions};
 
 use closed::{take_closed_index, write_closed_index};
 pub use corruption::{DAMAGE_REPORT, DamagedRange};
@@ -232,6 +232,18 @@ impl LogDir {
         let (disk, path) = (&self.shared.disk, self.path().join(MISSING_DISK));
         if is_missing { disk.replace_file(&path, &[]) } else { disk.remove_file(&path) }?;
         disk.sync_dir(self.path())
+    }
+
+    /// What [`LogDir::write_suspensions`] stored, unless all logs were marked as suspect since. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn read_suspensions(&self) -> Result<Option<Vec<u8>>, StorageError> {
+        self.shared.disk.read_file(&self.path().join(SUSPENDED_REPLICAS))
+    }
+
+    /// Stores or removes the list of replicas that wait after a crash. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn write_suspensions(&self, content: Option<&[u8]>) -> Result<(), StorageError> {
+        write_suspensions(&self.shared.disk, content)
     }
 
     /// What is known to be damaged: what the start found, and what reads have met since.

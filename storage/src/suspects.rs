@@ -18,6 +18,9 @@ pub(crate) const SUSPECT_LOGS: &str = "suspect-logs";
 /// An empty file in the root of the directory: another disk of the broker is missing, and its replicas have not all been copied.
 pub(crate) const MISSING_DISK: &str = "missing-disk";
 
+/// The replicas of the directory that wait after a crash for another one to confirm them. The broker defines its content.
+pub(crate) const SUSPENDED_REPLICAS: &str = "suspended-replicas";
+
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
 enum Stored {
     #[default]
@@ -46,6 +49,10 @@ impl Suspects {
                 State { stored: Stored::Listed, all: false, logs }
             }
         };
+        if state.all {
+            // An operator has marked the directory as an old copy, which no other replica may confirm.
+            write_suspensions(disk, None)?;
+        }
         Ok(Suspects(Mutex::new(state)))
     }
 
@@ -99,6 +106,20 @@ impl Suspects {
         let stored = std::mem::take(&mut *self.0.lock()).stored;
         if stored == Stored::Nothing { Ok(()) } else { disk.remove_file(&disk.root().join(SUSPECT_LOGS)) }
     }
+}
+
+/// Replaces or removes [`SUSPENDED_REPLICAS`] durably, unless it has this content. After a failed write, there is no file.
+pub(crate) fn write_suspensions(disk: &Disk, content: Option<&[u8]>) -> Result<(), StorageError> {
+    let path = disk.root().join(SUSPENDED_REPLICAS);
+    if disk.read_file(&path)?.as_deref() == content {
+        return Ok(());
+    }
+    let written = content.map(|bytes| disk.replace_file(&path, bytes));
+    if !matches!(written, Some(Ok(()))) {
+        disk.remove_file(&path)?;
+    }
+    disk.sync_dir(disk.root())?;
+    written.unwrap_or(Ok(()))
 }
 
 impl State {

@@ -12,6 +12,7 @@
 //! each other. A broker that is down delays startup only briefly; the partitions that need it wait longer (`suspensions`).
 
 mod longer_logs;
+mod stored_suspensions;
 pub(crate) mod suspensions;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,8 +75,10 @@ enum Verdict {
 /// # Errors
 /// The controller rejects the broker's registration.
 pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
+    stored_suspensions::load(broker).await;
     let previous_epoch = broker.flushers().iter().map(|flusher| flusher.dir().previous_broker_epoch()).min();
     if !is_needed(&broker.topics.image(), broker.node_id(), previous_epoch.unwrap_or(-1)) {
+        stored_suspensions::store(broker);
         return Ok(());
     }
     // A directory that was just added has no mark of a clean shutdown either.
@@ -97,6 +100,9 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
             ),
         }
     }
+    // First, so that no file has a replica that the controller knows as incomplete, or lacks one that it knows as suspended.
+    broker.lifecycle.suspensions.lock().extend(unconfirmed.iter().copied());
+    stored_suspensions::store(broker);
     for report in incomplete.chunks(REPORTED_AT_ONCE) {
         register_with(broker, SUSPECTS_TAG, write_partitions(report)).await?;
     }
@@ -106,15 +112,22 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
     suspensions::suspend(broker, &unconfirmed).await
 }
 
-async fn eligible_replicas(broker: &Broker) -> Vec<PartitionId> {
-    let (node, deadline) = (broker.node_id(), broker.clock.monotonic() + TIMEOUT);
-    // The registration ends the eligibility of most replicas, and those need no check.
-    while broker.topics.image().broker_of_epoch(node, broker.lifecycle.epoch()).is_none()
-        && broker.clock.monotonic() < deadline
-    {
+/// Returns whether this broker's metadata has its current registration.
+async fn wait_for_registration(broker: &Broker, timeout: Duration) -> bool {
+    let deadline = broker.clock.monotonic() + timeout;
+    while broker.topics.image().broker_of_epoch(broker.node_id(), broker.lifecycle.epoch()).is_none() {
+        if broker.clock.monotonic() >= deadline {
+            return false;
+        }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    let (image, mut eligible) = (broker.topics.image(), Vec::new());
+    true
+}
+
+async fn eligible_replicas(broker: &Broker) -> Vec<PartitionId> {
+    // The registration ends the eligibility of most replicas, and those need no check.
+    wait_for_registration(broker, TIMEOUT).await;
+    let (node, image, mut eligible) = (broker.node_id(), broker.topics.image(), Vec::new());
     for topic in image.topics() {
         let counted = (0..).zip(&topic.partitions).filter(|(_, it)| is_counted_on(it, node));
         eligible.extend(counted.map(|(index, _)| (topic.id, index)));
@@ -182,9 +195,11 @@ fn verdict(
     if is_suspended && partition.leader != PartitionImage::NO_LEADER && !is_leader_offline {
         return Verdict::Unconfirmed; // it joins the ISR as a follower instead
     }
-    // An eligible replica whose log is offline has not returned: its disk may only need to be mounted.
+    // A replica whose log is offline has not returned: its disk may only need to be mounted.
     let is_absent = |replica: i32| {
-        response_of(replica).is_none_or(|it| is_suspended && it.end == UNKNOWN && is_counted_on(partition, replica))
+        response_of(replica).is_none_or(|it| {
+            it.relation == Relation::Offline || (is_suspended && it.end == UNKNOWN && is_counted_on(partition, replica))
+        })
     };
     let awaits_one = !rules.unclean && awaited_by(partition, node).any(is_absent);
     let is_evidence =

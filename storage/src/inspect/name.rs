@@ -12,7 +12,7 @@ use crate::log_start::LOG_START_FILE;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
 use crate::segment_list::{HAS_SEGMENT_LISTS, is_segment_list_file};
-use crate::suspects::{MISSING_DISK, SUSPECT_LOGS};
+use crate::suspects::{MISSING_DISK, SUSPECT_LOGS, SUSPENDED_REPLICAS};
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
 const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
@@ -173,6 +173,7 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         HAS_SEGMENT_LISTS => Some("lets startup detect a lost segment"),
         LOG_START_FILE => Some("keeps deleted records unreadable after a crash"),
         MISSING_DISK => Some("records that empty logs may replace those of a missing disk"),
+        SUSPENDED_REPLICAS => Some("lists the replicas that wait after a crash for another one"),
         PREVIOUS_EPOCH => Some("lets the controller detect an old copy of this directory"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }

@@ -20,7 +20,7 @@ use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
 /// How another replica's log relates to that of the crashed broker.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Relation {
-    /// It is offline or empty, or has other records without being able to take over.
+    /// It is missing, quarantined or empty, or has other records without being able to take over.
     Unknown = 0,
     /// It ends below the high watermark.
     Behind = 1,
@@ -32,11 +32,13 @@ pub(super) enum Relation {
     Replaces = 4,
     /// It has the whole log and more, or is eligible and has replaced the tail.
     Continues = 5,
+    /// It is, or may be, in a log directory that has failed.
+    Offline = 6,
 }
 
 impl Relation {
     fn from_code(code: i64) -> Relation {
-        let coded = [Relation::Behind, Relation::Level, Relation::Overlaps, Relation::Replaces];
+        let coded = [Relation::Behind, Relation::Level, Relation::Overlaps, Relation::Replaces, Relation::Offline];
         coded.into_iter().find(|it| *it as i64 == code).unwrap_or(Relation::Unknown)
     }
 }
@@ -97,12 +99,23 @@ pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResp
         match relation(broker, id, position) {
             Some((Relation::Continues, epoch, end)) => longer.push((id, [broker_epoch, epoch, end])),
             Some((relation, epoch, end)) => others.push((id, [broker_epoch, epoch, end, relation as i64])),
+            None if is_offline(broker, id) => {
+                others.push((id, [broker_epoch, UNKNOWN, UNKNOWN, Relation::Offline as i64]));
+            }
             None => {}
         }
     }
     ListOffsetsResponse::default()
         .with_unknown_tagged_field(LONGER_LOGS_TAG, write_partition_values(longer.into_iter()))
         .with_unknown_tagged_field(RELATIONS_TAG, write_partition_values(others.into_iter()))
+}
+
+/// A directory that could not be opened may have any of the logs that are missing.
+fn is_offline(broker: &Broker, (id, index): PartitionId) -> bool {
+    match broker.topics.partition_by_id(id, index) {
+        Some(partition) => !partition.flusher().dir().is_online(),
+        None => !broker.topics.failed_dirs().is_empty() || broker.flushers().iter().any(|it| !it.dir().is_online()),
+    }
 }
 
 /// Whether this broker's own retention may have set the log start offset. It deletes whole segments, so an offset within a segment

@@ -3,7 +3,7 @@
 //! It leaves the ELR, so the absent replica leads when it returns. Until some replica leads, nothing can be committed, and this
 //! one has as much as before. So the broker repeats the comparison, and resumes the eligibility if another replica confirms it.
 //! The same holds if the absent replica is elected with an offline log; the controller then moves the leadership to the ELR.
-//! After a restart, the replica cannot resume its eligibility, but a crashed replica still waits for it, and yields to its longer log.
+//! Meanwhile a crashed replica waits for this one, and yields to its longer log. `stored_suspensions` covers restarts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::extensions::{RESUME_TAG, SUSPEND_TAG, write_partition_values, write_partitions};
 
-use super::{Verdict, is_eligible, locate, partition_image, verdicts};
+use super::{Verdict, is_eligible, locate, partition_image, stored_suspensions, verdicts};
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::control_plane::lifecycle::register_with;
@@ -33,7 +33,6 @@ pub(super) fn wait(broker: &Broker) -> Duration {
 }
 
 pub(super) async fn suspend(broker: &Arc<Broker>, suspensions: &[(PartitionId, Suspension)]) -> Result<(), Refused> {
-    broker.lifecycle.suspensions.lock().extend(suspensions.iter().copied());
     for report in suspensions.chunks(REPORTED_AT_ONCE) {
         let partitions: Vec<PartitionId> = report.iter().map(|(id, _)| *id).collect();
         log_suspension(broker, &partitions);
@@ -54,8 +53,8 @@ fn log_suspension(broker: &Broker, partitions: &[PartitionId]) {
         awaited_brokers = ?awaited,
         wait_ms = wait(broker).as_millis(),
         "no other replica confirms these logs after an unclean shutdown, and an eligible replica is down; they do not lead \
-         until it returns, or until another replica confirms them after crash.leader.election.wait.ms. Keep this broker \
-         running. To stop waiting, run `jackdaw topic elect --unclean`"
+         until it returns, or until another replica confirms them after crash.leader.election.wait.ms. To stop \
+         waiting, run `jackdaw topic elect --unclean`"
     );
 }
 
@@ -86,6 +85,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 }
                 (compared, retry_at) = (Some(state), broker.clock.monotonic() + RETRY_INTERVAL);
             }
+            stored_suspensions::store(&broker);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -156,8 +156,8 @@ fn stale_replica_that_continues_a_snapshot_waits_for_the_eligible_one() {
     assert_records(&cluster, &[2, 3, 4], 3);
 }
 
-#[test]
-fn snapshot_waits_for_the_replica_that_has_left_the_elr_to_wait_for_it() {
+/// Only brokers 2 and 3 had the last round, and 2 has an earlier snapshot. Both are down; 3 has left the ELR to wait for 2.
+fn cluster_with_a_stopped_waiting_replica() -> Cluster {
     let mut cluster = cluster_of(&[2, 3, 4]);
     take_snapshot(&mut cluster, 2);
     start(&mut cluster, 2);
@@ -167,9 +167,67 @@ fn snapshot_waits_for_the_replica_that_has_left_the_elr_to_wait_for_it() {
     [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     [4, 3].into_iter().for_each(|id| start(&mut cluster, id));
     stop(&mut cluster, 3);
+    cluster
+}
+
+#[test]
+fn snapshot_waits_for_the_replica_that_has_left_the_elr_to_wait_for_it() {
+    let mut cluster = cluster_with_a_stopped_waiting_replica();
     start_on_snapshot(&mut cluster, 2);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
     wait_until_awaited(&cluster, 3);
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 2);
+}
+
+#[test]
+fn snapshot_waits_for_a_waiting_replica_that_returns_with_a_failed_disk() {
+    let mut cluster = cluster_with_a_stopped_waiting_replica();
+    let disk = cluster.data_dir(3).to_owned();
+    fs::rename(&disk, disk.with_extension("failed")).unwrap();
+    fs::write(&disk, "").unwrap();
+    cluster.configure(3, "log.dirs", format!("{0}-second,{0}", disk.display()));
+    start(&mut cluster, 3);
+    start_on_snapshot(&mut cluster, 2);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    stop(&mut cluster, 3);
+    fs::remove_file(&disk).unwrap();
+    fs::rename(disk.with_extension("failed"), &disk).unwrap();
+    cluster.configure(3, "log.dirs", disk.display().to_string());
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 2);
+}
+
+#[test]
+fn waiting_replica_leads_after_a_restart_if_the_awaited_one_is_suspect() {
+    let mut cluster = cluster_with_a_stopped_waiting_replica();
+    start(&mut cluster, 3);
+    fs::write(cluster.data_dir(2).with_extension("snapshot").join("suspect-logs"), "").unwrap();
+    start_on_snapshot(&mut cluster, 2);
+    assert_records(&cluster, &[2, 3, 4], 2);
+    cluster.wait_for("the file's removal", |it| (!it.data_dir(3).join("suspended-replicas").exists()).then_some(()));
+}
+
+#[test]
+fn replicas_that_wait_for_each_other_recover_after_restarts() {
+    let mut cluster = cluster_of(&[2, 3]);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    start(&mut cluster, 3);
+    stop(&mut cluster, 3);
+    start(&mut cluster, 2);
+    crash(&mut cluster, 2);
+    [2, 3].into_iter().for_each(|id| start(&mut cluster, id));
+    assert_records(&cluster, &[2, 3], 1);
+}
+
+#[test]
+fn waiting_snapshot_that_is_then_marked_as_suspect_is_not_confirmed() {
+    let mut cluster = roll_back_with_a_stale_replica(0);
+    stop(&mut cluster, 2);
+    fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
+    end_wait(&cluster);
+    start(&mut cluster, 2);
+    assert!(!cluster.data_dir(2).join("suspended-replicas").exists(), "[DATA_LOSS] the snapshot can lead");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
 }
@@ -191,6 +249,11 @@ fn broker_that_lost_records_of_one_partition_waits_without_limit_for_the_others(
     start(&mut cluster, 4);
     start_on_snapshot(&mut cluster, 2);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    for _ in 0..2 {
+        stop(&mut cluster, 2);
+        start(&mut cluster, 2);
+    }
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads after a restart");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
 }

@@ -74,6 +74,21 @@ impl Suspension {
         })
     }
 
+    /// The suspension that was stored with this [`Suspension::leaderless_epoch`]; none if a leader was elected since.
+    pub fn restore(partition: &PartitionImage, leaderless_epoch: i32, rules: ElectionDefaults) -> Option<Suspension> {
+        let is_unchanged = partition.leader == PartitionImage::NO_LEADER && partition.leader_epoch == leaderless_epoch;
+        is_unchanged.then_some(Suspension {
+            partition_epoch: partition.partition_epoch,
+            leaderless_epoch: Some(leaderless_epoch),
+            min_insync_replicas: rules.min_insync_replicas,
+        })
+    }
+
+    /// The latest leader epoch without a leader before which nothing was committed.
+    pub fn leaderless_epoch(&self) -> Option<i32> {
+        self.leaderless_epoch
+    }
+
     /// Whether the eligibility can never be resumed.
     pub fn has_expired(&self, partition: &PartitionImage, rules: ElectionDefaults) -> bool {
         // To commit, the ISR must expand, and to resume, it must shrink again. The suspension or an election is a third change.

@@ -85,3 +85,13 @@ fn suspension_outlasts_an_election_only_until_the_isr_can_commit() {
         assert_eq!(suspension.can_resume(&partition, rules), resumes, "[DATA_LOSS] {:?}", partition.isr);
     }
 }
+
+#[test]
+fn stored_suspension_holds_only_until_the_next_election() {
+    let mut partition = cluster().image().topic("t").unwrap().partitions[0].clone();
+    let stored = Suspension::new(&partition, 3, DEFAULTS).unwrap().leaderless_epoch().unwrap();
+    partition.partition_epoch += 3;
+    assert!(Suspension::restore(&partition, stored, DEFAULTS).unwrap().can_resume(&partition, DEFAULTS));
+    partition.leader_epoch += 2;
+    assert_eq!(Suspension::restore(&partition, stored, DEFAULTS), None, "[DATA_LOSS]");
+}
