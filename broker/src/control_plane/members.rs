@@ -115,6 +115,11 @@ pub(crate) fn register_with_suspects(
     }
     if let Ok(epoch) = &granted {
         broker.members.liveness.lock().heard(broker.clock.monotonic(), wish.broker, *epoch, connection);
+        if let Some(leaders_end) = log_end(broker).filter(|_| !is_own) {
+            // The first heartbeat unfences the broker, so it can have caught up only with the log of this moment.
+            let registered = Observer::heard(None, -1, leaders_end, broker.clock.now_ms());
+            broker.members.observers.lock().entry(wish.broker).or_insert(registered);
+        }
         broker.members.news.notify_one();
     }
     Ok(granted)
@@ -197,10 +202,15 @@ pub(crate) fn beat_with_hung(
     Ok(reply)
 }
 
+/// The end offset of a voter's metadata log.
+fn log_end(broker: &Broker) -> Option<i64> {
+    let index = broker.topics.quorum().as_voter()?.applied().borrow().index;
+    Some(i64::try_from(index).unwrap_or(i64::MAX - 1) + 1)
+}
+
 /// Takes note of how far a registered broker that does not vote has come in the log of the metadata.
 pub fn follows(broker: &Arc<Broker>, id: i32, end: i64) {
-    let Some(quorum) = broker.topics.quorum().as_voter() else { return };
-    let leaders_end = i64::try_from(quorum.applied().borrow().index).unwrap_or(i64::MAX - 1) + 1;
+    let Some(leaders_end) = log_end(broker) else { return };
     let mut observers = broker.members.observers.lock();
     let before = observers.get(&id).copied();
     observers.insert(id, Observer::heard(before, end, leaders_end, broker.clock.now_ms()));

@@ -6,14 +6,29 @@ use jackdaw_protocol::messages::error_codes::CONTROLLER_ID_NOT_REGISTERED;
 use jackdaw_protocol::messages::{
     AddRaftVoterRequest, DescribeQuorumRequest, ResponseError, UnregisterControllerRequest,
 };
-use jackdaw_test_support::Cluster;
 use jackdaw_test_support::requests::{text, topic};
+use jackdaw_test_support::{Cluster, ClusterOptions};
+
+fn describe_quorum() -> DescribeQuorumRequest {
+    let metadata = TopicData::default().with_topic_name(topic("__cluster_metadata"));
+    DescribeQuorumRequest::default().with_topics(vec![metadata.with_partitions(vec![PartitionData::default()])])
+}
 
 fn voters(cluster: &Cluster) -> Option<usize> {
-    let metadata = TopicData::default().with_topic_name(topic("__cluster_metadata"));
-    let request =
-        DescribeQuorumRequest::default().with_topics(vec![metadata.with_partitions(vec![PartitionData::default()])]);
-    Some(cluster.ask_any(2, &request)?.topics.first()?.partitions.first()?.current_voters.len())
+    Some(cluster.ask_any(2, &describe_quorum())?.topics.first()?.partitions.first()?.current_voters.len())
+}
+
+#[test]
+fn an_observer_has_caught_up_from_its_first_heartbeat() {
+    let options = ClusterOptions::nodes(1).and_brokers(1);
+    let mut cluster =
+        options.set("broker.heartbeat.interval.ms", 60_000).set("broker.session.timeout.ms", 180_000).start();
+    cluster.launch(2);
+    let observer = cluster.wait_for("a heartbeat", |cluster| {
+        let response = cluster.ask(1, 2, &describe_quorum())?;
+        response.topics.first()?.partitions.first()?.observers.first().filter(|it| it.log_end_offset >= 0).cloned()
+    });
+    assert_ne!(observer.last_caught_up_timestamp, -1);
 }
 
 #[test]
