@@ -22,7 +22,7 @@ pub struct UnsignedToken {
 
 impl UnsignedToken {
     /// Whether the module has options for such tokens.
-    pub(super) fn is_configured(module: &Entry) -> bool {
+    pub fn is_configured(module: &Entry) -> bool {
         module.options.keys().any(|option| option.starts_with(PREFIX))
     }
 

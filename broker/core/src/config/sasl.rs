@@ -15,6 +15,7 @@ use jackdaw_security::sasl::jaas::{self, Entry};
 use jackdaw_security::sasl::kerberos::GSSAPI;
 pub use jackdaw_security::sasl::oauth::redacted_url;
 use jackdaw_security::sasl::scram::users::{self, ScramUser};
+use jackdaw_security::sasl::unsigned_token::UnsignedToken;
 use jackdaw_security::sasl::{Mechanism, Secret, jwt};
 
 use super::checks::classes::{self, CALLBACK_HANDLER};
@@ -207,7 +208,16 @@ pub(super) fn read(
     };
     let inter_broker = listeners.clients.iter().find(|own| *own.name == *listeners.inter_broker);
     if let Some(own) = inter_broker.filter(|own| own.protocol.has_sasl()) {
-        sasl.to_brokers = login(&own.name, TO_BROKERS);
+        // With dedicated controllers, the configuration does not show whether this is the only broker.
+        if !super::broker::roles(values).controller && has_no_token(values, jaas_file, &own.name) {
+            warnings.push(format!(
+                "This broker cannot connect to other brokers, because it has no OAUTHBEARER token for listener {}: \
+                 set {TOKEN_URL}, unless it is the only broker.",
+                own.name
+            ));
+        } else {
+            sasl.to_brokers = login(&own.name, TO_BROKERS);
+        }
     }
     if let Some((name, _)) = listeners.to_controllers.as_ref().filter(|to| to.1.has_sasl()) {
         sasl.to_controllers = login(name, TO_CONTROLLERS);
@@ -484,6 +494,14 @@ fn key_source(scope: &Scope<'_>, url: &str) -> Result<KeySource, ConfigError> {
          or https URL."
     );
     Err(fault(scope.values, KEYS_URL, message))
+}
+
+/// Whether brokers authenticate with OAUTHBEARER on this listener, and no source of tokens is configured.
+fn has_no_token(values: &Values, jaas_file: NamedJaasFile<'_>, listener: &str) -> bool {
+    let scope = Scope { values, jaas_file, listener, mechanism: Mechanism::OAuthBearer };
+    values.effective(TO_BROKERS).and_then(Mechanism::from_name) == Some(Mechanism::OAuthBearer)
+        && scope.text(TOKEN_URL).unwrap_or_default().is_empty()
+        && scope.jaas().is_ok_and(|module| !module.as_ref().is_some_and(UnsignedToken::is_configured))
 }
 
 /// How this node logs in at the listener of that name at other nodes, by the mechanism that `key` names.

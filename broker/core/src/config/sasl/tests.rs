@@ -173,6 +173,20 @@ fn what_cannot_work_is_refused_with_its_fix_and_without_its_secrets() {
 }
 
 #[test]
+fn broker_without_a_token_for_other_brokers_starts_with_a_warning() {
+    let loaded = load(&[
+        ("process.roles", "broker"),
+        ("node.id", "3"),
+        ("listeners", "CLIENTS://:1"),
+        ("listener.security.protocol.map", "CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"),
+        ("sasl.enabled.mechanisms", "OAUTHBEARER"),
+        ("sasl.mechanism.inter.broker.protocol", "OAUTHBEARER"),
+    ])
+    .unwrap();
+    assert!(loaded.warnings.iter().any(|it| it.contains("cannot connect to other brokers")), "{:?}", loaded.warnings);
+}
+
+#[test]
 fn a_configuration_prints_no_password() {
     let config = with_plain(&[("delegation.token.secret.key", "sehr geheim")]);
     assert_eq!(config.sasl.delegation_tokens.secret_key.as_ref().unwrap().reveal(), "sehr geheim");
