@@ -101,6 +101,10 @@ pub const LONGER_LOGS_TAG: i32 = FIRST_TAG + 1;
 /// caller's log. Internal.
 #[doc(hidden)]
 pub const RELATIONS_TAG: i32 = FIRST_TAG + 2;
+/// In the response to [`LONGER_LOGS_TAG`]: the replicas that have left the ELR to wait, and can rejoin it; see
+/// [`write_partitions`]. Internal.
+#[doc(hidden)]
+pub const SUSPENDED_TAG: i32 = FIRST_TAG + 3;
 
 /// WriteTxnMarkers: the `transaction.version` of the transaction, 1 byte. In Kafka's protocol it comes with version 2.
 pub const TRANSACTION_VERSION_TAG: i32 = FIRST_TAG;

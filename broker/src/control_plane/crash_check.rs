@@ -112,21 +112,16 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
     suspensions::suspend(broker, &unconfirmed).await
 }
 
-/// Returns whether this broker's metadata has its current registration.
-async fn wait_for_registration(broker: &Broker, timeout: Duration) -> bool {
-    let deadline = broker.clock.monotonic() + timeout;
-    while broker.topics.image().broker_of_epoch(broker.node_id(), broker.lifecycle.epoch()).is_none() {
-        if broker.clock.monotonic() >= deadline {
-            return false;
-        }
+/// Waits until this broker's metadata has its current registration.
+async fn wait_for_registration(broker: &Broker) {
+    while i64::try_from(broker.topics.image().version).is_ok_and(|version| version < broker.lifecycle.epoch()) {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    true
 }
 
 async fn eligible_replicas(broker: &Broker) -> Vec<PartitionId> {
     // The registration ends the eligibility of most replicas, and those need no check.
-    wait_for_registration(broker, TIMEOUT).await;
+    let _ = tokio::time::timeout(TIMEOUT, wait_for_registration(broker)).await;
     let (node, image, mut eligible) = (broker.node_id(), broker.topics.image(), Vec::new());
     for topic in image.topics() {
         let counted = (0..).zip(&topic.partitions).filter(|(_, it)| is_counted_on(it, node));
@@ -195,15 +190,17 @@ fn verdict(
     if is_suspended && partition.leader != PartitionImage::NO_LEADER && !is_leader_offline {
         return Verdict::Unconfirmed; // it joins the ISR as a follower instead
     }
-    // A replica whose log is offline has not returned: its disk may only need to be mounted.
+    let lacks_disk = |it: &Comparison| it.end <= 0 && !it.is_suspended && may_have_more(partition, it.replica.broker);
+    // A replica without its log has not returned: its disk may only need to be mounted.
     let is_absent = |replica: i32| {
         response_of(replica).is_none_or(|it| {
-            it.relation == Relation::Offline || (is_suspended && it.end == UNKNOWN && is_counted_on(partition, replica))
+            let is_withheld = is_suspended && it.end == UNKNOWN && is_counted_on(partition, replica);
+            it.relation == Relation::Offline || lacks_disk(it) || is_withheld
         })
     };
     let awaits_one = !rules.unclean && awaited_by(partition, node).any(is_absent);
-    let is_evidence =
-        |it: &&Comparison| !awaits_one || trusts_ineligible || is_counted_on(partition, it.replica.broker);
+    let was_eligible = |it: &Comparison| it.is_suspended || is_counted_on(partition, it.replica.broker);
+    let is_evidence = |it: &&Comparison| !awaits_one || trusts_ineligible || was_eligible(it);
     // A committed tail would be on a second replica. An empty log may have replaced that one.
     let is_tail_uncommitted = rules.min_insync_replicas > 1
         && others.len() + 1 == partition.replicas.len()
@@ -214,15 +211,14 @@ fn verdict(
         it.relation == Relation::Continues || (it.relation == Relation::Replaces && is_tail_uncommitted)
     };
     // An eligible one comes first, because a later epoch alone does not show that a log has every committed record.
-    let rank = |it: &&Comparison| (is_counted_on(partition, it.replica.broker), it.last_epoch, it.end);
+    let rank = |it: &&Comparison| (was_eligible(it), it.last_epoch, it.end);
     if let Some(best) = others.iter().filter(is_evidence).filter(can_succeed).max_by_key(rank) {
         return Verdict::Succeeded(best.replica);
     }
-    let is_recreated = |it: &Comparison| it.end == 0 && may_have_more(partition, it.replica.broker);
     let has_witness = others
         .iter()
         .filter(is_evidence)
-        .any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps) && !is_recreated(it));
+        .any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps) && !lacks_disk(it));
     if awaits_one && !has_witness { Verdict::Unconfirmed } else { Verdict::Trusted }
 }
 

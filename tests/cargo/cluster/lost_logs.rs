@@ -202,6 +202,10 @@ fn empty_log_in_place_of_a_missing_disk_is_reported_as_such_after_another_restar
         output.contains("the log was missing").then_some(())
     });
     cluster.start_node(3);
+    // Nothing confirms the crashed replica, and the disk may only need to be mounted.
+    cluster.wait_for("the election", |cluster| {
+        cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--replica", "3", "--yes"]).ok()
+    });
     cluster.wait_isr("orders", 0, &[2, 3]);
     cluster
         .wait_for("the end of the copy", |cluster| (!cluster.data_dir(2).join("missing-disk").exists()).then_some(()));

@@ -331,8 +331,9 @@ impl<'a> Case<'a> {
         if *policy != Policy::Operator {
             return awaited.clone();
         }
-        let is_absent =
-            |broker: &i32| replicas.iter().any(|it| it.broker == *broker && it.state == ReplicaState::Absent);
+        let has_no_log =
+            |state| matches!(state, ReplicaState::Absent | ReplicaState::Offline | ReplicaState::Recreated);
+        let is_absent = |broker: &i32| replicas.iter().any(|it| it.broker == *broker && has_no_log(it.state));
         best.iter().flat_map(|best| awaited_by(self.partition, *best)).filter(is_absent).collect()
     }
 

@@ -11,7 +11,7 @@ use jackdaw_storage::LogDir;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::{ACTIVE_TIMEOUT, is_eligible, locate, wait_for_registration};
+use super::{is_eligible, locate, wait_for_registration};
 use crate::broker::Broker;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -31,10 +31,11 @@ struct Replica {
 /// Restores the suspensions that still hold.
 pub(super) async fn load(broker: &Broker) {
     let files: Vec<Stored> = broker.blocking(|| available_dirs(broker).filter_map(read).collect());
-    // Older metadata could hide an election.
-    if files.is_empty() || !wait_for_registration(broker, ACTIVE_TIMEOUT).await {
+    if files.is_empty() {
         return;
     }
+    // Older metadata could hide an election. The broker cannot be unfenced before this either.
+    wait_for_registration(broker).await;
     let image = broker.topics.image();
     let restored = |replica: &Replica| {
         let id = (replica.topic_id, replica.partition);

@@ -52,8 +52,8 @@ fn log_suspension(broker: &Broker, partitions: &[PartitionId]) {
         first = named.join(","),
         awaited_brokers = ?awaited,
         wait_ms = wait(broker).as_millis(),
-        "no other replica confirms these logs after an unclean shutdown, and an eligible replica is down; they do not lead \
-         until it returns, or until another replica confirms them after crash.leader.election.wait.ms. To stop \
+        "no other replica confirms these logs after an unclean shutdown, and an eligible replica is down or lacks its disk; \
+         they do not lead until it returns, or until another replica confirms them after crash.leader.election.wait.ms. To stop \
          waiting, run `jackdaw topic elect --unclean`"
     );
 }

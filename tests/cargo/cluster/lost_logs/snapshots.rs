@@ -67,6 +67,12 @@ fn wait_until_awaited(cluster: &Cluster, id: i32) {
     });
 }
 
+fn elect_uncleanly(cluster: &Cluster) {
+    cluster.wait_for("the election", |cluster| {
+        cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--yes"]).ok()
+    });
+}
+
 fn start(cluster: &mut Cluster, id: i32) {
     cluster.start_node(id);
     wait_active(cluster, id, true);
@@ -270,14 +276,48 @@ fn two_of_three_crashed_replicas_recover_when_the_wait_ends() {
 }
 
 #[test]
-fn unconfirmed_replica_leads_when_the_awaited_one_returns_without_its_disk() {
+fn unconfirmed_replica_leads_once_an_operator_gives_up_the_awaited_disk() {
     let mut cluster = cluster_of(&[2, 3]);
     [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 3);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
     fs::remove_dir_all(cluster.data_dir(2)).unwrap();
     start(&mut cluster, 2);
+    wait_until_awaited(&cluster, 2);
+    elect_uncleanly(&cluster);
     assert_records(&cluster, &[2, 3], 1);
+}
+
+#[test]
+fn snapshot_waits_for_the_replica_whose_disk_is_not_mounted() {
+    let mut cluster = cluster_of(&[2, 3]);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    crash(&mut cluster, 2);
+    let disk = cluster.data_dir(3).to_owned();
+    fs::rename(&disk, disk.with_extension("unmounted")).unwrap();
+    start(&mut cluster, 3);
+    start_on_snapshot(&mut cluster, 2);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    stop(&mut cluster, 3);
+    fs::remove_dir_all(&disk).unwrap();
+    fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3], 2);
+}
+
+#[test]
+fn waiting_replica_confirms_another_one_at_once() {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=3"]);
+    [4, 3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    [2, 3].into_iter().for_each(|id| start(&mut cluster, id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    start(&mut cluster, 4);
+    assert_records(&cluster, &[2, 3, 4], 1);
 }
 
 #[test]
@@ -322,9 +362,7 @@ fn operator_elects_an_unconfirmed_replica() {
     take_snapshot(&mut cluster, 2);
     start_on_snapshot(&mut cluster, 2);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
-    cluster.wait_for("the election", |cluster| {
-        cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--yes"]).ok()
-    });
+    elect_uncleanly(&cluster);
     assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");
 }
 
