@@ -90,6 +90,11 @@ fn two_voters_with_unmounted_disks_wait_and_nothing_is_lost() {
     let mut cluster = Cluster::start(3);
     cluster.create_topic("kept", 1, 3, &[]);
     cluster.produce("kept", 0, &crate::numbered(0, 10));
+    cluster.wait_for("the directories of all voters", |cluster| {
+        let response = cluster.ask(1, 2, &crate::voters::describe_quorum())?;
+        let voters = &response.topics.first()?.partitions.first()?.current_voters;
+        (voters.iter().filter(|it| !it.replica_directory_id.is_nil()).count() == 3).then_some(())
+    });
     cluster.kill_all(&[2, 3]);
     let disk = |cluster: &Cluster, id| cluster.data_dir(id).with_extension("unmounted");
     for id in [2, 3] {

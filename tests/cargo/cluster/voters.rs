@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_test_support::requests::{text, topic};
 use jackdaw_test_support::{Cluster, ClusterOptions};
 
-fn describe_quorum() -> DescribeQuorumRequest {
+pub(crate) fn describe_quorum() -> DescribeQuorumRequest {
     let metadata = TopicData::default().with_topic_name(topic("__cluster_metadata"));
     DescribeQuorumRequest::default().with_topics(vec![metadata.with_partitions(vec![PartitionData::default()])])
 }
