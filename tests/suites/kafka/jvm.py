@@ -1,9 +1,10 @@
-"""Starts the JVM that runs the tests, in namespaces of its own."""
+"""Starts the JVMs that run the tests, each in namespaces of its own."""
 
 import os
 import shutil
 import socket
 import subprocess
+import tempfile
 from pathlib import Path
 
 from results import Target
@@ -26,13 +27,35 @@ def isolation() -> list[str]:
     return ["setpriv", "--pdeathsig", "KILL", *unshare, "sh", "-ec", 'ip link set lo up; exec "$@"', "sh"]
 
 
-def run(targets: list[Target], out: Path, lanes: int, limit: int, reference: bool) -> None:
-    """Appends to results.tsv in `out`. If the JVM fails, the missing rows fail the run."""
+def run(batches: list[list[Target]], jvms: int, out: Path, lanes: int, limit: int, reference: bool) -> None:
+    """Runs each batch in a JVM, `jvms` at a time. They append to results.tsv in `out`; missing rows fail the run."""
+    root = out / "scratch"
+    shutil.rmtree(root, ignore_errors=True)
+    root.mkdir()
+    waiting = list(reversed(batches))
+    running: dict[int, tuple[subprocess.Popen[bytes], Path]] = {}
+    try:
+        while waiting or running:
+            if waiting and len(running) < jvms:
+                scratch = Path(tempfile.mkdtemp(prefix="", dir=root))
+                process = start(waiting.pop(), scratch, out, lanes, limit, reference)
+                running[process.pid] = process, scratch
+            else:
+                shutil.rmtree(running.pop(os.wait()[0])[1], ignore_errors=True)
+    finally:
+        for process, _ in running.values():
+            process.kill()
+            process.wait()
+        shutil.rmtree(root, ignore_errors=True)
+
+
+def start(
+    targets: list[Target], scratch: Path, out: Path, lanes: int, limit: int, reference: bool
+) -> subprocess.Popen[bytes]:
     jars, classes = Path(os.environ["SUITE_JARS"]), Path(os.environ["SUITE_CLASSES"])
     class_path = [classes / "runner", HERE / "runner", *sorted(jars.glob("*.jar"))]
     if not reference:
         class_path.insert(0, classes / "glue")
-    scratch = out / "scratch"
     properties = {
         "java.io.tmpdir": scratch,
         "java.net.preferIPv4Stack": "true",
@@ -49,7 +72,7 @@ def run(targets: list[Target], out: Path, lanes: int, limit: int, reference: boo
     }
     command = [
         *isolation(),
-        *"java -ea -Xms256m -Xmx2g -Xss2m -XX:+UseSerialGC -XX:TieredStopAtLevel=1".split(),
+        *"java -ea -Xms1g -Xmx2g -Xss2m -XX:+UseSerialGC -XX:TieredStopAtLevel=1".split(),
         "-XX:ReservedCodeCacheSize=200m",
         "-XX:-UsePerfData",  # its file is named after the PID, which is 1 in every run
         f"-javaagent:{next(jars.glob('byte-buddy-agent-*.jar'))}",
@@ -59,11 +82,6 @@ def run(targets: list[Target], out: Path, lanes: int, limit: int, reference: boo
         "jackdaw.runner.Runner",
         *map(str, targets),
     ]
-    shutil.rmtree(scratch, ignore_errors=True)
-    scratch.mkdir()
-    try:
-        (scratch / "hosts").write_text(f"127.0.0.1 localhost {socket.gethostname()}\n")
-        environment = os.environ | {"CLASSPATH": ":".join(map(str, class_path))}
-        subprocess.run(command, cwd=scratch, env=environment, stdin=subprocess.DEVNULL, check=False)
-    finally:
-        shutil.rmtree(scratch, ignore_errors=True)
+    (scratch / "hosts").write_text(f"127.0.0.1 localhost {socket.gethostname()}\n")
+    environment = os.environ | {"CLASSPATH": ":".join(map(str, class_path))}
+    return subprocess.Popen(command, cwd=scratch, env=environment, stdin=subprocess.DEVNULL)

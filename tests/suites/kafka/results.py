@@ -6,7 +6,7 @@ methods of a class, and START and END rows enclose each run of a method. The las
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Container, Iterable
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 STATUSES = {"PASS": "passed", "FAIL": "failed", "NA": "not applicable", "SKIP": "skipped by Kafka"}
@@ -49,6 +49,7 @@ class Results:
         self.plans: dict[str, list[str]] = {}
         self.rows: dict[Target, list[Row]] = defaultdict(list)
         self.ended: set[Target] = set()
+        self.failed_before: set[str] = set()
         for line in lines:
             fields = line.split("\t")
             if len(fields) >= 4:
@@ -58,6 +59,7 @@ class Results:
         if row.status == "PLAN":
             self.plans[row.cls] = row.detail.split()
         elif row.status == "START":
+            self.failed_before |= {earlier.name for earlier in self.rows[row.target] if earlier.status == "FAIL"}
             self.rows[row.target] = [earlier for earlier in self.rows[row.target] if earlier.crashed]
             self.ended.discard(row.target)
         elif row.status == "END":
@@ -85,15 +87,19 @@ class Results:
     def new_failures(self, targets: list[Target]) -> list[Row]:
         return [row for row in self.rows_of(targets) if row.status == "FAIL" and not self.reason(row)]
 
-    def problems(self, targets: list[Target], applicable: Container[str] = ()) -> list[str]:
-        """Everything that fails the run. All tests of the `applicable` classes must apply, which detects broken glue."""
+    def passed_on_retry(self, targets: list[Target]) -> list[Row]:
+        return [row for row in self.rows_of(targets) if row.status == "PASS" and row.name in self.failed_before]
+
+    def problems(self, targets: list[Target], inapplicable: Mapping[str, int]) -> list[str]:
+        """Everything that fails the run. `inapplicable` limits each class's NA rows, so broken glue cannot hide tests."""
         found = [f"{target}: did not finish, or has no result" for target in self.unfinished(targets)]
         found += [f"{row.name}: {row.detail}" for row in self.new_failures(targets)]
         for row in self.rows_of(targets):
             if row.status == "PASS" and self.reason(row) and not self.reason(row).startswith("either way"):
                 found.append(f"{row.name}: passes, so it must leave later.txt")
-            if row.status == "NA" and row.cls in applicable:
-                found.append(f"{row.name}: is no longer applicable: {row.detail}")
+        for cls, count in Counter(row.cls for row in self.rows_of(targets) if row.status == "NA").items():
+            if count > inapplicable.get(cls, 0):
+                found.append(f"{cls}: {count} tests are not applicable, more than not-applicable-counts.txt allows")
         for name in self.known:
             cls, method = name.split("[")[0].split("#")
             if cls in self.plans and method not in self.plans[cls]:
@@ -105,10 +111,13 @@ class Results:
         counts: dict[str, Counter[str]] = {groups[target.cls]: Counter() for target in targets}
         for row in self.rows_of(targets):
             counts[groups[row.cls]][STATUSES[row.status]] += 1
+        for row in self.passed_on_retry(targets):
+            counts[groups[row.cls]]["(on retry)"] += 1
         for target in self.unfinished(targets):
             counts[groups[target.cls]]["unfinished"] += 1
         counts["total"] = sum(counts.values(), Counter())
-        columns = [*STATUSES.values(), "unfinished"]
+        passed, *others = STATUSES.values()
+        columns = [passed, "(on retry)", *others, "unfinished"]
         lines = [f"{'group':<10}" + "  ".join(columns)]
         for group, count in counts.items():
             lines.append(f"{group:<10}" + "  ".join(f"{count[column]:>{len(column)}}" for column in columns))

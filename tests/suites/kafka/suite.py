@@ -1,6 +1,7 @@
 """Runs Apache Kafka's integration tests against $JACKDAW_BIN, and compares the results with later.txt."""
 
 import argparse
+import hashlib
 import os
 import shutil
 import signal
@@ -12,7 +13,7 @@ import jvm
 from results import Results, Target
 
 # Failed tests leak threads and memory.
-CLASSES_PER_JVM = 16
+CLASSES_PER_JVM = 6
 
 
 def table(name: str) -> list[list[str]]:
@@ -52,7 +53,8 @@ def parse_options() -> argparse.Namespace:
     add("names", nargs="*", metavar="NAME", help="all, quick, a group of classes.txt, CLASS or CLASS#METHOD")
     add("--out", type=Path, metavar="DIR", help="the directory for results; if it has some, the run resumes")
     add("--failures-of", type=Path, metavar="FILE", help="select the methods that failed in this results.tsv")
-    add("--lanes", type=int, default=4, metavar="N", help="tests that run concurrently (4)")
+    add("--lanes", type=int, default=4, metavar="N", help="tests that run concurrently in a JVM (4)")
+    add("--jvms", type=int, default=3, metavar="N", help="JVMs that run concurrently (3)")
     add("--limit", type=int, default=600, metavar="SECONDS", help="the time limit of each test (600)")
     add("--no-retry", action="store_true", help="do not rerun new failures")
     add("--report", action="store_true", help="run nothing, and judge the results in --out")
@@ -69,11 +71,22 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def run(targets: list[Target], lanes: int, options: argparse.Namespace) -> None:
+def check_binary(options: argparse.Namespace) -> None:
+    """Exits if the results in --out are those of another broker."""
+    file = options.out / "binary.sha256"
+    current = "reference"
+    if not options.reference:
+        current = hashlib.sha256(Path(os.environ["JACKDAW_BIN"]).read_bytes()).hexdigest()
+    if file.exists() and file.read_text() != current:
+        sys.exit(f"{options.out} has the results of another binary; choose another --out")
+    file.write_text(current)
+
+
+def run(targets: list[Target], jvms: int, lanes: int, options: argparse.Namespace) -> None:
     classes = list(dict.fromkeys(target.cls for target in targets))
-    for first in range(0, len(classes), CLASSES_PER_JVM):
-        batch = [target for target in targets if target.cls in classes[first : first + CLASSES_PER_JVM]]
-        jvm.run(batch, options.out, lanes, options.limit, options.reference)
+    chunks = [classes[first : first + CLASSES_PER_JVM] for first in range(0, len(classes), CLASSES_PER_JVM)]
+    batches = [[target for target in targets if target.cls in chunk] for chunk in chunks]
+    jvm.run(batches, jvms, options.out, lanes, options.limit, options.reference)
 
 
 def report(results: Results, targets: list[Target]) -> bool:
@@ -81,7 +94,9 @@ def report(results: Results, targets: list[Target]) -> bool:
     for row in results.rows_of(targets):
         if row.status == "FAIL" and results.reason(row):
             print(f"later kafka {row.name}: {results.reason(row)}")
-    problems = results.problems(targets, applicable={target.cls for target in select("quick")})
+    for row in results.passed_on_retry(targets):
+        print(f"retried kafka {row.name}")
+    problems = results.problems(targets, {cls: int(count) for cls, count in table("not-applicable-counts.txt")})
     for problem in problems:
         print(f"FAIL kafka {problem}")
     print(*results.summary(targets, {cls: group for cls, group, *_ in CLASSES}), sep="\n")
@@ -103,13 +118,14 @@ def main() -> bool:
         return Results(file.read_text(errors="replace").split("\n"), known)
 
     if not options.report:
-        run(results().unfinished(targets), options.lanes, options)
+        check_binary(options)
+        run(results().unfinished(targets), options.jvms, options.lanes, options)
     if not options.report and not options.no_retry:
         # Some tests depend on timing or share static fields, so they get a second run alone.
         again = sorted({row.target for row in results().new_failures(targets) if not row.crashed})
         for target in again:
             print(f"again kafka {target}", flush=True)
-        run(again, 1, options)
+        run(again, 1, 1, options)
     return report(results(), targets)
 
 

@@ -88,7 +88,7 @@ public final class Gauges {
         .orElseThrow(() -> new AssertionError("no broker is running to report " + metric));
   }
 
-  private static double scrape(Node node, String metric) {
+  static double scrape(Node node, String metric) {
     URI uri = URI.create("http://127.0.0.1:" + node.settings.metricsPort() + "/metrics");
     try (InputStream page = uri.toURL().openStream()) {
       return new String(page.readAllBytes(), StandardCharsets.UTF_8)

@@ -9,7 +9,6 @@ import java.util.OptionalInt;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
-import kafka.network.SocketServer;
 import kafka.raft.KafkaRaftManager;
 import kafka.server.KafkaApis;
 import org.apache.kafka.common.TopicPartition;
@@ -39,13 +38,6 @@ import org.mockito.Mockito;
 public final class Metadata extends View {
   Metadata(Node node) {
     super(node);
-  }
-
-  public SocketServer socketServer() {
-    return stub(SocketServer.class)
-        .on("boundPort", a -> node.port(((ListenerName) a[0]).value()))
-        .on("config", a -> node.shared.brokerConfig())
-        .build();
   }
 
   private MetadataResponse metadata(List<String> topics) {

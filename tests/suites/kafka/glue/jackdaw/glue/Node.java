@@ -58,6 +58,7 @@ public final class Node {
   }
 
   public final Lane lane = Lane.current();
+  public final Connections connections = new Connections(this);
   public final Metadata metadata = new Metadata(this);
   public final Replicas replicas = new Replicas(this);
   public final Security security = new Security(this);
@@ -74,6 +75,7 @@ public final class Node {
   private volatile Process process;
   private volatile boolean runsBroker;
   private volatile boolean brokerReady;
+  private volatile boolean controllerReady;
   private volatile boolean controllerWanted;
 
   public static Node of(SharedServer shared) {
@@ -132,6 +134,8 @@ public final class Node {
           new Wire(controllerPort(), null).close();
           return true;
         });
+    // The broker of a combined node may still fail to start, which some tests expect.
+    controllerReady = !runsBroker;
   }
 
   public void startBroker() {
@@ -254,15 +258,18 @@ public final class Node {
   private synchronized void stopProcess(boolean cleanly) {
     Process running = process;
     if (running == null) return;
-    boolean wasReady = brokerReady;
+    boolean wasReady = brokerReady || controllerReady;
     brokerReady = false;
+    controllerReady = false;
     boolean interrupted = Thread.interrupted();
     try {
       if (wasReady && !running.isAlive())
         lane.crash = "node " + id + " exited with " + running.exitValue() + ": " + lastLine();
-      if (cleanly) {
+      else if (cleanly) {
         running.destroy();
-        running.waitFor(60, TimeUnit.SECONDS);
+        boolean succeeded = running.waitFor(60, TimeUnit.SECONDS) && running.exitValue() == 0;
+        if (wasReady && !succeeded)
+          lane.crash = "node " + id + " did not shut down cleanly: " + lastLine();
       }
       running.destroyForcibly().waitFor();
       Files.readAllLines(log).stream()

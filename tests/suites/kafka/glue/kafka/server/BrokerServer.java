@@ -37,6 +37,7 @@ public class BrokerServer implements KafkaBroker {
   private final SharedServer shared;
   private final Node node;
   private final KafkaConfig config;
+  private volatile boolean wasStopped;
 
   @SuppressWarnings({"unchecked", "rawtypes"})
   public BrokerServer(SharedServer shared) {
@@ -64,6 +65,7 @@ public class BrokerServer implements KafkaBroker {
   }
 
   public void shutdown(Duration timeout) {
+    wasStopped |= node.isBrokerReady();
     node.stopBroker();
   }
 
@@ -74,7 +76,9 @@ public class BrokerServer implements KafkaBroker {
   }
 
   public BrokerState brokerState() {
-    return node.isBrokerReady() ? BrokerState.RUNNING : BrokerState.NOT_RUNNING;
+    if (node.isBrokerReady()) return BrokerState.RUNNING;
+    // Kafka's broker stays in this state after it has stopped.
+    return wasStopped ? BrokerState.SHUTTING_DOWN : BrokerState.NOT_RUNNING;
   }
 
   public SharedServer sharedServer() {
@@ -94,7 +98,7 @@ public class BrokerServer implements KafkaBroker {
   }
 
   public SocketServer socketServer() {
-    return node.metadata.socketServer();
+    return node.connections.socketServer();
   }
 
   public KRaftMetadataCache metadataCache() {

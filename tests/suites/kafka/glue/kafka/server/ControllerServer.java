@@ -58,7 +58,7 @@ public class ControllerServer {
   }
 
   public SocketServer socketServer() {
-    return node.metadata.socketServer();
+    return node.connections.socketServer();
   }
 
   public Controller controller() {

@@ -27,7 +27,7 @@ public final class Lane {
   /** The first broker internal that the test called. */
   public volatile String touched;
 
-  /** A setting of the test that Jackdaw documents as unsupported. It excuses a failure. */
+  /** A setting of the test that Jackdaw documents as unsupported. It is added to the error. */
   public volatile String unsupported;
 
   /** A node panicked or exited by itself. It fails the test. */

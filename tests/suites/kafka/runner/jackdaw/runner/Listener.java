@@ -119,6 +119,7 @@ final class Listener implements TestExecutionListener {
         failure != null
             ? summary(failure)
             : lane.minor != null ? "minor: " + summary(lane.minor) : "";
+    if (failure != null && lane.unsupported != null) error += " (" + lane.unsupported + ")";
     if (failure == null) failure = lane.minor;
     String status = failure == null ? "PASS" : "FAIL";
     if (lane.crash != null) {
@@ -160,7 +161,7 @@ final class Listener implements TestExecutionListener {
             + e.getMessage().replaceAll(".*kafka\\.server\\.(\\w+Server\\.\\w+).*", "$1");
       }
     }
-    return lane.touched != null ? lane.touched : lane.unsupported;
+    return lane.touched;
   }
 
   private void saveDetails(String test, String status, Throwable failure) {

@@ -69,6 +69,7 @@ public final class Runner {
     Globals.install();
     Wording.install();
     KeyPairs.install();
+    PluginScan.install();
     List<Thread> workers = new ArrayList<>();
     for (int i = 0; i < Integer.getInteger("runner.lanes", 1); i++)
       workers.add(new Thread(Runner::work, "worker-" + i));
