@@ -397,6 +397,7 @@ impl Running {
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
         let missing_logs = spawn::in_place(|| log_reports::missing_logs(&broker));
+        *broker.lifecycle.missing_logs.lock() = missing_logs;
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
         authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
         broker.set_metadata_state(MetadataState::Current);
@@ -430,7 +431,7 @@ impl Running {
         tasks.push(spawn::task(replication::run(broker.clone())));
         tasks.push(spawn::task(crate::mirror::leaders::run(broker.clone())));
         tasks.push(spawn::task(leader_balance::run(broker.clone())));
-        tasks.push(spawn::task(log_reports::run(broker.clone(), missing_logs)));
+        tasks.push(spawn::task(log_reports::run(broker.clone())));
         tasks.push(spawn::task(log_elections::run(broker.clone())));
         monitor.attach(broker.clone());
         tasks.push(self.liveness.spawn(members::run(broker.clone())));

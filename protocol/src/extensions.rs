@@ -105,6 +105,9 @@ pub const RELATIONS_TAG: i32 = FIRST_TAG + 2;
 /// [`write_partitions`]. Internal.
 #[doc(hidden)]
 pub const SUSPENDED_TAG: i32 = FIRST_TAG + 3;
+/// In the same response: the replicas whose logs may be on a disk that the broker lacks. Internal.
+#[doc(hidden)]
+pub const MISSING_LOGS_TAG: i32 = FIRST_TAG + 4;
 
 /// WriteTxnMarkers: the `transaction.version` of the transaction, 1 byte. In Kafka's protocol it comes with version 2.
 pub const TRANSACTION_VERSION_TAG: i32 = FIRST_TAG;

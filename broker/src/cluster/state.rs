@@ -35,6 +35,8 @@ pub struct Lifecycle {
     pub(crate) suspensions: Mutex<BTreeMap<PartitionId, Suspension>>,
     /// Another replica has shown that one of this broker's logs lost committed records in a crash, so others may have too.
     pub(crate) has_lost_records: AtomicBool,
+    /// The replicas whose logs were not on this broker's disks at startup, until they rejoin the ISR.
+    pub(crate) missing_logs: Mutex<HashSet<PartitionId>>,
 }
 
 impl Default for Lifecycle {
@@ -48,6 +50,7 @@ impl Default for Lifecycle {
             turn: AtomicUsize::new(0),
             suspensions: Mutex::default(),
             has_lost_records: AtomicBool::new(false),
+            missing_logs: Mutex::default(),
         }
     }
 }

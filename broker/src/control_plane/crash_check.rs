@@ -190,12 +190,16 @@ fn verdict(
     if is_suspended && partition.leader != PartitionImage::NO_LEADER && !is_leader_offline {
         return Verdict::Unconfirmed; // it joins the ISR as a follower instead
     }
-    let lacks_disk = |it: &Comparison| it.end <= 0 && !it.is_suspended && may_have_more(partition, it.replica.broker);
     // A replica without its log has not returned: its disk may only need to be mounted.
     let is_absent = |replica: i32| {
         response_of(replica).is_none_or(|it| {
-            let is_withheld = is_suspended && it.end == UNKNOWN && is_counted_on(partition, replica);
-            it.relation == Relation::Offline || lacks_disk(it) || is_withheld
+            let lacks_disk = it.lacks_disk || it.relation == Relation::Offline;
+            if is_counted_on(partition, replica) {
+                lacks_disk || (is_suspended && it.end == UNKNOWN)
+            } else {
+                // With a minimum of 1, this replica was not eligible before it lost the disk either.
+                lacks_disk && rules.min_insync_replicas > 1
+            }
         })
     };
     let awaits_one = !rules.unclean && awaited_by(partition, node).any(is_absent);
@@ -215,10 +219,11 @@ fn verdict(
     if let Some(best) = others.iter().filter(is_evidence).filter(can_succeed).max_by_key(rank) {
         return Verdict::Succeeded(best.replica);
     }
+    let is_recreated = |it: &Comparison| it.end == 0 && !it.is_suspended && may_have_more(partition, it.replica.broker);
     let has_witness = others
         .iter()
         .filter(is_evidence)
-        .any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps) && !lacks_disk(it));
+        .any(|it| matches!(it.relation, Relation::Level | Relation::Overlaps) && !is_recreated(it));
     if awaits_one && !has_witness { Verdict::Unconfirmed } else { Verdict::Trusted }
 }
 

@@ -66,12 +66,12 @@ fn store_missing_disk(broker: &Broker, is_missing: bool) {
     }
 }
 
-/// Runs until its task is dropped. `missing` is the result of [`missing_logs`].
-pub(crate) async fn run(broker: Arc<Broker>, missing: HashSet<PartitionId>) {
+/// Runs until its task is dropped.
+pub(crate) async fn run(broker: Arc<Broker>) {
     let published = Arc::new(Notify::new());
     let listener = published.clone();
     broker.topics.on_publish(Arc::new(move |_| listener.notify_one()));
-    let mut reporter = Reporter { broker, missing, sent: Leaderless::default(), session: None };
+    let mut reporter = Reporter { broker, sent: Leaderless::default(), session: None };
     loop {
         if reporter.round().await {
             let _ = tokio::time::timeout(INTERVAL, published.notified()).await;
@@ -84,7 +84,6 @@ pub(crate) async fn run(broker: Arc<Broker>, missing: HashSet<PartitionId>) {
 
 struct Reporter {
     broker: Arc<Broker>,
-    missing: HashSet<PartitionId>,
     /// What the controller has accepted.
     sent: Leaderless<Option<ReplicaState>>,
     /// The broker epoch and the controller's term of those reports.
@@ -97,13 +96,14 @@ impl Reporter {
         let (registry, broker) = (self.broker.topics.registry(), self.broker.clone());
         self.sent.follow(&registry.image);
         let (node, epoch) = (broker.node_id(), broker.lifecycle.epoch());
-        if !self.missing.is_empty() && registry.image.broker_of_epoch(node, epoch).is_some() {
+        let missing = &broker.lifecycle.missing_logs;
+        if !missing.lock().is_empty() && registry.image.broker_of_epoch(node, epoch).is_some() {
             // A replica that has rejoined the ISR lacks nothing, even if it is empty.
-            self.missing.retain(|(id, index)| {
+            missing.lock().retain(|(id, index)| {
                 let partition = registry.image.topic_by_id(*id).and_then(|it| it.partitions.get(*index as usize));
                 partition.is_some_and(|it| it.replicas.contains(&node) && !it.isr.contains(&node))
             });
-            if self.missing.is_empty() {
+            if missing.lock().is_empty() {
                 // Not awaited, because a disk may hang.
                 let broker = broker.clone();
                 drop(spawn::blocking(move || store_missing_disk(&broker, false)));
@@ -119,7 +119,8 @@ impl Reporter {
                 let partition = topic.image.partitions.get(id.1 as usize);
                 let Some(partition) = partition.filter(|it| it.replicas.contains(&node)) else { continue };
                 has_replica = true;
-                if let Some(state) = state_of(topic, id.1, self.missing.contains(&id)).filter(|it| Some(*it) != *sent) {
+                let was_missing = missing.lock().contains(&id);
+                if let Some(state) = state_of(topic, id.1, was_missing).filter(|it| Some(*it) != *sent) {
                     reports.push(Report { partition: id, leader_epoch: partition.leader_epoch, state });
                 }
             }

@@ -11,8 +11,8 @@ use jackdaw_broker_core::controller::registration::successors::Successor;
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::metadata::rewinds;
 use jackdaw_protocol::extensions::{
-    LONGER_LOGS_TAG, RELATIONS_TAG, SUSPENDED_TAG, read_partition_values, read_partitions, write_partition_values,
-    write_partitions,
+    LONGER_LOGS_TAG, MISSING_LOGS_TAG, RELATIONS_TAG, SUSPENDED_TAG, read_partition_values, read_partitions,
+    write_partition_values, write_partitions,
 };
 use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use jackdaw_storage::Log;
@@ -56,6 +56,8 @@ pub(super) struct Comparison {
     pub(super) end: i64,
     /// It has left the ELR to wait, and proves as much as when it was eligible.
     pub(super) is_suspended: bool,
+    /// Its broker has returned without a disk, which may have more of this log.
+    pub(super) lacks_disk: bool,
 }
 
 /// Whether this broker's log can be compared. A mirror copies its tail again, and a longer log would undo a rewind.
@@ -89,12 +91,14 @@ pub(super) async fn comparisons(broker: &Broker, other: i32, partitions: &[Parti
     for (id, values) in tags.get(&LONGER_LOGS_TAG).map(read_partition_values::<3>).unwrap_or_default() {
         reported.insert(id, (Relation::Continues, values));
     }
-    let suspended = BTreeSet::from_iter(tags.get(&SUSPENDED_TAG).map(read_partitions).unwrap_or_default());
+    let [suspended, missing] = [SUSPENDED_TAG, MISSING_LOGS_TAG]
+        .map(|tag| BTreeSet::from_iter(tags.get(&tag).map(read_partitions).unwrap_or_default()));
     let comparison = |&partition: &PartitionId| {
         let (relation, [broker_epoch, last_epoch, end]) =
             reported.remove(&partition).unwrap_or((Relation::Unknown, [UNKNOWN; 3]));
         let replica = Successor { partition, broker: other, broker_epoch };
-        Comparison { replica, relation, last_epoch, end, is_suspended: suspended.contains(&partition) }
+        let (is_suspended, lacks_disk) = (suspended.contains(&partition), missing.contains(&partition));
+        Comparison { replica, relation, last_epoch, end, is_suspended, lacks_disk }
     };
     Some(partitions.iter().map(comparison).collect())
 }
@@ -103,11 +107,14 @@ pub(super) async fn comparisons(broker: &Broker, other: i32, partitions: &[Parti
 /// May wait for a sync.
 pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResponse {
     let (broker_epoch, mut longer, mut others) = (broker.lifecycle.epoch(), Vec::new(), Vec::new());
-    let (image, mut suspended) = (broker.topics.image(), Vec::new());
+    let (image, mut suspended, mut missing) = (broker.topics.image(), Vec::new(), Vec::new());
     let has_lost_records = broker.lifecycle.has_lost_records.load(atomic::Ordering::Relaxed);
     for (id, position) in read_partition_values(requested).into_iter().take(REPORTED_AT_ONCE) {
         if !has_lost_records && suspensions::can_resume(broker, &image, id) {
             suspended.push(id);
+        }
+        if broker.lifecycle.missing_logs.lock().contains(&id) {
+            missing.push(id);
         }
         match relation(broker, id, position) {
             Some((Relation::Continues, epoch, end)) => longer.push((id, [broker_epoch, epoch, end])),
@@ -122,6 +129,7 @@ pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResp
         .with_unknown_tagged_field(LONGER_LOGS_TAG, write_partition_values(longer.into_iter()))
         .with_unknown_tagged_field(RELATIONS_TAG, write_partition_values(others.into_iter()))
         .with_unknown_tagged_field(SUSPENDED_TAG, write_partitions(&suspended))
+        .with_unknown_tagged_field(MISSING_LOGS_TAG, write_partitions(&missing))
 }
 
 /// A directory that could not be opened may have any of the logs that are missing.

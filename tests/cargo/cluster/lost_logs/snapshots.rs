@@ -310,6 +310,31 @@ fn snapshot_waits_for_the_replica_whose_disk_is_not_mounted() {
 }
 
 #[test]
+fn empty_partition_recovers_once_the_awaited_disk_is_mounted() {
+    let mut cluster = empty_cluster_of(&[2, 3]);
+    stop(&mut cluster, 3);
+    crash(&mut cluster, 2);
+    let disk = cluster.data_dir(3).to_owned();
+    fs::rename(&disk, disk.with_extension("unmounted")).unwrap();
+    [3, 2].into_iter().for_each(|id| start(&mut cluster, id));
+    stop(&mut cluster, 3);
+    fs::remove_dir_all(&disk).unwrap();
+    fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3], 0);
+}
+
+#[test]
+fn only_eligible_replica_does_not_wait_for_a_replaced_disk() {
+    let mut cluster = cluster_of(&[2, 3]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    fs::remove_dir_all(cluster.data_dir(3)).unwrap();
+    [3, 2].into_iter().for_each(|id| start(&mut cluster, id));
+    assert_records(&cluster, &[2, 3], 1);
+}
+
+#[test]
 fn waiting_replica_confirms_another_one_at_once() {
     let mut cluster = cluster_of(&[2, 3, 4]);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=3"]);
