@@ -16,6 +16,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.platform.commons.support.AnnotationSupport;
 import org.junit.platform.commons.support.HierarchyTraversalMode;
@@ -185,9 +187,12 @@ public final class Runner {
     if (!wanted.contains("")) methods.keySet().retainAll(wanted);
     methods.keySet().removeIf(method -> exclude(type, method));
     boolean sharesCluster =
-        !AnnotationSupport.findAnnotatedMethods(
-                type, BeforeAll.class, HierarchyTraversalMode.TOP_DOWN)
-            .stream()
+        !Stream.of(BeforeAll.class, AfterAll.class)
+            .map(
+                a ->
+                    AnnotationSupport.findAnnotatedMethods(
+                        type, a, HierarchyTraversalMode.TOP_DOWN))
+            .flatMap(List::stream)
             .allMatch(Hooks::isThreadCheck);
     if (!sharesCluster) {
       Queue<Unit> queue = new ConcurrentLinkedQueue<>();
