@@ -220,17 +220,25 @@ impl LogDir {
         self.shared.suspects.clear(&self.shared.disk)
     }
 
-    /// Whether [`LogDir::set_missing_disk`] has marked the directory. Internal to Jackdaw.
+    /// What [`LogDir::set_missing_disks`] has stored; `unknown` stands for ids that it could not store. Internal to Jackdaw.
     #[doc(hidden)]
-    pub fn has_missing_disk(&self) -> Result<bool, StorageError> {
-        self.shared.disk.exists(&self.path().join(MISSING_DISK))
+    pub fn missing_disks(&self) -> Vec<String> {
+        match self.shared.disk.read_file(&self.path().join(MISSING_DISK)) {
+            Ok(None) => Vec::new(),
+            Ok(Some(ids)) if !ids.is_empty() => String::from_utf8_lossy(&ids).lines().map(str::to_owned).collect(),
+            _ => vec!["unknown".to_owned()],
+        }
     }
 
-    /// Stores whether empty logs here may replace those of a missing disk. Internal to Jackdaw.
+    /// Stores the ids of the missing directories whose logs may be replaced by empty ones here. Internal to Jackdaw.
     #[doc(hidden)]
-    pub fn set_missing_disk(&self, is_missing: bool) -> Result<(), StorageError> {
+    pub fn set_missing_disks(&self, ids: &[String]) -> Result<(), StorageError> {
         let (disk, path) = (&self.shared.disk, self.path().join(MISSING_DISK));
-        if is_missing { disk.replace_file(&path, &[]) } else { disk.remove_file(&path) }?;
+        if ids.is_empty() {
+            disk.remove_file(&path)?;
+        } else if !unless_full(disk.replace_file(&path, ids.join("\n").as_bytes()))? {
+            disk.replace_file(&path, &[])?;
+        }
         disk.sync_dir(self.path())
     }
 

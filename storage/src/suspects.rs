@@ -15,7 +15,8 @@ use crate::error::StorageError;
 /// The file, in the root of the directory. Apache Kafka and earlier releases ignore it.
 pub(crate) const SUSPECT_LOGS: &str = "suspect-logs";
 
-/// An empty file in the root of the directory: another disk of the broker is missing, and its replicas have not all been copied.
+/// A file in the root of the directory: another disk of the broker is missing, and its replicas have not all been copied. It has
+/// a line for each missing directory id, or is empty if they are unknown.
 pub(crate) const MISSING_DISK: &str = "missing-disk";
 
 /// The replicas of the directory that wait after a crash for another one to confirm them. The broker defines its content.

@@ -193,13 +193,8 @@ fn verdict(
     // A replica without its log has not returned: its disk may only need to be mounted.
     let is_absent = |replica: i32| {
         response_of(replica).is_none_or(|it| {
-            let lacks_disk = it.lacks_disk || it.relation == Relation::Offline;
-            if is_counted_on(partition, replica) {
-                lacks_disk || (is_suspended && it.end == UNKNOWN)
-            } else {
-                // With a minimum of 1, this replica was not eligible before it lost the disk either.
-                lacks_disk && rules.min_insync_replicas > 1
-            }
+            let is_withheld = is_suspended && it.end == UNKNOWN && is_counted_on(partition, replica);
+            it.lacks_disk || it.relation == Relation::Offline || is_withheld
         })
     };
     let awaits_one = !rules.unclean && awaited_by(partition, node).any(is_absent);

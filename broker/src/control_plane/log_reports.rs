@@ -1,7 +1,7 @@
 //! Reports this broker's logs of partitions without a leader to the active controller, which compares them
 //! (`controller::log_election`). While every partition has a leader, it sends nothing.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,16 +31,18 @@ const REPORTS_PER_REQUEST: usize = 2_000;
 pub(crate) fn missing_logs(broker: &Broker) -> HashSet<PartitionId> {
     let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
     let is_present = |id: &String| broker.flushers().iter().any(|it| it.dir().directory_id().to_string() == *id);
-    let lacks_disk = catalog.image().brokers.get(&node).is_some_and(|it| !it.registration.dirs.iter().all(is_present));
-    let lacked_disk = broker.flushers().iter().any(|it| it.dir().has_missing_disk().unwrap_or(true));
+    let registered = catalog.image().brokers.get(&node).map_or(&[][..], |it| &it.registration.dirs);
+    let stored: Vec<String> = broker.flushers().iter().flat_map(|it| it.dir().missing_disks()).collect();
+    let absent: BTreeSet<&String> = registered.iter().chain(&stored).filter(|id| !is_present(id)).collect();
+    let lacked_disk = !stored.iter().all(is_present);
     let mut missing = HashSet::new();
     for topic in catalog.image().topics() {
         let awaiting = (0..)
             .zip(&topic.partitions)
-            .filter(|(_, it)| (lacks_disk || lacked_disk || awaits_recovery(it)) && it.replicas.contains(&node));
+            .filter(|(_, it)| (!absent.is_empty() || awaits_recovery(it)) && it.replicas.contains(&node));
         missing.extend(awaiting.map(|(index, _)| (topic.id, index)));
     }
-    if missing.is_empty() && !lacked_disk {
+    if missing.is_empty() && stored.is_empty() {
         return missing;
     }
     for log in broker.flushers().iter().flat_map(|flusher| flusher.dir().logs()) {
@@ -51,16 +53,17 @@ pub(crate) fn missing_logs(broker: &Broker) -> HashSet<PartitionId> {
             missing.remove(&(topic.id, log.partition()));
         }
     }
-    if lacks_disk || lacked_disk {
-        store_missing_disk(broker, !missing.is_empty());
+    if !absent.is_empty() || !stored.is_empty() {
+        let ids: Vec<String> = absent.into_iter().filter(|_| !missing.is_empty()).cloned().collect();
+        store_missing_disks(broker, &ids);
     }
     missing
 }
 
 /// The registration replaces the broker's disks in the metadata, so the next startup needs a local record of a missing one.
-fn store_missing_disk(broker: &Broker, is_missing: bool) {
+fn store_missing_disks(broker: &Broker, ids: &[String]) {
     for dir in broker.flushers().iter().map(|flusher| flusher.dir()) {
-        if let Err(error) = dir.set_missing_disk(is_missing) {
+        if let Err(error) = dir.set_missing_disks(ids) {
             tracing::warn!(dir = %dir.path().display(), %error, "cannot record whether a disk is missing");
         }
     }
@@ -106,7 +109,7 @@ impl Reporter {
             if missing.lock().is_empty() {
                 // Not awaited, because a disk may hang.
                 let broker = broker.clone();
-                drop(spawn::blocking(move || store_missing_disk(&broker, false)));
+                drop(spawn::blocking(move || store_missing_disks(&broker, &[])));
             }
         }
         if self.sent.is_empty() {

@@ -300,6 +300,8 @@ fn snapshot_waits_for_the_replica_whose_disk_is_not_mounted() {
     let disk = cluster.data_dir(3).to_owned();
     fs::rename(&disk, disk.with_extension("unmounted")).unwrap();
     start(&mut cluster, 3);
+    // As operators do in an outage.
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
     start_on_snapshot(&mut cluster, 2);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
     stop(&mut cluster, 3);
@@ -312,9 +314,13 @@ fn snapshot_waits_for_the_replica_whose_disk_is_not_mounted() {
 #[test]
 fn empty_partition_recovers_once_the_awaited_disk_is_mounted() {
     let mut cluster = empty_cluster_of(&[2, 3]);
+    let disk = cluster.data_dir(3).to_owned();
+    stop(&mut cluster, 3);
+    cluster.configure(3, "log.dirs", format!("{0},{0}-second", disk.display()));
+    start(&mut cluster, 3);
+    cluster.wait_isr("orders", 0, &[2, 3]);
     stop(&mut cluster, 3);
     crash(&mut cluster, 2);
-    let disk = cluster.data_dir(3).to_owned();
     fs::rename(&disk, disk.with_extension("unmounted")).unwrap();
     [3, 2].into_iter().for_each(|id| start(&mut cluster, id));
     stop(&mut cluster, 3);

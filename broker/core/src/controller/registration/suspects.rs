@@ -127,7 +127,10 @@ fn with_missing_disk(partition: &PartitionImage, broker: i32, min_isr: i32) -> O
     if has_other_eligible(partition, broker) {
         let others = partition.isr.iter().filter(|replica| **replica != broker).count();
         let is_noted = listed.contains(&broker) || partition.elr().contains(&broker);
-        (!is_noted && !is_enough(others, min_isr, partition.replicas.len())).then(|| [listed, &[broker]].concat())
+        // With a minimum of 1, the eligible replica has committed without this one, whether or not it is running.
+        let is_needed =
+            (min_isr > 1 || partition.isr.contains(&broker)) && !is_enough(others, min_isr, partition.replicas.len());
+        (!is_noted && is_needed).then(|| [listed, &[broker]].concat())
     } else {
         // After a recovery, the broker reports the log as recreated instead.
         let others = listed.iter().copied().filter(|replica| *replica != broker);
