@@ -35,6 +35,7 @@ mod flush_scheduler;
 mod flusher;
 pub mod follower;
 mod hang_watch;
+pub(crate) mod invalidations;
 mod lag_watch;
 pub mod leader;
 mod location;

@@ -337,7 +337,7 @@ fn params(named: &PartitionRequest) -> Params {
 /// Resolves and authorizes the partitions that need it. Consecutive partitions of a topic share one lookup.
 fn resolve(set: &mut FetchSet, client: &Client, registry: &Arc<Registry>, ctx: &Context<'_>) {
     let mut last: Option<(TopicKey, Result<&topics::Topic, i16>)> = None;
-    set.resolve(client, &registry.resolution, |wanted| {
+    set.resolve(client, &registry.invalidations, |wanted| {
         let topic = match (&last, client.follower) {
             // A rejected follower does not even learn which topics exist.
             (_, Some(Err(code))) => Err(code),

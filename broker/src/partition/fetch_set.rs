@@ -11,10 +11,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use jackdaw_broker_core::fetch::partitions::Partitions;
-use jackdaw_broker_core::fetch::session::{ReadSummary, Wanted};
+use jackdaw_broker_core::fetch::session::{ReadSummary, TopicKey, Wanted};
 
 use super::cold_reads::{ColdReads, Load};
 use super::fetch_wait::Progress;
+use super::invalidations::Invalidations;
 use super::leader::SessionActivity;
 use super::read::{Cache, Limit, Offsets, PartitionRead, ReadFailure, ReadFor};
 use super::traffic::Flow;
@@ -28,10 +29,6 @@ pub(crate) struct Identity(Weak<dyn Any + Send + Sync>);
 impl Identity {
     pub(crate) fn of<T: Any + Send + Sync>(value: &Arc<T>) -> Identity {
         Identity(Arc::<T>::downgrade(value))
-    }
-
-    fn is<T>(&self, value: &Arc<T>) -> bool {
-        std::ptr::addr_eq(self.0.as_ptr(), Arc::as_ptr(value))
     }
 }
 
@@ -151,9 +148,9 @@ pub(crate) struct FetchSet {
     /// The number of partition reads so far.
     pub(crate) reads: u64,
     waiter: Arc<FetchWaiter>,
-    /// The client and the metadata that the partitions were resolved for.
+    /// The client that the partitions were resolved for, and the number of invalidations that were applied.
     client: Option<Client>,
-    metadata: Option<Identity>,
+    invalidations: u64,
     activity: Arc<SessionActivity>,
     /// The client's previous set was dropped, so the high watermarks that it was sent are unknown.
     lacks_history: bool,
@@ -167,7 +164,7 @@ impl Default for FetchSet {
             reads: 0,
             waiter: FetchWaiter::new(0),
             client: None,
-            metadata: None,
+            invalidations: 0,
             activity: Arc::default(),
             lacks_history: false,
         }
@@ -185,22 +182,25 @@ impl FetchSet {
         &self.waiter
     }
 
-    /// Begins a request whose partitions were merged. `find` resolves and authorizes a partition in `metadata`, or returns
-    /// an error code. It is called for new and rejected partitions, and for all if the metadata or the client has changed.
-    pub(crate) fn resolve<'a, M: Any + Send + Sync>(
+    /// Begins a request whose partitions were merged. `find` resolves and authorizes a partition, or returns an error code. It is
+    /// called for new, rejected and invalidated partitions, and for all if the client has changed.
+    pub(crate) fn resolve<'a>(
         &mut self,
         client: &Client,
-        metadata: &Arc<M>,
+        invalidations: &Invalidations,
         mut find: impl FnMut(&Wanted) -> Result<&'a Arc<Partition>, i16>,
     ) {
         let is_other_client = self.client.as_ref() != Some(client);
-        let is_outdated = is_other_client || !self.metadata.as_ref().is_some_and(|known| known.is(metadata));
-        let slots: Vec<usize> = if is_outdated {
-            (self.client, self.metadata) = (Some(client.clone()), Some(Identity::of(metadata)));
+        let is_outdated = is_other_client || self.invalidations != invalidations.count();
+        let slots: Vec<usize> = if is_other_client {
+            self.client = Some(client.clone());
             (0..self.partitions.len()).collect()
+        } else if is_outdated {
+            self.outdated_slots(invalidations)
         } else {
             self.partitions.pending()
         };
+        self.invalidations = invalidations.count();
         let reader = if matches!(client.follower, Some(Ok(_))) { Reader::Replica } else { Reader::Consumer };
         for slot in slots {
             let (wanted, member) = self.partitions.entry_mut(slot);
@@ -226,6 +226,21 @@ impl FetchSet {
             }
             self.partitions.mark(slot);
         }
+    }
+
+    /// The pending and the invalidated partitions, or all if that is less work.
+    fn outdated_slots(&mut self, invalidations: &Invalidations) -> Vec<usize> {
+        let Some(invalidated) = invalidations.since(self.invalidations, self.partitions.len()) else {
+            return (0..self.partitions.len()).collect();
+        };
+        let mut slots = self.partitions.pending();
+        for partition in invalidated {
+            let keys = [TopicKey::Id(partition.topic_id), TopicKey::Name(partition.topic.clone())];
+            slots.extend(keys.into_iter().filter_map(|key| self.partitions.slot(key, partition.index)));
+        }
+        slots.sort_unstable();
+        slots.dedup();
+        slots
     }
 
     /// Records a follower's request, which arrived at `now`: for each pending partition, and once for all idle ones.

@@ -181,6 +181,10 @@ impl Partition {
                 if learned {
                     self.replica_fetchers.wake_all();
                     self.sync_if_no_followers();
+                    if view.selects_by_rack() {
+                        // The ISR decides the preferred replica of a consumer.
+                        self.fetchers.wake_all();
+                    }
                 }
                 // With fewer replicas that have to be in sync by the settings, more is committed.
                 self.update_replicas();

@@ -93,8 +93,8 @@ impl Hosting {
         }
         let is_same =
             Arc::ptr_eq(&before.access.acls, &image.access.acls) && Arc::ptr_eq(&before.brokers, &image.brokers);
-        if !is_same || new_defaults || !topics.is_empty() {
-            update.registry.resolution = Arc::new(());
+        if !is_same || new_defaults {
+            update.registry.invalidations.add_all();
         }
         update.registry.image = image;
         update.publish();

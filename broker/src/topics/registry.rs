@@ -13,6 +13,7 @@ use jackdaw_storage::Log;
 use uuid::Uuid;
 
 use crate::partition::Partition;
+use crate::partition::invalidations::{Invalidated, Invalidations};
 use crate::partition::traffic::{Traffic, TrafficTotals};
 
 /// The log of a withheld replica, with the index of its directory; `None` if it is missing.
@@ -122,8 +123,8 @@ pub struct Registry {
     unmade: OrdSet<Uuid>,
     /// Topics with withheld replicas.
     withholding: OrdSet<Uuid>,
-    /// Replaced when a topic, a broker, an ACL or a setting changes: fetch sessions then resolve their partitions again.
-    pub(crate) resolution: Arc<()>,
+    /// What fetch sets must resolve again: changed partitions, and all after a change of a broker, an ACL or a broker setting.
+    pub(crate) invalidations: Invalidations,
     /// Keeps the totals from decreasing when a topic is deleted.
     traffic_of_deleted: TrafficTotals,
 }
@@ -179,11 +180,28 @@ impl Registry {
             self.withholding.insert(topic.id());
         }
         self.by_name.insert(topic.name().clone(), topic.clone());
-        self.by_id.insert(topic.id(), topic);
+        if let Some(before) = self.by_id.insert(topic.id(), topic.clone()) {
+            self.invalidate(&before, Some(&topic));
+        }
+    }
+
+    /// Invalidates the hosted partitions of `before` that differ `after` the change. Fetch sets resolve the others with each request.
+    fn invalidate(&mut self, before: &Topic, after: Option<&Topic>) {
+        for open in before.partitions() {
+            let index = open.index();
+            let epoch = |topic: &Topic| topic.image.partitions.get(index as usize).map(|it| it.partition_epoch);
+            let is_same = |after: &Topic| {
+                epoch(after) == epoch(before) && after.partition(index).is_ok_and(|it| Arc::ptr_eq(it, open))
+            };
+            if !after.is_some_and(is_same) {
+                self.invalidations.add(Invalidated { topic: before.name().clone(), topic_id: before.id(), index });
+            }
+        }
     }
 
     pub(super) fn remove(&mut self, id: Uuid) -> Option<Arc<Topic>> {
         let topic = self.by_id.remove(&id)?;
+        self.invalidate(&topic, None);
         self.unmade.remove(&id);
         self.withholding.remove(&id);
         self.traffic_of_deleted += topic.traffic.read();

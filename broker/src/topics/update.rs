@@ -99,10 +99,7 @@ impl<'a> Update<'a> {
 
     /// Publishes the registry, and then hands the logs to the threads of their directories.
     pub(super) fn publish(self) {
-        let Update { hosting, queues, mut registry, creations, deletions, changed, .. } = self;
-        if !changed.is_empty() {
-            registry.resolution = Arc::new(());
-        }
+        let Update { hosting, queues, registry, creations, deletions, changed, .. } = self;
         let registry = Arc::new(registry);
         hosting.registry.store(registry.clone());
         let mut deletions_by_dir = vec![Vec::new(); hosting.dirs.len()];

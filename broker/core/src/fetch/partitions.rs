@@ -103,6 +103,12 @@ impl<T: Default> Partitions<T> {
         has_advanced
     }
 
+    /// The slot of a partition, if it is in the table. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn slot(&self, topic: TopicKey, partition: i32) -> Option<usize> {
+        self.slots.get(&(topic, partition)).copied()
+    }
+
     /// Removes a partition, if it is in the table.
     pub fn forget(&mut self, topic: &TopicKey, partition: i32) {
         if let Some(&slot) = self.slots.get(&(topic.clone(), partition)) {

@@ -333,6 +333,43 @@ async fn a_metadata_change_of_another_topic_leaves_partitions_idle() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_metadata_change_resolves_only_its_partitions() {
+    let test = leader(true).await;
+    test.create("other", 1, &[]);
+    // A client with a rack reads each partition that is resolved again.
+    let in_rack = || request(&all_at_start()).with_rack_id(StrBytes::from_static_str("a"));
+    test.serve(17, in_rack()).await;
+    let (set, node) = (retained(&test), test.broker().node_id());
+    assert_eq!(reads(&set), PARTITIONS as u64);
+    let other = test.broker().topics.find("other", 0).unwrap().topic_id();
+    tokio::task::block_in_place(|| test.broker().topics.delete(&[other])).remove(0).unwrap();
+    let (replicas, isr) = (vec![node, FOLLOWER], vec![node]);
+    let state = PartitionState { replicas, isr, leader: node, partition_epoch: 1, ..PartitionState::default() };
+    test.broker().topics.change(|_| (vec![Record::PartitionChanged { id: TOPIC, partition: 2, state }], ())).unwrap();
+    test.serve(17, in_rack()).await;
+    assert_eq!(reads(&set), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_fetch_by_name_reads_the_topic_that_has_replaced_its_own() {
+    let test = leader(false).await;
+    test.create("other", 1, &[]);
+    let by_name = || {
+        let mut request = request(&all_at_start());
+        request.topics.push(request.topics[0].clone().with_topic(topic("other")));
+        request.topics[0].topic = topic("t");
+        request.topics[1].partitions.truncate(1);
+        request
+    };
+    test.serve(12, by_name()).await;
+    let other = test.broker().topics.find("other", 0).unwrap().topic_id();
+    tokio::task::block_in_place(|| test.broker().topics.delete(&[other])).remove(0).unwrap();
+    test.create("other", 1, &[]);
+    test.append("other", &[1]);
+    assert_eq!(listed(&test.serve(12, by_name()).await).last(), Some(&(0, true)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_set_of_mostly_rejected_partitions_is_not_retained() {
     let test = leader(false).await;
     for (indexes, is_retained) in [([0, 1, PARTITIONS], true), ([0, PARTITIONS, PARTITIONS + 1], false)] {

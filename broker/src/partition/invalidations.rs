@@ -1,0 +1,55 @@
+//! The partitions that [fetch sets](super::fetch_set) must resolve again after changes of the metadata. Pure.
+
+use std::sync::Arc;
+
+use imbl::Vector;
+use uuid::Uuid;
+
+/// A set that has missed more changes resolves all its partitions.
+const REMEMBERED: usize = 4096;
+
+/// A partition that was removed or replaced, or whose replicas, leader or ISR have changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Invalidated {
+    pub(crate) topic: Arc<str>,
+    pub(crate) topic_id: Uuid,
+    pub(crate) index: i32,
+}
+
+/// The latest invalidations, numbered in order. A clone shares them.
+#[derive(Clone, Default)]
+pub(crate) struct Invalidations {
+    count: u64,
+    latest: Vector<Invalidated>,
+}
+
+impl Invalidations {
+    /// The number of invalidations so far.
+    pub(crate) fn count(&self) -> u64 {
+        self.count
+    }
+
+    pub(crate) fn add(&mut self, partition: Invalidated) {
+        self.count += 1;
+        self.latest.push_back(partition);
+        if self.latest.len() > REMEMBERED {
+            self.latest.pop_front();
+        }
+    }
+
+    /// Invalidates every partition.
+    pub(crate) fn add_all(&mut self) {
+        self.count += 1;
+        self.latest.clear();
+    }
+
+    /// The invalidations after the first `count`; none if they are more than `limit`, or may concern any partition.
+    pub(crate) fn since(&self, count: u64, limit: usize) -> Option<impl Iterator<Item = &Invalidated>> {
+        // A request may have an older registry than the one before it.
+        let missed = usize::try_from(self.count.checked_sub(count)?).ok()?;
+        (missed <= limit.min(self.latest.len())).then(|| self.latest.iter().rev().take(missed))
+    }
+}
+
+#[cfg(test)]
+mod tests;
