@@ -95,8 +95,8 @@ struct Connection {
     /// Frames are left in `input` because there was no room to work on them.
     held_back: bool,
     run: ProduceRun,
-    /// The request after a run that waits for a disk, or one with a Kerberos ticket. It is handled once that run is appended, or
-    /// the ticket verified.
+    /// A request that waits: for the run before it to reach a disk, for earlier responses, or for the verification of its
+    /// Kerberos ticket.
     postponed: Option<Box<(&'static api::Row, Frame, InFlight)>>,
     answers: Answers,
     /// The memory of unread responses that the registry has counted.
@@ -248,7 +248,7 @@ impl Connection {
     /// Notes the progress of a large frame, or releases its memory once it is handled.
     fn follow_large_frame(&mut self) {
         // A large frame is read to its own end only: the rest would be the frame itself.
-        if self.input.is_empty() && !self.run.waits_for_disk() {
+        if self.input.is_empty() && !self.run.waits_for_disk() && self.postponed.is_none() {
             if self.share_bytes > limits::POOLED_BUFFER_BYTES {
                 // The first byte of another frame would keep this buffer, outside the budget.
                 self.input = BytesMut::new();
@@ -293,6 +293,11 @@ impl Connection {
             && !self.run.waits_for_disk()
             && self.answers.waiting() + self.run.len() < limits::IN_FLIGHT_PER_CONNECTION
             && self.answers.bytes() < most
+            && !self.postponed.as_ref().is_some_and(|postponed| self.awaits_responses(postponed.0))
+    }
+
+    fn awaits_responses(&self, row: &api::Row) -> bool {
+        self.answers.waiting() > 0 && row.follows_responses()
     }
 
     /// Where every request begins. It ends in the response queue: see [`crate::metrics::requests`].
@@ -347,7 +352,7 @@ impl Connection {
             return self.take_produce(frame, request);
         };
         self.finish_run()?;
-        if self.run.waits_for_disk() {
+        if self.run.waits_for_disk() || self.awaits_responses(row) {
             self.postponed = Some(Box::new((row, frame, request)));
             return Ok(());
         }

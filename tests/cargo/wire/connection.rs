@@ -7,7 +7,7 @@ use jackdaw_test_support::Broker;
 use jackdaw_test_support::batch::{self, Batch};
 use jackdaw_test_support::messages::join_group_request::JoinGroupRequestProtocol;
 use jackdaw_test_support::messages::{
-    ApiVersionsRequest, FetchRequest, GroupId, JoinGroupRequest, MetadataRequest, ProduceRequest,
+    ApiVersionsRequest, FetchRequest, GroupId, JoinGroupRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
 };
 use jackdaw_test_support::requests::{self, FETCH, PRODUCE, text};
 use jackdaw_test_support::wire::{self, Quiet};
@@ -78,6 +78,20 @@ fn requests_behind_a_parked_fetch_take_effect_and_their_answers_wait_their_turn(
     assert!(start.elapsed() < Duration::from_secs(10), "the produce behind it ends the wait");
     assert_eq!(client.recv::<ProduceRequest>(PRODUCE, produced).responses[0].partition_responses[0].error_code, 0);
     assert_eq!(client.recv::<ApiVersionsRequest>(0, asked).error_code, 0);
+}
+
+#[test]
+fn the_end_offset_is_not_older_than_the_fetch_response_before_it() {
+    let (mut consumer, topic) = with_topic("end-behind-fetch");
+    let fetch = consumer.send(FETCH, &requests::fetch_request(&topic, 0, 0, 60_000, 1));
+    // The queue then ends with a response that is ready.
+    let metadata = consumer.send(12, &MetadataRequest::default().with_topics(Some(Vec::new())));
+    let latest = consumer.send(7, &requests::list_offsets_request(&topic, 0, -1));
+    assert_eq!(consumer.quiet(), Quiet::Open);
+    requests::produce(&mut client(), &topic, 0, &Batch::of(["record"]));
+    assert_eq!(consumer.recv::<FetchRequest>(FETCH, fetch).responses[0].partitions[0].high_watermark, 1);
+    consumer.recv::<MetadataRequest>(12, metadata);
+    assert_eq!(consumer.recv::<ListOffsetsRequest>(7, latest).topics[0].partitions[0].offset, 1);
 }
 
 fn join(group: &str, member: &str) -> JoinGroupRequest {

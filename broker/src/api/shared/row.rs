@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use jackdaw_broker_core::metadata::features::Feature;
-use jackdaw_protocol::messages::{OffsetCommitRequest, Request};
+use jackdaw_protocol::messages::{ListOffsetsRequest, OffsetCommitRequest, Request};
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::context::{Context, Serving};
@@ -152,6 +152,12 @@ impl Row {
     pub(crate) fn is_exclusive_in(&self, version: i16) -> bool {
         // The future of OffsetCommit 0 may relay the commit to the coordinator.
         self.is_exclusive || version == 0 && self.key == OffsetCommitRequest::KEY
+    }
+
+    /// Whether a request waits until the earlier responses of its connection are ready. Java consumers replace the high watermark
+    /// of a Fetch response with the end offset of a later ListOffsets response, and Streams stalls if that one is older.
+    pub(crate) fn follows_responses(&self) -> bool {
+        self.key == ListOffsetsRequest::KEY
     }
 
     /// What guards, decodes and handles one request body; none for requests that are collected in a
