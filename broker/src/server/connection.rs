@@ -248,7 +248,7 @@ impl Connection {
     /// Notes the progress of a large frame, or releases its memory once it is handled.
     fn follow_large_frame(&mut self) {
         // A large frame is read to its own end only: the rest would be the frame itself.
-        if self.input.is_empty() && !self.run.waits_for_disk() && self.postponed.is_none() {
+        if self.input.is_empty() && !self.run.waits_for_disk() {
             if self.share_bytes > limits::POOLED_BUFFER_BYTES {
                 // The first byte of another frame would keep this buffer, outside the budget.
                 self.input = BytesMut::new();
@@ -293,11 +293,12 @@ impl Connection {
             && !self.run.waits_for_disk()
             && self.answers.waiting() + self.run.len() < limits::IN_FLIGHT_PER_CONNECTION
             && self.answers.bytes() < most
-            && !self.postponed.as_ref().is_some_and(|postponed| self.awaits_responses(postponed.0))
+            && !self.postponed.as_ref().is_some_and(|postponed| self.awaits_responses(postponed.0, &postponed.1))
     }
 
-    fn awaits_responses(&self, row: &api::Row) -> bool {
-        self.answers.waiting() > 0 && row.follows_responses()
+    /// A large frame does not wait, because its client could then hold that memory for as long as it likes.
+    fn awaits_responses(&self, row: &api::Row, frame: &Frame) -> bool {
+        self.answers.waiting() > 0 && row.follows_responses() && frame.size <= limits::READ_BUFFER_BYTES
     }
 
     /// Where every request begins. It ends in the response queue: see [`crate::metrics::requests`].
@@ -352,7 +353,7 @@ impl Connection {
             return self.take_produce(frame, request);
         };
         self.finish_run()?;
-        if self.run.waits_for_disk() || self.awaits_responses(row) {
+        if self.run.waits_for_disk() || self.awaits_responses(row, &frame) {
             self.postponed = Some(Box::new((row, frame, request)));
             return Ok(());
         }

@@ -94,6 +94,17 @@ fn the_end_offset_is_not_older_than_the_fetch_response_before_it() {
     assert_eq!(consumer.recv::<ListOffsetsRequest>(7, latest).topics[0].partitions[0].offset, 1);
 }
 
+#[test]
+fn a_large_list_offsets_behind_a_parked_fetch_does_not_hold_up_the_connection() {
+    let (mut client, topic) = with_topic("large-behind-fetch");
+    let parked = client.send(FETCH, &requests::fetch_request(&topic, 0, 0, 600_000, 1));
+    let mut large = requests::list_offsets_request(&topic, 0, -1);
+    large.topics[0].partitions = vec![large.topics[0].partitions[0].clone(); 10_000];
+    client.send(7, &large);
+    client.send(PRODUCE, &requests::produce_request(&topic, 0, 1, Batch::of(["wake up"]).bytes()));
+    assert_eq!(batch::texts(requests::fetched(&client.recv::<FetchRequest>(FETCH, parked))), ["wake up"]);
+}
+
 fn join(group: &str, member: &str) -> JoinGroupRequest {
     let protocol = JoinGroupRequestProtocol::default().with_name(text("range")).with_metadata(vec![0; 4].into());
     JoinGroupRequest::default()
