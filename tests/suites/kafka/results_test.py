@@ -25,7 +25,9 @@ class Verdict(unittest.TestCase):
 
     def test_an_unexpected_pass_fails(self) -> None:
         lines = plan("a") + ran("a", "FAIL", "PASS")
-        self.assertEqual(Results(lines, {"C#a": "why"}).problems(CLASS, {}), ["C#a[2]: passes, so it must leave later.txt"])
+        self.assertEqual(
+            Results(lines, {"C#a": "why"}).problems(CLASS, {}), ["C#a[2]: passes, so it must leave later.txt"]
+        )
         self.assertEqual(Results(lines, {"C#a": "either way: a race"}).problems(CLASS, {}), [])
 
     def test_a_known_failure_must_exist(self) -> None:
