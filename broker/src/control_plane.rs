@@ -2,6 +2,7 @@
 //!
 //! - `join`, `lifecycle`: startup, registration, heartbeats and controlled shutdown.
 //! - `crash_check`: finds the replicas that have lost committed records in a crash.
+//! - `write_times`: both sides of the detection of a log directory that was rolled back.
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
@@ -43,3 +44,4 @@ pub(crate) mod log_elections;
 pub(crate) mod log_reports;
 pub(crate) mod members;
 pub(crate) mod producer_ids;
+pub(crate) mod write_times;

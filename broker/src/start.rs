@@ -30,7 +30,7 @@ use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{crash_check, growth, join, lifecycle, log_elections, log_reports, members};
+use crate::control_plane::{crash_check, growth, join, lifecycle, log_elections, log_reports, members, write_times};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::health::Phase;
@@ -433,6 +433,7 @@ impl Running {
         tasks.push(spawn::task(leader_balance::run(broker.clone())));
         tasks.push(spawn::task(log_reports::run(broker.clone())));
         tasks.push(spawn::task(log_elections::run(broker.clone())));
+        tasks.push(spawn::task(write_times::commit(broker.clone())));
         monitor.attach(broker.clone());
         tasks.push(self.liveness.spawn(members::run(broker.clone())));
         tasks.push(spawn::task(growth::run(broker.clone())));
@@ -456,6 +457,8 @@ impl Running {
             report.await.map_err(std::io::Error::other)??;
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
             tasks.push(spawn::task(crash_check::suspensions::run(broker.clone())));
+            tasks
+                .extend(broker.flushers().iter().map(|it| spawn::task(write_times::store(broker.clone(), it.clone()))));
         }
         monitor.enter(Phase::Serving);
         Ok(())

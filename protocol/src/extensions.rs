@@ -42,6 +42,10 @@ pub const SUSPEND_TAG: i32 = FIRST_TAG + 3;
 /// see [`write_partition_values`]. Internal.
 #[doc(hidden)]
 pub const RESUME_TAG: i32 = FIRST_TAG + 4;
+/// BrokerHeartbeat: the last write time of each log directory by its id, as JSON. The response to BrokerRegistration: those that
+/// the controller has recorded. Internal.
+#[doc(hidden)]
+pub const WRITE_TIMES_TAG: i32 = FIRST_TAG + 9;
 
 /// BrokerHeartbeat: the partitions that the broker cannot serve, see [`write_partitions`].
 pub const OFFLINE_TAG: i32 = FIRST_TAG;

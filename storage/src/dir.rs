@@ -17,6 +17,7 @@ mod shared;
 mod startup;
 mod strays;
 mod uploads;
+mod write_time;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -54,6 +55,8 @@ pub(crate) use shared::Shared;
 pub use startup::{LoadedLog, RecoveryProgress};
 use startup::{load_all, read_meta};
 pub use strays::StrayReach;
+pub(crate) use write_time::LAST_WRITE_TIME;
+use write_time::WriteTime;
 
 /// A log directory, locked against other brokers while it is open.
 ///
@@ -74,6 +77,7 @@ pub struct LogDir {
     /// The stray directories that may be taken back, by topic id and partition.
     strays: Mutex<BTreeMap<(Uuid, i32), Vec<PathBuf>>>,
     has_warned_of_files: AtomicBool,
+    write_time: WriteTime,
     _lock: DirLock,
 }
 
@@ -99,6 +103,7 @@ impl LogDir {
         let closed = take_closed_index(&disk, clean)?;
         let known_times = read_known_times(&disk)?;
         let suspects = Suspects::read(&disk)?;
+        let write_time = WriteTime::read(&disk)?;
         startup::replay_journal(&disk, clean, &suspects)?;
         if clean {
             // Before anything is loaded: a crash from here on must not look like a clean stop (KAFKA-10471).
@@ -150,6 +155,7 @@ impl LogDir {
             has_quarantined: AtomicBool::new(has_quarantined),
             strays: Mutex::default(),
             has_warned_of_files: AtomicBool::new(false),
+            write_time,
             _lock: lock,
         };
         stray_paths.into_iter().for_each(|path| dir.note_stray(path));

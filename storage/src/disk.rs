@@ -168,6 +168,8 @@ pub(crate) struct Disk {
     pub(crate) files: Budget<DataFile>,
     /// Some log has another recovery point, high watermark or start than the checkpoint files say.
     pub(crate) checkpoint_due: AtomicBool,
+    /// The same since the last write time was stored.
+    pub(crate) write_time_due: AtomicBool,
     /// What was deleted and waits for its time.
     pub(crate) trash: Trash,
 }
@@ -201,6 +203,7 @@ impl Disk {
             period: AtomicU32::new(0),
             files: Budget::new(descriptor_budget),
             checkpoint_due: AtomicBool::new(true),
+            write_time_due: AtomicBool::new(false),
             trash: Trash::default(),
         })
     }

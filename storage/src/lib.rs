@@ -20,6 +20,7 @@
 //!   are read. `walk`: reads batches with `pread`.
 //! - `segment_list`: pure. The segments that a log must have; `log/listed` writes it, and `recovery/lost` checks it.
 //! - `suspects`: the logs that may have lost records, kept across restarts. `dir/strays` takes stray partitions back.
+//!   `dir/write_time` lets the cluster detect a directory that was rolled back.
 //! - [`inspect`]: parses Jackdaw's and Kafka's files for tools. It changes nothing and opens nothing.
 //! - `disk`: the only interface to the file system, with the fail-stop latch, the budgets, delayed deletion and the handling
 //!   of a full disk. Tests replace the [`FileSystem`] trait below it to inject failures.

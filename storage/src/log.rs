@@ -473,6 +473,9 @@ impl Log {
         if !self.disk.checkpoint_due.load(Ordering::SeqCst) {
             self.disk.checkpoint_due.store(true, Ordering::SeqCst);
         }
+        if !self.disk.write_time_due.load(Ordering::SeqCst) {
+            self.disk.write_time_due.store(true, Ordering::SeqCst);
+        }
     }
 
     /// `Err` when nothing may be changed any more.

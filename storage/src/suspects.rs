@@ -52,6 +52,7 @@ impl Suspects {
         };
         if state.all {
             // An operator has marked the directory as an old copy, which no other replica may confirm.
+            tracing::warn!(dir = %disk.root().display(), "the file suspect-logs marks every log of this directory as suspect");
             write_suspensions(disk, None)?;
         }
         Ok(Suspects(Mutex::new(state)))

@@ -3,7 +3,7 @@
 //! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
 //! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `mirrors`
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those), `rewinds` (their truncations),
-//! `losses` (the epochs after which partitions may have lost records),
+//! `losses` (the epochs after which partitions may have lost records), `write_times` (the last write of each log directory),
 //! `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
 //! `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
 //! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
@@ -51,6 +51,8 @@ pub mod snapshot;
 #[doc(hidden)]
 pub mod stamps;
 pub mod tiered;
+#[doc(hidden)]
+pub mod write_times;
 
 pub use not_changed::{NotChanged, NotChangedCause};
 

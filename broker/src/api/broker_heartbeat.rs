@@ -4,18 +4,19 @@
 //! itself; here they are in a tagged field of our own, 20 bytes each, and in another one those on disks that are full. Two more say
 //! how far a broker that does not vote has come in the log of the metadata, and whether all its log directories are cordoned, which
 //! Kafka's brokers tell by id. One names brokers that do not answer, and one says where the controller in the same
-//! process is. Another names the offline partitions whose disk only hangs.
+//! process is. Another names the offline partitions whose disk only hangs, and one has the last write time of each log
+//! directory.
 
 use jackdaw_broker_core::controller::registration::Beat;
 use jackdaw_protocol::extensions::{
-    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, HUNG_TAG, MISSED_TAG, OFFLINE_TAG, SURE_TAG, read_brokers,
-    read_partitions,
+    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, HUNG_TAG, MISSED_TAG, OFFLINE_TAG, SURE_TAG, WRITE_TIMES_TAG,
+    read_brokers, read_partitions,
 };
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::control_plane::members;
+use crate::control_plane::{members, write_times};
 
 impl Handler for BrokerHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerHeartbeatResponse> {
@@ -51,6 +52,9 @@ impl Handler for BrokerHeartbeatRequest {
                 let end = self.unknown_tagged_fields.get(&END_TAG).and_then(|bytes| bytes.first_chunk().copied());
                 if let Some(end) = end.map(i64::from_be_bytes) {
                     members::follows(ctx.broker, said.broker, end);
+                }
+                if let Some(times) = self.unknown_tagged_fields.get(&WRITE_TIMES_TAG) {
+                    write_times::receive(ctx.broker, said.broker, times);
                 }
                 let mut answer = response.with_is_caught_up(reply.caught_up).with_is_fenced(reply.fenced);
                 if reply.is_sure {

@@ -3,6 +3,7 @@
 //! Version notes: 2 adds log directories (KIP-858), 3 the epoch of the last clean stop (KIP-966). A tagged field of our
 //! own carries everything that Kafka's message has no field for, above all the settings of the size rule; that of the
 //! answer says why a registration was refused. Others list the replicas that may have lost records, and their successors.
+//! The response has the write times that are recorded for the broker's log directories.
 
 use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::awaits_recovery;
@@ -11,14 +12,15 @@ use jackdaw_broker_core::controller::registration::{Application, Extras};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
 use jackdaw_protocol::extensions::{
-    REGISTRATION_TAG, RESUME_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, SUSPEND_TAG, read_partition_values, read_partitions,
+    REGISTRATION_TAG, RESUME_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, SUSPEND_TAG, WRITE_TIMES_TAG, read_partition_values,
+    read_partitions,
 };
 use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
 use crate::broker::Broker;
-use crate::control_plane::members;
+use crate::control_plane::{members, write_times};
 use crate::topics::ChangeError;
 
 /// What our own field of a request may have.
@@ -44,6 +46,8 @@ impl Handler for BrokerRegistrationRequest {
             Ok(Ok(epoch)) => {
                 tracing::info!(broker = wish.broker, epoch, "broker registered");
                 tell_of_orphans(&ctx.broker.topics.image(), wish.broker);
+                let recorded = write_times::recorded(ctx.broker, wish.broker).map(|it| (WRITE_TIMES_TAG, it));
+                let response = response.with_unknown_tagged_fields(recorded.into_iter().collect());
                 return Reply::Now(response.with_broker_epoch(epoch));
             }
             Ok(Err(refused)) => {

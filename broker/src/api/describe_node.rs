@@ -4,9 +4,11 @@
 //! the node's totals.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
+use jackdaw_broker_core::metadata::losses;
 use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, UNENFORCED_ACLS_TAG, write_longs};
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, TopicTraffic,
@@ -14,11 +16,12 @@ use jackdaw_protocol::messages::describe_node_response::{
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse, ResponseError, StrBytes, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::ProcessUsage;
-use jackdaw_storage::discard::Severity;
+use jackdaw_storage::discard::{Entry, Severity};
 
 use super::shared::group::wire;
 use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
+use crate::broker::Broker;
 use crate::metrics::requests::ApiTotals;
 use crate::partition::traffic::{Flow, TrafficTotals};
 use crate::topics::{Registry, Topic};
@@ -27,6 +30,8 @@ use crate::topics::{Registry, Topic};
 const MAX_TOPICS: usize = 100_000;
 /// The most incidents of one log directory in a response.
 const MAX_INCIDENTS: usize = 20;
+/// How long the check of an entry waits for a write to its log.
+const LOCK_TIMEOUT: Duration = Duration::from_millis(1);
 
 impl Handler for DescribeNodeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeNodeResponse> {
@@ -74,7 +79,8 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
         .with_omitted_topics(clamp(omitted_topics))
         .with_latency_bounds_us(BOUNDS_MICROS.map(u64::cast_signed).to_vec())
         .with_apis(broker.requests.read().iter().map(api).collect())
-        .with_discard_incidents(discard_incidents(ctx))
+        .with_discard_incidents(discarded(ctx, |entry| entry.severity == Severity::Incident))
+        .with_unconfirmed_discards(discarded(ctx, |entry| may_be_loss(broker, entry)))
         .with_unknown_tagged_fields(safeguards(ctx).map(|(tag, value)| (tag, write_longs(&[value]))).collect())
 }
 
@@ -88,12 +94,21 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, i64)> {
     fields.into_iter().filter(|(_, value)| *value != 0)
 }
 
-fn discard_incidents(ctx: &Context<'_>) -> Vec<DiscardIncident> {
+/// Whether the entry is unconfirmed, and a crashed or ineligible replica has led since the record before it. Any other leader has
+/// all committed records, so a former leader's tail is no finding after an ordinary failover.
+fn may_be_loss(broker: &Broker, entry: &Entry) -> bool {
+    let losses = losses::of(&broker.topics.image(), entry.topic_id, entry.partition);
+    let Some(losses) = losses.filter(|_| entry.severity == Severity::Unconfirmed) else { return false };
+    let log = broker.topics.partition_by_id(entry.topic_id, entry.partition).map(|it| it.log());
+    let last_common_epoch = log.and_then(|log| log.pause(LOCK_TIMEOUT)?.epoch_at(entry.first_offset - 1));
+    last_common_epoch.is_none_or(|epoch| epoch <= losses.last_after)
+}
+
+fn discarded(ctx: &Context<'_>, is_wanted: impl Fn(&Entry) -> bool) -> Vec<DiscardIncident> {
     let mut incidents = Vec::new();
     for dir in ctx.broker.flushers().iter().map(|flusher| flusher.dir()) {
         let all = dir.discarded();
-        let mut entries: Vec<_> =
-            all.iter().map(|kept| &kept.entry).filter(|it| it.severity == Severity::Incident).collect();
+        let mut entries: Vec<_> = all.iter().map(|kept| &kept.entry).filter(|it| is_wanted(it)).collect();
         entries.sort_by_key(|entry| entry.time_ms);
         incidents.extend(entries.into_iter().take(MAX_INCIDENTS).map(|entry| {
             let is_visible = ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, &entry.topic);

@@ -11,6 +11,7 @@ use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::Liveness;
 use jackdaw_broker_core::controller::log_election::{LogElections, PartitionId};
 use jackdaw_broker_core::controller::registration::successors::Suspension;
+use jackdaw_broker_core::metadata::write_times::{DirTimes, WriteTimes};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{Notify, watch};
 
@@ -37,6 +38,8 @@ pub struct Lifecycle {
     pub(crate) has_lost_records: AtomicBool,
     /// The replicas whose logs were not on this broker's disks at startup, until they rejoin the ISR.
     pub(crate) missing_logs: Mutex<HashSet<PartitionId>>,
+    /// What the controller had recorded for this broker's log directories at its registration.
+    pub(crate) recorded_write_times: Mutex<DirTimes>,
 }
 
 impl Default for Lifecycle {
@@ -51,6 +54,7 @@ impl Default for Lifecycle {
             suspensions: Mutex::default(),
             has_lost_records: AtomicBool::new(false),
             missing_logs: Mutex::default(),
+            recorded_write_times: Mutex::default(),
         }
     }
 }
@@ -105,6 +109,9 @@ pub struct Members {
     pub(crate) logs_reported: Condvar,
     /// A report or a change of the metadata may allow an election.
     pub(crate) elections_due: Arc<Notify>,
+    /// The write times that brokers have reported, until they are committed.
+    pub(crate) write_times: Mutex<WriteTimes>,
+    pub(crate) write_times_due: Notify,
 }
 
 /// How far a broker that does not vote has come in the log of the metadata, by its last heartbeat.
@@ -148,6 +155,8 @@ impl Members {
             log_elections: Mutex::default(),
             logs_reported: Condvar::new(),
             elections_due: Arc::default(),
+            write_times: Mutex::default(),
+            write_times_due: Notify::new(),
             news: Notify::new(),
         }
     }

@@ -1,6 +1,7 @@
 //! After an unclean shutdown, compares the eligible replicas of this broker with the other replicas.
 //!
-//! Startup cannot see every loss: a snapshot of a running broker, or a disk that dropped synced writes, leaves a consistent log. A
+//! Startup cannot see every loss: a snapshot of a running broker, or a disk that dropped synced writes, leaves a consistent log. The
+//! controller knows of most such directories (`rollbacks`). For the writes of the last seconds, only other replicas can tell. A
 //! replica that ends below another one's high watermark has lost committed records, and is reported as suspect. A high watermark
 //! can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
 //!
@@ -12,6 +13,7 @@
 //! each other. A broker that is down delays startup only briefly; the partitions that need it wait longer (`suspensions`).
 
 mod longer_logs;
+mod rollbacks;
 mod stored_suspensions;
 pub(crate) mod suspensions;
 
@@ -76,6 +78,10 @@ enum Verdict {
 /// The controller rejects the broker's registration.
 pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
     stored_suspensions::load(broker).await;
+    let rolled_back = rollbacks::find(broker);
+    for report in Vec::from_iter(rolled_back.iter().copied()).chunks(REPORTED_AT_ONCE) {
+        register_with(broker, SUSPECTS_TAG, write_partitions(report)).await?;
+    }
     let previous_epoch = broker.flushers().iter().map(|flusher| flusher.dir().previous_broker_epoch()).min();
     if !is_needed(&broker.topics.image(), broker.node_id(), previous_epoch.unwrap_or(-1)) {
         stored_suspensions::store(broker);
@@ -83,7 +89,8 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
     }
     // A directory that was just added has no mark of a clean shutdown either.
     let has_crashed = broker.flushers().iter().any(|it| !it.dir().is_fresh() && it.dir().previous_broker_epoch() < 0);
-    let eligible = eligible_replicas(broker).await;
+    let mut eligible = eligible_replicas(broker).await;
+    eligible.retain(|id| !rolled_back.contains(id));
     let is_wait_over = !has_crashed || suspensions::wait(broker).is_zero();
     let verdicts = verdicts(broker, &eligible, is_wait_over).await;
     let (image, mut incomplete, mut successors, mut unconfirmed) =

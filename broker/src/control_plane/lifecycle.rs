@@ -22,7 +22,7 @@ use jackdaw_broker_core::metadata::record_versions;
 use jackdaw_broker_core::stall::MetadataWatch;
 use jackdaw_protocol::extensions::{
     CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, HUNG_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG,
-    SUSPECTS_TAG, VERSION_TAG, write_brokers, write_partitions,
+    SUSPECTS_TAG, VERSION_TAG, WRITE_TIMES_TAG, write_brokers, write_partitions,
 };
 use jackdaw_protocol::messages::broker_registration_request::Listener;
 use jackdaw_protocol::messages::{
@@ -31,6 +31,7 @@ use jackdaw_protocol::messages::{
 use uuid::Uuid;
 
 use super::call::{ChannelError, call_controller};
+use super::write_times;
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::partition::{Flusher, Partition};
@@ -73,6 +74,9 @@ pub(super) async fn register_with(broker: &Arc<Broker>, tag: i32, report: Bytes)
         let outcome = call_controller(broker, &request, ATTEMPT).await;
         let trouble = match outcome {
             Ok(answer) if answer.error_code == 0 => {
+                if let Some(recorded) = answer.unknown_tagged_fields.get(&WRITE_TIMES_TAG) {
+                    write_times::note_recorded(broker, recorded);
+                }
                 registered(broker, answer.broker_epoch);
                 return Ok(());
             }
@@ -337,6 +341,9 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> 
     }
     if !hung.is_empty() {
         request = request.with_unknown_tagged_field(HUNG_TAG, write_partitions(&hung));
+    }
+    if let Some(times) = write_times::report(broker) {
+        request = request.with_unknown_tagged_field(WRITE_TIMES_TAG, times);
     }
     let missed = broker.topics.view().missed();
     if !missed.is_empty() {

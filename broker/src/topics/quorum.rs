@@ -17,6 +17,7 @@ use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine, News};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::record_versions::READS;
+use jackdaw_broker_core::metadata::write_times::WriteTimes;
 use jackdaw_quorum::{Disk, Leadership, NoTransport, Observer, Options, ProposeError, Quorum, Transport, Voters};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, Runtime};
@@ -266,11 +267,20 @@ impl MetadataQuorum {
 
     /// Has the records carried out on version `base`, all or none; the version afterwards. Not from a thread of the quorum.
     pub(super) fn propose(&self, base: u64, records: &[Record]) -> Result<u64, ChangeError> {
+        self.propose_command(machine::command(base, records))
+    }
+
+    /// Commits write times. They depend on no other metadata, so the caller needs no command lock.
+    pub(crate) fn propose_write_times(&self, times: &WriteTimes) -> Result<(), ChangeError> {
+        self.propose_command(machine::write_times_command(times)).map(drop)
+    }
+
+    fn propose_command(&self, command: jackdaw_quorum::Command) -> Result<u64, ChangeError> {
         let Node::Voter(quorum) = &self.node else {
             let leader = self.leadership().borrow().leader.and_then(|id| i32::try_from(id).ok());
             return Err(ChangeError::NotController { leader });
         };
-        let commit = || quorum.propose_blocking(machine::command(base, records));
+        let commit = || quorum.propose_blocking(command);
         let reply = self.stats.time_commit(commit).map_err(|error| match error {
             ProposeError::NotLeader { leader } => {
                 ChangeError::NotController { leader: leader.and_then(|id| i32::try_from(id).ok()) }

@@ -201,12 +201,12 @@ impl Store {
         }
         for (rank, kept) in entries.iter().enumerate() {
             let entry = &kept.entry;
-            // An operator closes an incident by deleting its directory.
+            // An operator closes a finding of the doctor by deleting the entry's directory.
             let is_open = |path: &Path| if kept.is_on_disk { disk.exists(path) } else { Ok(true) };
             if entry.time_ms < 0 {
                 self.put(Kept { entry: Entry { time_ms: now_ms, ..entry.clone() }, ..Kept::clone(kept) });
             } else if now_ms.saturating_sub(entry.time_ms) >= retention_ms
-                || (entry.severity == Severity::Incident && !is_open(&disk.root().join(&*kept.name))?)
+                || (entry.severity != Severity::Ordinary && !is_open(&disk.root().join(&*kept.name))?)
             {
                 self.remove(disk, kept)?;
             } else if rank + MAX_ENTRIES < entries.len() {

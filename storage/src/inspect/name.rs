@@ -174,7 +174,9 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         LOG_START_FILE => Some("keeps deleted records unreadable after a crash"),
         MISSING_DISK => Some("records that empty logs may replace those of a missing disk"),
         SUSPENDED_REPLICAS => Some("lists the replicas that wait after a crash for another one"),
-        PREVIOUS_EPOCH => Some("lets the controller detect an old copy of this directory"),
+        PREVIOUS_EPOCH | crate::dir::LAST_WRITE_TIME => {
+            Some("lets the controller detect an old copy of this directory")
+        }
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }
 }

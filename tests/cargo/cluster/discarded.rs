@@ -123,6 +123,15 @@ fn a_failover_and_a_reassignment_are_no_incidents_and_deletions_reach_what_they_
 }
 
 #[test]
+fn uncommitted_tail_of_a_crashed_leader_is_no_finding() {
+    let mut cluster = start(|options| options, &[("min.insync.replicas", "2")]);
+    lose_three_records(&mut cluster);
+    wait_entries(&cluster, &["reason", "severity"], &json!([["diverged", "unconfirmed"]]));
+    let report = doctor(&cluster);
+    assert!(!report.contains("records-discarded]"), "{report}");
+}
+
+#[test]
 fn size_based_retention_of_the_records_in_their_place_does_not_remove_lost_ones() {
     let unclean = ("unclean.leader.election.enable", "true");
     let configs = [("min.insync.replicas", "1"), unclean, ("retention.bytes", "1"), ("segment.ms", "1")];

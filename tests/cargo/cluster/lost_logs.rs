@@ -1,5 +1,6 @@
 //! A replica that has lost records does not lead while a better one can return.
 
+mod rollbacks;
 mod snapshots;
 
 use std::fs;
@@ -15,6 +16,7 @@ use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 use crate::{Producer, expected, texts};
 
 const COUNT: usize = 10;
+const WRITE_TIME: &str = "last-write-time";
 
 /// A controller, and a topic on brokers 2 and 3. Both are eligible and down: broker 2 has shut down, and then broker 3 has crashed.
 fn cluster_after_a_crash() -> Cluster {
@@ -140,6 +142,7 @@ fn cluster_on_a_snapshot(change: impl Fn(&Path, &Path)) -> Cluster {
     cluster.kill(3);
     fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
     change(cluster.data_dir(2), &snapshot);
+    hide_rollback(&disk, &snapshot);
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(&snapshot, &disk).unwrap();
     [2, 3].into_iter().for_each(|id| cluster.start_node(id));
@@ -150,6 +153,13 @@ fn cluster_on_a_snapshot(change: impl Fn(&Path, &Path)) -> Cluster {
 fn assert_snapshot_loses_nothing(change: fn(&Path)) {
     let cluster = cluster_on_a_snapshot(|intact, _| change(intact));
     assert_eq!(texts(&cluster.read_all("orders", 0)), [expected(COUNT), expected(COUNT)].concat(), "[DATA_LOSS]");
+}
+
+/// Gives the snapshot the last write time of the disk, as if both were from the same second.
+fn hide_rollback(disk: &Path, snapshot: &Path) {
+    if disk.join(WRITE_TIME).exists() {
+        fs::copy(disk.join(WRITE_TIME), snapshot.join(WRITE_TIME)).unwrap();
+    }
 }
 
 fn forget_high_watermarks(root: &Path) {

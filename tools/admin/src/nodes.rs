@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jackdaw_client::ClientError;
 use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, UNENFORCED_ACLS_TAG, read_longs};
-use jackdaw_protocol::messages::describe_node_response::{ApiStatistics, ListenerCertificate, TopicTraffic};
+use jackdaw_protocol::messages::describe_node_response::{self, ApiStatistics, ListenerCertificate, TopicTraffic};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use serde::Serialize;
 
@@ -36,6 +36,9 @@ pub struct NodeStats {
     /// By log directory. Only the doctor reports them.
     #[serde(skip)]
     pub(crate) discard_incidents: Vec<DiscardIncident>,
+    /// The same for records that may have been committed.
+    #[serde(skip)]
+    pub(crate) unconfirmed_discards: Vec<DiscardIncident>,
     /// The end of a hold on deletions that is in effect; negative if the controller has not set it yet.
     #[serde(skip)]
     pub(crate) deletion_hold_until_ms: Option<i64>,
@@ -116,7 +119,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         };
         (it.name.to_string(), counters)
     };
-    let incidents = response.discard_incidents.iter().map(|it| DiscardIncident {
+    let incident = |it: &describe_node_response::DiscardIncident| DiscardIncident {
         log_dir: it.log_dir.to_string(),
         topic: it.topic.as_ref().map(ToString::to_string),
         partition: it.partition,
@@ -125,7 +128,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         first_offset: it.first_offset,
         end_offset: it.end_offset,
         kept_from: it.kept_from,
-    });
+    };
     let tagged = |tag: i32| read_longs(response.unknown_tagged_fields.get(&tag)?).pop();
     Ok(NodeStats {
         version: response.version.to_string(),
@@ -144,7 +147,8 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         omitted_topics: count(response.omitted_topics),
         latency_bounds_us: response.latency_bounds_us.iter().copied().map(count).collect(),
         apis: response.apis.iter().map(api).collect(),
-        discard_incidents: incidents.collect(),
+        discard_incidents: response.discard_incidents.iter().map(incident).collect(),
+        unconfirmed_discards: response.unconfirmed_discards.iter().map(incident).collect(),
         deletion_hold_until_ms: tagged(DELETION_HOLD_TAG),
         unenforced_acls: tagged(UNENFORCED_ACLS_TAG),
     })

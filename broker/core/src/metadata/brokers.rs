@@ -86,6 +86,7 @@ impl Catalog {
     }
 
     pub(super) fn unregister(&mut self, broker: i32) -> Result<(), ApplyError> {
+        Arc::make_mut(&mut self.image_mut().write_times).remove(&broker);
         let known = Arc::make_mut(&mut self.image_mut().brokers).remove(&broker);
         known.map(|_| ()).ok_or(ApplyError::UnknownBroker { broker, epoch: -1 })
     }

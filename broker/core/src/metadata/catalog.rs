@@ -222,6 +222,9 @@ impl Catalog {
                 if self.image.topic(name).is_some() || self.image.topic_by_id(*id).is_some() {
                     return Err(ApplyError::TopicExists(name.clone()));
                 }
+                if name == names::SHARE_GROUP_STATE {
+                    self.image.losses = Default::default();
+                }
                 let name: Arc<str> = name.as_str().into();
                 self.note_name(&name);
                 let partitions = new_partitions(&self.image, assignments, &[]);

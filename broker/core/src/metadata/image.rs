@@ -17,6 +17,7 @@ use super::persistent_map::PersistentMap;
 use super::record::{PartitionState, Registration};
 use super::rewinds::Rewinds;
 use super::tiered::Tiered;
+use super::write_times::WriteTimes;
 
 /// Overrides by Kafka's names.
 pub type Configs = BTreeMap<String, String>;
@@ -59,6 +60,8 @@ pub struct Image {
     pub(super) rewinds: Rewinds,
     /// When partitions may have lost records.
     pub(super) losses: AllLosses,
+    /// When log directories were last written. It changes without the version.
+    pub(super) write_times: Arc<WriteTimes>,
     /// What partitions have in the object store.
     pub tiered: Tiered,
     /// The first producer id that no broker has.

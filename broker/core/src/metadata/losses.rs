@@ -1,7 +1,9 @@
 //! The leader epochs after which a partition may have lost records: in an unclean election, or in a crash of its last
-//! replica. Share state without the epochs of its log needs them to distinguish a loss from an ordinary failover.
+//! replica. Share state without the epochs of its log needs them to distinguish a loss from an ordinary failover,
+//! and so does the doctor for the records that a replica discards.
 //!
-//! No record stores them: every node derives them, and only while `__share_group_state` exists.
+//! No record stores them: every node derives them. Those of partitions with one replica are kept only while `__share_group_state`
+//! exists, and its creation forgets the earlier ones, which concern no share group.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,9 +52,7 @@ pub(super) fn record_elections<'a>(
     id: Uuid,
     changed: impl IntoIterator<Item = (i32, &'a PartitionImage)>,
 ) {
-    if image.topic(SHARE_GROUP_STATE).is_none() {
-        return;
-    }
+    let is_tracked = tracking(image);
     let Some(topic) = image.topic_by_id(id).cloned() else { return };
     let losses = changed.into_iter().filter_map(|(index, after)| {
         let before = &topic.partitions[index as usize];
@@ -61,22 +61,26 @@ pub(super) fn record_elections<'a>(
         let is_clean = after.leader == PartitionImage::NO_LEADER || may_lead(before, after.leader) || has_caught_up;
         // Otherwise the controller has compared the logs, and elected a complete one.
         let unclean_epoch = after.is_recovering().then_some(after.leader_epoch);
-        (!is_clean).then_some(Loss { index, after_epoch: before.leader_epoch, unclean_epoch })
+        (!is_clean && is_tracked(before)).then_some(Loss { index, after_epoch: before.leader_epoch, unclean_epoch })
     });
     record(image, id, losses);
 }
 
 /// Records the partitions that `broker`, which has registered after a crash, may lead without catching up.
 pub(super) fn record_crash(image: &mut Image, broker: i32) {
-    if image.topic(SHARE_GROUP_STATE).is_none() {
-        return;
-    }
+    let is_tracked = tracking(image);
     let topics: Vec<Arc<TopicImage>> = image.topics().cloned().collect();
     for topic in topics {
-        let affected = (0..).zip(&topic.partitions).filter(|(_, partition)| may_lead(partition, broker));
+        let affected = (0..).zip(&topic.partitions).filter(|(_, it)| is_tracked(it) && may_lead(it, broker));
         let losses = affected.map(|(index, it)| Loss { index, after_epoch: it.leader_epoch, unclean_epoch: None });
         record(image, topic.id, losses);
     }
+}
+
+/// Whether the losses of a partition are recorded.
+fn tracking(image: &Image) -> impl Fn(&PartitionImage) -> bool + use<> {
+    let has_share_state = image.topic(SHARE_GROUP_STATE).is_some();
+    move |partition| has_share_state || partition.replicas.len() > 1
 }
 
 fn may_lead(partition: &PartitionImage, broker: i32) -> bool {

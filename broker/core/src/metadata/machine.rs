@@ -16,6 +16,7 @@ use uuid::Uuid;
 use super::catalog::Catalog;
 use super::record::Record;
 use super::snapshot;
+use super::write_times::{self, WriteTimes};
 
 /// The version of commands that this release writes, and the highest it reads.
 const VERSION: u16 = 0;
@@ -29,6 +30,8 @@ struct Envelope<'a> {
     base: u64,
     #[serde(borrow)]
     records: Vec<&'a RawValue>,
+    #[serde(default)]
+    write_times: WriteTimes,
 }
 
 /// What became of a command.
@@ -56,6 +59,13 @@ pub fn command(base: u64, records: &[Record]) -> Command {
     // The quorum keeps it until the next snapshot, and counts only its length.
     text.shrink_to_fit();
     Command(text)
+}
+
+/// The command that records these [`write_times`], whatever the version of the state. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn write_times_command(times: &WriteTimes) -> Command {
+    let times = serde_json::to_string(times).expect("write times are maps of strings and numbers");
+    Command(format!("{{\"v\":{VERSION},\"base\":{},\"records\":[],\"write_times\":{times}}}", u64::MAX))
 }
 
 /// The records of a change by the commands that they go in. Partitions that change are many when a broker comes or goes, and
@@ -101,7 +111,11 @@ impl MetadataMachine {
             return CommandResult::Refused(stuck.clone());
         }
         let records = match decode(command) {
-            Ok((base, records)) if base == self.catalog.image().version => records,
+            Ok(Decoded::Records { base, records }) if base == self.catalog.image().version => records,
+            Ok(Decoded::WriteTimes(times)) => {
+                write_times::record(Arc::make_mut(&mut self.catalog).image_mut(), times);
+                return CommandResult::Applied(self.catalog.image().version);
+            }
             Ok(_) => return CommandResult::Stale(self.catalog.image().version),
             Err(reason) => {
                 tracing::error!(
@@ -132,14 +146,22 @@ impl MetadataMachine {
     }
 }
 
-fn decode(command: &Command) -> Result<(u64, Vec<Record>), String> {
+enum Decoded {
+    Records { base: u64, records: Vec<Record> },
+    WriteTimes(WriteTimes),
+}
+
+fn decode(command: &Command) -> Result<Decoded, String> {
     let envelope: Envelope<'_> = serde_json::from_str(&command.0).map_err(|error| error.to_string())?;
     if envelope.v > VERSION {
         return Err(format!("a command of version {}, this release reads up to {VERSION}", envelope.v));
     }
+    if !envelope.write_times.is_empty() {
+        return Ok(Decoded::WriteTimes(envelope.write_times));
+    }
     let records = envelope.records.iter().map(|raw| Record::decode(raw.get().as_bytes()));
     let records: Result<Vec<Record>, _> = records.collect();
-    Ok((envelope.base, records.map_err(|error| error.to_string())?))
+    Ok(Decoded::Records { base: envelope.base, records: records.map_err(|error| error.to_string())? })
 }
 
 impl Machine for MetadataMachine {

@@ -19,6 +19,7 @@ use super::record::{Registration, uuid_text};
 use super::record_versions;
 use super::rewinds::Rewinds;
 use super::tiered::Tiered;
+use super::write_times::WriteTimes;
 
 /// The highest version that is read. A snapshot has the generation of the newest kind of record that was ever applied, so that an
 /// earlier release rejects it. Generations 2 and 5 added none.
@@ -46,6 +47,8 @@ struct Stored<Topics> {
     rewinds: Rewinds,
     #[serde(default, skip_serializing_if = "AllLosses::is_empty")]
     losses: AllLosses,
+    #[serde(default, skip_serializing_if = "WriteTimes::is_empty")]
+    write_times: WriteTimes,
     #[serde(default, skip_serializing_if = "Tiered::is_empty")]
     tiered: Tiered,
 }
@@ -124,6 +127,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         mirrors,
         rewinds,
         losses,
+        write_times,
         tiered,
     } = image;
     let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
@@ -143,6 +147,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         mirrors: mirrors.clone(),
         rewinds: rewinds.clone(),
         losses: losses.clone(),
+        write_times: WriteTimes::clone(write_times),
         tiered: tiered.clone(),
     };
     serde_json::to_vec(&stored).expect("an image is maps of strings and numbers")
@@ -180,6 +185,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         mirrors: stored.mirrors,
         rewinds: stored.rewinds,
         losses: stored.losses,
+        write_times: Arc::new(stored.write_times),
         tiered: stored.tiered,
         ..Image::default()
     };

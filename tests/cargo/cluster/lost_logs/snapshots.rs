@@ -1,4 +1,4 @@
-//! A snapshot of a running broker looks like a crash, so a crashed replica needs the evidence of other replicas.
+//! A snapshot from the last seconds of a running broker looks like a crash, so a crashed replica needs the evidence of other replicas.
 
 use std::fs;
 use std::process::Command;
@@ -7,11 +7,11 @@ use jackdaw_test_support::messages::BrokerId;
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
-use super::{COUNT, forget_high_watermarks, leader};
+use super::{COUNT, forget_high_watermarks, hide_rollback, leader};
 use crate::{Producer, expected, texts};
 
 /// A controller, and a topic with `COUNT` records on `replicas`, which are numbered from 2.
-fn cluster_of(replicas: &[i32]) -> Cluster {
+pub(super) fn cluster_of(replicas: &[i32]) -> Cluster {
     let cluster = empty_cluster_of(replicas);
     produce(&cluster);
     cluster
@@ -36,7 +36,7 @@ fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
     cluster.wait_isr(name, 0, &isr);
 }
 
-fn produce(cluster: &Cluster) {
+pub(super) fn produce(cluster: &Cluster) {
     let producer = Producer::new(cluster);
     for number in 0..COUNT {
         cluster.produce("orders", 0, &producer.batch(number, 1));
@@ -56,7 +56,7 @@ fn wait_active(cluster: &Cluster, id: i32, is_active: bool) {
 }
 
 /// Lets every replica confirm a crashed one from now on.
-fn end_wait(cluster: &Cluster) {
+pub(super) fn end_wait(cluster: &Cluster) {
     cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=0"]);
 }
 
@@ -73,23 +73,23 @@ fn elect_uncleanly(cluster: &Cluster) {
     });
 }
 
-fn start(cluster: &mut Cluster, id: i32) {
+pub(super) fn start(cluster: &mut Cluster, id: i32) {
     cluster.start_node(id);
     wait_active(cluster, id, true);
 }
 
-fn stop(cluster: &mut Cluster, id: i32) {
+pub(super) fn stop(cluster: &mut Cluster, id: i32) {
     cluster.stop(id);
     wait_active(cluster, id, false);
 }
 
-fn crash(cluster: &mut Cluster, id: i32) {
+pub(super) fn crash(cluster: &mut Cluster, id: i32) {
     cluster.kill(id);
     wait_active(cluster, id, false);
 }
 
 /// Stops the broker, and copies its disk without the mark of the clean shutdown.
-fn take_snapshot(cluster: &mut Cluster, id: i32) {
+pub(super) fn take_snapshot(cluster: &mut Cluster, id: i32) {
     stop(cluster, id);
     let snapshot = cluster.data_dir(id).with_extension("snapshot");
     assert!(Command::new("cp").arg("-a").arg(cluster.data_dir(id)).arg(&snapshot).status().unwrap().success());
@@ -97,12 +97,13 @@ fn take_snapshot(cluster: &mut Cluster, id: i32) {
 }
 
 fn start_on_snapshot(cluster: &mut Cluster, id: i32) {
+    hide_rollback(cluster.data_dir(id), &cluster.data_dir(id).with_extension("snapshot"));
     fs::remove_dir_all(cluster.data_dir(id)).unwrap();
     fs::rename(cluster.data_dir(id).with_extension("snapshot"), cluster.data_dir(id)).unwrap();
     start(cluster, id);
 }
 
-fn assert_records(cluster: &Cluster, isr: &[i32], rounds: usize) {
+pub(super) fn assert_records(cluster: &Cluster, isr: &[i32], rounds: usize) {
     cluster.wait_isr("orders", 0, isr);
     // Commits whatever the leader has.
     produce(cluster);
@@ -129,7 +130,7 @@ fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_runs() {
 }
 
 /// Broker 4 stops `later_rounds` after a snapshot of broker 2, and only broker 3 has the last round. Returns while 3 is down.
-fn roll_back_with_a_stale_replica(later_rounds: usize) -> Cluster {
+pub(super) fn roll_back_with_a_stale_replica(later_rounds: usize) -> Cluster {
     let mut cluster = cluster_of(&[2, 3, 4]);
     take_snapshot(&mut cluster, 2);
     start(&mut cluster, 2);

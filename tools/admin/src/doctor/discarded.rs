@@ -1,4 +1,4 @@
-//! The check for committed records that a broker has discarded.
+//! The check for discarded records that were committed, or may have been.
 
 use jackdaw_client::{escape, human};
 
@@ -10,20 +10,34 @@ use crate::nodes::DiscardIncident;
 const NAMED: usize = 3;
 
 pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
-    let nodes = facts.status.nodes.iter().filter_map(|node| Some((node.id, &node.stats.as_ref()?.discard_incidents)));
-    nodes
-        .flat_map(|(id, all)| {
-            all.chunk_by(|one, other| one.log_dir == other.log_dir).map(move |of_dir| finding(id, of_dir))
-        })
-        .collect()
+    let mut findings = Vec::new();
+    for (id, stats) in facts.status.nodes.iter().filter_map(|node| Some((node.id, node.stats.as_ref()?))) {
+        for entries in by_dir(&stats.discard_incidents) {
+            let summary = format!("broker {id} has discarded committed records in {}", entries[0].log_dir);
+            findings.push(explained(Finding::new(Severity::Critical, "committed-records-discarded", summary), entries));
+        }
+        for entries in by_dir(&stats.unconfirmed_discards) {
+            let summary = format!(
+                "broker {id} has discarded records in {} that may have been committed, after the election of a replica that had \
+                 crashed or was out of sync",
+                entries[0].log_dir
+            );
+            findings
+                .push(explained(Finding::new(Severity::Warning, "unconfirmed-records-discarded", summary), entries));
+        }
+    }
+    findings
 }
 
-fn finding(id: i32, incidents: &[DiscardIncident]) -> Finding {
+fn by_dir(entries: &[DiscardIncident]) -> impl Iterator<Item = &[DiscardIncident]> {
+    entries.chunk_by(|one, other| one.log_dir == other.log_dir)
+}
+
+fn explained(finding: Finding, incidents: &[DiscardIncident]) -> Finding {
     let dir = &incidents[0].log_dir;
     let mut evidence: Vec<String> = incidents.iter().take(NAMED).map(describe).collect();
     evidence.extend((incidents.len() > NAMED).then(|| "and more".to_owned()));
-    let summary = format!("broker {id} has discarded committed records in {dir}");
-    Finding::new(Severity::Critical, "committed-records-discarded", summary)
+    finding
         .with_evidence(evidence.join("; "))
         .with_consequence(
             "The partition may lack acknowledged records. The broker erases its copy after log.discarded.retention.ms, or \

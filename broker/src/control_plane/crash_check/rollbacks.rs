@@ -1,0 +1,28 @@
+//! Finds the replicas in log directories that were [rolled back](crate::control_plane::write_times).
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+use jackdaw_broker_core::controller::log_election::PartitionId;
+
+use crate::broker::Broker;
+use crate::control_plane::write_times::missed_write_time;
+
+/// Those replicas. Ends their suspensions, because no other replica may confirm them.
+pub(super) fn find(broker: &Broker) -> BTreeSet<PartitionId> {
+    let (image, mut replicas) = (broker.topics.image(), BTreeSet::new());
+    for dir in broker.flushers().iter().map(|it| it.dir()) {
+        let Some(recorded_ms) = missed_write_time(broker, dir) else { continue };
+        tracing::error!(
+            dir = %dir.path().display(), last_write_ms = dir.write_time(), recorded_ms,
+            "this log directory was rolled back, as by a snapshot: the controller has recorded a later write than its file \
+             last-write-time. Its replicas are suspect, and copy what they lack from the others"
+        );
+        replicas.extend(dir.logs().iter().filter_map(|log| Some((image.topic(log.topic())?.id, log.partition()))));
+    }
+    if !replicas.is_empty() {
+        broker.lifecycle.has_lost_records.store(true, Ordering::Relaxed);
+        broker.lifecycle.suspensions.lock().retain(|id, _| !replicas.contains(id));
+    }
+    replicas
+}

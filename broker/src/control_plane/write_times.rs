@@ -1,0 +1,101 @@
+//! Detects a log directory that went back in time, as on a snapshot of a running broker.
+//!
+//! While a directory is written to, the broker stores the time in it once per heartbeat interval, and then reports that time. The
+//! active controller commits the reports, and returns them with each registration. A directory with an earlier time than the
+//! recorded one was rolled back. Only the writes of the last two intervals before a crash can be undone unnoticed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use jackdaw_broker_core::metadata::write_times::{self, DirTimes};
+use jackdaw_storage::LogDir;
+
+use crate::broker::Broker;
+use crate::partition::Flusher;
+use crate::spawn;
+
+/// The largest tagged field that is parsed. It has room for a thousand directories.
+const MAX_BYTES: usize = 64 << 10;
+
+fn encode(times: &DirTimes) -> Option<Bytes> {
+    serde_json::to_vec(times).ok().filter(|_| !times.is_empty()).map(Bytes::from)
+}
+
+fn decode(bytes: &Bytes) -> DirTimes {
+    Some(bytes).filter(|it| it.len() <= MAX_BYTES).and_then(|it| serde_json::from_slice(it).ok()).unwrap_or_default()
+}
+
+fn interval(broker: &Broker) -> Duration {
+    Duration::from_millis(broker.config().broker_heartbeat_interval_ms)
+}
+
+/// The tagged field of this broker's heartbeat; none if no directory has a time.
+pub(super) fn report(broker: &Broker) -> Option<Bytes> {
+    let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| dir.write_time() > 0);
+    encode(&dirs.map(|dir| (dir.directory_id().to_string(), dir.write_time())).collect())
+}
+
+/// Notes the times in the response to this broker's registration.
+pub(super) fn note_recorded(broker: &Broker, recorded: &Bytes) {
+    write_times::merge(&mut broker.lifecycle.recorded_write_times.lock(), decode(recorded));
+}
+
+/// The time that the controller has recorded for `dir`, if the directory has an earlier one.
+pub(super) fn missed_write_time(broker: &Broker, dir: &LogDir) -> Option<i64> {
+    let recorded = broker.lifecycle.recorded_write_times.lock().get(&dir.directory_id().to_string()).copied();
+    recorded.filter(|time| *time > dir.write_time())
+}
+
+/// Stores the write times of one directory, until its task is dropped. Must start after the crash check, because it overwrites the
+/// evidence of a rollback.
+pub(crate) async fn store(broker: Arc<Broker>, flusher: Arc<Flusher>) {
+    loop {
+        let missed = missed_write_time(&broker, flusher.dir());
+        // A broker without others has no replica to yield to.
+        let is_due = flusher.dir().is_write_time_due() && broker.topics.image().brokers.len() > 1;
+        if (is_due || missed.is_some()) && flusher.is_available() {
+            let (dir, time_ms) =
+                (flusher.dir().clone(), broker.clock.now_ms().max(missed.unwrap_or(0).saturating_add(1)));
+            // A full or failed directory reports itself, and a panic is reported by the panic hook.
+            if let Ok(Ok(())) = spawn::blocking(move || dir.store_write_time(time_ms)).await {
+                broker.lifecycle.hurry();
+            }
+        }
+        broker.pause(interval(&broker)).await;
+    }
+}
+
+/// On the active controller, queues the times in a heartbeat of broker `from` for the next commit.
+pub(crate) fn receive(broker: &Broker, from: i32, reported: &Bytes) {
+    let times = write_times::unrecorded(broker.topics.quorum().catalog().image(), from, decode(reported));
+    if !times.is_empty() {
+        write_times::merge(broker.members.write_times.lock().entry(from).or_default(), times);
+        broker.members.write_times_due.notify_one();
+    }
+}
+
+/// On the active controller, the tagged field for the response to a registration of broker `from`.
+pub(crate) fn recorded(broker: &Broker, from: i32) -> Option<Bytes> {
+    // First, because a time leaves the queue only after it was applied.
+    let mut times = broker.members.write_times.lock().get(&from).cloned().unwrap_or_default();
+    write_times::merge(&mut times, write_times::of(broker.topics.quorum().catalog().image(), from));
+    encode(&times)
+}
+
+/// Commits the queued times of all brokers, at most once per heartbeat interval, until its task is dropped.
+pub(crate) async fn commit(broker: Arc<Broker>) {
+    loop {
+        broker.members.write_times_due.notified().await;
+        let queued = broker.members.write_times.lock().clone();
+        if queued.is_empty() {
+            continue;
+        }
+        let (quorum, times) = (broker.topics.quorum().clone(), queued.clone());
+        if let Ok(Err(error)) = spawn::blocking(move || quorum.propose_write_times(&times)).await {
+            tracing::debug!(%error, "cannot record the write times of log directories; the next heartbeats repeat them");
+        }
+        broker.members.write_times.lock().retain(|id, times| queued.get(id) != Some(times));
+        tokio::time::sleep(interval(&broker)).await;
+    }
+}
