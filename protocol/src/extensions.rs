@@ -169,6 +169,9 @@ pub const DELETION_HOLD_TAG: i32 = 1;
 /// Internal. The DescribeNode response: the number of stored ACLs that no authorizer enforces, 8 bytes.
 #[doc(hidden)]
 pub const UNENFORCED_ACLS_TAG: i32 = 2;
+/// Internal. The DescribeNode response: the last write time of a log directory that was rolled back, or 1 if it has none, 8 bytes.
+#[doc(hidden)]
+pub const ROLLED_BACK_TAG: i32 = 4;
 
 /// Bytes of a partition: its topic's id and its index.
 const PARTITION_BYTES: usize = 20;

@@ -103,6 +103,7 @@ impl Request<'_> {
         let severity = match self.reason.may_lose_records() {
             true if first_offset.max(self.restart_offset) < self.high_watermark => Severity::Incident,
             true if first_offset < self.unconfirmed_end.max(self.restart_offset) => Severity::Unconfirmed,
+            _ if self.reason == Reason::Displaced => Severity::Unconfirmed,
             _ => Severity::Ordinary,
         };
         Entry {

@@ -4,24 +4,21 @@
 //! the node's totals.
 
 use std::cmp::Reverse;
-use std::time::Duration;
 
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
-use jackdaw_broker_core::metadata::losses;
-use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, UNENFORCED_ACLS_TAG, write_longs};
+use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, write_longs};
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, TopicTraffic,
 };
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse, ResponseError, StrBytes, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::ProcessUsage;
-use jackdaw_storage::discard::{Entry, Severity};
+use jackdaw_storage::discard::{Entry, Reason, Severity};
 
 use super::shared::group::wire;
 use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
-use crate::broker::Broker;
 use crate::metrics::requests::ApiTotals;
 use crate::partition::traffic::{Flow, TrafficTotals};
 use crate::topics::{Registry, Topic};
@@ -30,8 +27,6 @@ use crate::topics::{Registry, Topic};
 const MAX_TOPICS: usize = 100_000;
 /// The most incidents of one log directory in a response.
 const MAX_INCIDENTS: usize = 20;
-/// How long the check of an entry waits for a write to its log.
-const LOCK_TIMEOUT: Duration = Duration::from_millis(1);
 
 impl Handler for DescribeNodeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeNodeResponse> {
@@ -80,7 +75,7 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
         .with_latency_bounds_us(BOUNDS_MICROS.map(u64::cast_signed).to_vec())
         .with_apis(broker.requests.read().iter().map(api).collect())
         .with_discard_incidents(discarded(ctx, |entry| entry.severity == Severity::Incident))
-        .with_unconfirmed_discards(discarded(ctx, |entry| may_be_loss(broker, entry)))
+        .with_unconfirmed_discards(discarded(ctx, |entry| entry.reason == Reason::Displaced))
         .with_unknown_tagged_fields(safeguards(ctx).map(|(tag, value)| (tag, write_longs(&[value]))).collect())
 }
 
@@ -90,18 +85,13 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, i64)> {
     let until_ms = broker.config().deletion_hold_until_ms();
     let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
     let acls = if broker.authorizer.is_none() { broker.topics.image().access.acls.len() } else { 0 };
-    let fields = [(DELETION_HOLD_TAG, if is_held { until_ms } else { 0 }), (UNENFORCED_ACLS_TAG, clamp(acls).into())];
+    let rolled_back_ms = broker.lifecycle.rolled_back_to_ms.get().map_or(0, |time| (*time).max(1));
+    let fields = [
+        (ROLLED_BACK_TAG, rolled_back_ms),
+        (DELETION_HOLD_TAG, if is_held { until_ms } else { 0 }),
+        (UNENFORCED_ACLS_TAG, clamp(acls).into()),
+    ];
     fields.into_iter().filter(|(_, value)| *value != 0)
-}
-
-/// Whether the entry is unconfirmed, and a crashed or ineligible replica has led since the record before it. Any other leader has
-/// all committed records, so a former leader's tail is no finding after an ordinary failover.
-fn may_be_loss(broker: &Broker, entry: &Entry) -> bool {
-    let losses = losses::of(&broker.topics.image(), entry.topic_id, entry.partition);
-    let Some(losses) = losses.filter(|_| entry.severity == Severity::Unconfirmed) else { return false };
-    let log = broker.topics.partition_by_id(entry.topic_id, entry.partition).map(|it| it.log());
-    let last_common_epoch = log.and_then(|log| log.pause(LOCK_TIMEOUT)?.epoch_at(entry.first_offset - 1));
-    last_common_epoch.is_none_or(|epoch| epoch <= losses.last_after)
 }
 
 fn discarded(ctx: &Context<'_>, is_wanted: impl Fn(&Entry) -> bool) -> Vec<DiscardIncident> {

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::disks::{Full, Offline};
@@ -40,6 +40,8 @@ pub struct Lifecycle {
     pub(crate) missing_logs: Mutex<HashSet<PartitionId>>,
     /// What the controller had recorded for this broker's log directories at its registration.
     pub(crate) recorded_write_times: Mutex<DirTimes>,
+    /// The last write time of a log directory that startup found rolled back.
+    pub(crate) rolled_back_to_ms: OnceLock<i64>,
 }
 
 impl Default for Lifecycle {
@@ -55,6 +57,7 @@ impl Default for Lifecycle {
             has_lost_records: AtomicBool::new(false),
             missing_logs: Mutex::default(),
             recorded_write_times: Mutex::default(),
+            rolled_back_to_ms: OnceLock::new(),
         }
     }
 }

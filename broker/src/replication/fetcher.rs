@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::losses;
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use jackdaw_protocol::messages::{BrokerId, FetchRequest, FetchResponse, ResponseError};
 use tokio::sync::Semaphore;
@@ -548,10 +549,15 @@ impl Fetcher {
     fn start_truncation(&mut self, key: Key, followed: Arc<Followed>, truncation: Truncation) {
         self.replicas.busy.insert(key);
         let permits = self.truncation_permits.clone();
+        let last_uncertain = losses::last_uncertain_election(&self.broker.topics.image(), key.0, key.1);
         self.jobs.spawn(spawn::boxed(async move {
             let _permit = permits.acquire().await;
             let on_thread = followed.clone();
-            let outcome = blocking(move || round::truncate(&on_thread, truncation)).await;
+            let truncate = move || {
+                let truncation = truncation.after_elections(&on_thread.partition.log(), last_uncertain);
+                round::truncate(&on_thread, truncation)
+            };
+            let outcome = blocking(truncate).await;
             vec![(key, followed, outcome.unwrap_or(RoundResult::BackOff))]
         }));
     }

@@ -115,6 +115,16 @@ pub(super) struct Truncation {
     high_watermark: i64,
 }
 
+impl Truncation {
+    /// Marks the tail as displaced if it was written before an uncertain election, which followed the leader epoch `last_uncertain`.
+    /// Below the high watermark, it is an incident in any case.
+    pub(super) fn after_elections(self, log: &Log, last_uncertain: Option<i32>) -> Truncation {
+        let is_tail = self.reason == Reason::Diverged && !self.starts_over && self.offset >= log.high_watermark();
+        let is_displaced = is_tail && last_uncertain.is_some() && log.epoch_at(self.offset) <= last_uncertain;
+        if is_displaced { Truncation { reason: Reason::Displaced, ..self } } else { self }
+    }
+}
+
 /// Whether a partition may be requested.
 pub(super) enum Position {
     /// Its disk has everything below this fetch offset.

@@ -118,7 +118,7 @@ api! {
             /// Committed records that the broker has discarded: the first few incidents of each log directory.
             #[doc(hidden)]
             discard_incidents: Vec<DiscardIncident> [tag 0],
-            /// The same for records that may have been committed, in partitions that may have lost records since.
+            /// The same for records that may have been committed, and that an uncertain election has displaced.
             #[doc(hidden)]
             unconfirmed_discards: Vec<DiscardIncident> [tag 3],
         }

@@ -48,9 +48,11 @@ pub enum Reason {
     Deleted,
     /// One side of a move between log directories, whose other side is open and complete. Nothing is kept.
     Moved,
+    /// As `Diverged`, above the high watermark, after an election whose leader may lack committed records.
+    Displaced,
 }
 
-const REASONS: [(Reason, &str); 13] = [
+const REASONS: [(Reason, &str); 14] = [
     (Reason::Diverged, "diverged"),
     (Reason::Recovery, "recovery"),
     (Reason::MirrorRewind, "mirror-rewind"),
@@ -64,6 +66,7 @@ const REASONS: [(Reason, &str); 13] = [
     (Reason::Stray, "stray"),
     (Reason::Deleted, "deleted"),
     (Reason::Moved, "moved"),
+    (Reason::Displaced, "displaced"),
 ];
 
 impl Reason {
@@ -81,7 +84,12 @@ impl Reason {
     pub(super) fn may_lose_records(self) -> bool {
         matches!(
             self,
-            Reason::Diverged | Reason::Recovery | Reason::Retention | Reason::MirrorRewind | Reason::MirrorRecreated
+            Reason::Diverged
+                | Reason::Displaced
+                | Reason::Recovery
+                | Reason::Retention
+                | Reason::MirrorRewind
+                | Reason::MirrorRecreated
         )
     }
 }

@@ -125,7 +125,14 @@ fn a_failover_and_a_reassignment_are_no_incidents_and_deletions_reach_what_they_
 #[test]
 fn uncommitted_tail_of_a_crashed_leader_is_no_finding() {
     let mut cluster = start(|options| options, &[("min.insync.replicas", "2")]);
-    lose_three_records(&mut cluster);
+    cluster.stop(3);
+    cluster.wait_isr(TOPIC, 0, &[2]);
+    assert_eq!(cluster.try_produce(TOPIC, 0, 1, &numbered(3, 3)).unwrap().error_code, 0);
+    cluster.kill(2);
+    cluster.start_node(3);
+    cluster.wait_for("broker 3 to lead", |cluster| (cluster.partition(TOPIC, 0)?.leader_id.0 == 3).then_some(()));
+    assert_eq!(cluster.try_produce(TOPIC, 0, 1, &numbered(3, 1)).unwrap().error_code, 0);
+    cluster.start_node(2);
     wait_entries(&cluster, &["reason", "severity"], &json!([["diverged", "unconfirmed"]]));
     let report = doctor(&cluster);
     assert!(!report.contains("records-discarded]"), "{report}");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::ClientError;
-use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, UNENFORCED_ACLS_TAG, read_longs};
+use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, read_longs};
 use jackdaw_protocol::messages::describe_node_response::{self, ApiStatistics, ListenerCertificate, TopicTraffic};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use serde::Serialize;
@@ -45,6 +45,9 @@ pub struct NodeStats {
     /// The number of the cluster's ACLs, if it has any and this broker has no authorizer.
     #[serde(skip)]
     pub(crate) unenforced_acls: Option<i64>,
+    /// The last write time of a log directory that this startup found rolled back; 1 if it has none.
+    #[serde(skip)]
+    pub(crate) rolled_back_to_ms: Option<i64>,
 }
 
 /// Committed records that a broker has discarded.
@@ -151,6 +154,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         unconfirmed_discards: response.unconfirmed_discards.iter().map(incident).collect(),
         deletion_hold_until_ms: tagged(DELETION_HOLD_TAG),
         unenforced_acls: tagged(UNENFORCED_ACLS_TAG),
+        rolled_back_to_ms: tagged(ROLLED_BACK_TAG),
     })
 }
 

@@ -16,6 +16,8 @@ use serde_json::{Map, Value, json};
 pub(crate) struct Command {
     pub(crate) base: u64,
     pub(crate) records: Vec<Record>,
+    /// By broker and directory id. A command with these has no records, and applies to any version.
+    pub(crate) write_times: Option<Value>,
 }
 
 /// One record.

@@ -48,6 +48,13 @@ impl Catalog {
         let cached = was_cached || registration.write_caching;
         // So it is until a heartbeat says otherwise.
         let cordoned = known.is_some_and(|known| known.cordoned);
+        let has_crashed = unclean && known.is_some();
+        let crashed = Arc::make_mut(&mut self.image_mut().crashed_brokers);
+        if has_crashed {
+            crashed.insert(broker);
+        } else {
+            crashed.remove(&broker);
+        }
         let registration = registration.clone();
         let now = BrokerImage { registration, fenced: true, in_controlled_shutdown: false, cordoned };
         Arc::make_mut(&mut self.image_mut().brokers).insert(broker, now);
@@ -87,6 +94,7 @@ impl Catalog {
 
     pub(super) fn unregister(&mut self, broker: i32) -> Result<(), ApplyError> {
         Arc::make_mut(&mut self.image_mut().write_times).remove(&broker);
+        Arc::make_mut(&mut self.image_mut().crashed_brokers).remove(&broker);
         let known = Arc::make_mut(&mut self.image_mut().brokers).remove(&broker);
         known.map(|_| ()).ok_or(ApplyError::UnknownBroker { broker, epoch: -1 })
     }

@@ -222,9 +222,6 @@ impl Catalog {
                 if self.image.topic(name).is_some() || self.image.topic_by_id(*id).is_some() {
                     return Err(ApplyError::TopicExists(name.clone()));
                 }
-                if name == names::SHARE_GROUP_STATE {
-                    self.image.losses = Default::default();
-                }
                 let name: Arc<str> = name.as_str().into();
                 self.note_name(&name);
                 let partitions = new_partitions(&self.image, assignments, &[]);
@@ -321,6 +318,7 @@ impl Catalog {
         }
         self.image.rewinds.remove(&id);
         self.image.losses.remove(&id);
+        self.image.uncertain_elections.remove(&id);
         self.image.mirrors.remove_topic(id, &topic.name);
         self.image.tiered.remove_topic(id);
         Ok(())

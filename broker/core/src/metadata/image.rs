@@ -2,7 +2,7 @@
 //! one consistent state, writers publish the next one. Whatever clients can grow is in persistent maps, so a clone costs a few
 //! pointers, and a change of the clone costs what it changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
@@ -60,6 +60,10 @@ pub struct Image {
     pub(super) rewinds: Rewinds,
     /// When partitions may have lost records.
     pub(super) losses: AllLosses,
+    /// When partitions elected a leader that may lack committed records.
+    pub(super) uncertain_elections: AllLosses,
+    /// The brokers whose last registration followed a crash.
+    pub(super) crashed_brokers: Arc<BTreeSet<i32>>,
     /// When log directories were last written. It changes without the version.
     pub(super) write_times: Arc<WriteTimes>,
     /// What partitions have in the object store.

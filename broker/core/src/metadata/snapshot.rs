@@ -3,7 +3,7 @@
 //! JSON with a version: unknown fields are skipped, a higher version is refused. A partition is a short array, since
 //! there may be a hundred thousand of them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 use std::sync::Arc;
 
@@ -47,6 +47,10 @@ struct Stored<Topics> {
     rewinds: Rewinds,
     #[serde(default, skip_serializing_if = "AllLosses::is_empty")]
     losses: AllLosses,
+    #[serde(default, skip_serializing_if = "AllLosses::is_empty")]
+    uncertain_elections: AllLosses,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    crashed_brokers: BTreeSet<i32>,
     #[serde(default, skip_serializing_if = "WriteTimes::is_empty")]
     write_times: WriteTimes,
     #[serde(default, skip_serializing_if = "Tiered::is_empty")]
@@ -127,6 +131,8 @@ pub fn encode(image: &Image) -> Vec<u8> {
         mirrors,
         rewinds,
         losses,
+        uncertain_elections,
+        crashed_brokers,
         write_times,
         tiered,
     } = image;
@@ -147,6 +153,8 @@ pub fn encode(image: &Image) -> Vec<u8> {
         mirrors: mirrors.clone(),
         rewinds: rewinds.clone(),
         losses: losses.clone(),
+        uncertain_elections: uncertain_elections.clone(),
+        crashed_brokers: BTreeSet::clone(crashed_brokers),
         write_times: WriteTimes::clone(write_times),
         tiered: tiered.clone(),
     };
@@ -185,6 +193,8 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         mirrors: stored.mirrors,
         rewinds: stored.rewinds,
         losses: stored.losses,
+        uncertain_elections: stored.uncertain_elections,
+        crashed_brokers: Arc::new(stored.crashed_brokers),
         write_times: Arc::new(stored.write_times),
         tiered: stored.tiered,
         ..Image::default()

@@ -16,8 +16,10 @@ pub(super) fn find(broker: &Broker) -> BTreeSet<PartitionId> {
         tracing::error!(
             dir = %dir.path().display(), last_write_ms = dir.write_time(), recorded_ms,
             "this log directory was rolled back, as by a snapshot: the controller has recorded a later write than its file \
-             last-write-time. Its replicas are suspect, and copy what they lack from the others"
+             last-write-time. Its replicas are suspect. A partition without an intact replica on another broker has lost the records \
+             since then"
         );
+        broker.lifecycle.rolled_back_to_ms.get_or_init(|| dir.write_time());
         replicas.extend(dir.logs().iter().filter_map(|log| Some((image.topic(log.topic())?.id, log.partition()))));
     }
     if !replicas.is_empty() {

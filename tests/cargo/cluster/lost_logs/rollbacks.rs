@@ -95,8 +95,9 @@ fn crash_is_no_rollback_and_a_snapshot_is_reported_once() {
     [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 3);
     start_on_old_snapshot(&mut cluster, 2);
-    assert!(cluster.said(2).contains(ROLLED_BACK));
     cluster.wait_isr("orders", 0, &[2, 3]);
+    let report = cluster.try_jackdaw(&["doctor"]).unwrap_err();
+    assert!(report.contains("broker 2 runs on an old copy") && !report.contains("broker 3 runs on"), "{report}");
     produce_and_record(&cluster, &[2]);
     crash(&mut cluster, 2);
     start(&mut cluster, 2);
@@ -115,6 +116,8 @@ fn doctor_reports_the_records_that_a_snapshot_of_the_last_seconds_has_displaced(
         cluster.try_jackdaw(&["doctor"]).err().filter(|report| report.contains("[unconfirmed-records-discarded]"))
     };
     assert!(cluster.wait_for("the finding", finding).contains("broker 3 has discarded records"));
+    cluster.restart(3);
+    cluster.wait_for("the finding after a restart", finding);
     let entries = fs::read_dir(cluster.data_dir(3)).unwrap().flatten().map(|it| it.path());
     entries.filter(|it| it.to_string_lossy().ends_with("-discarded")).for_each(|it| fs::remove_dir_all(it).unwrap());
     cluster.wait_for("the end of the finding", |cluster| finding(cluster).is_none().then_some(()));

@@ -1,4 +1,4 @@
-//! The check for discarded records that were committed, or may have been.
+//! The check for discarded records that were committed, or may have been, and for records that a rollback has removed.
 
 use jackdaw_client::{escape, human};
 
@@ -12,14 +12,15 @@ const NAMED: usize = 3;
 pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (id, stats) in facts.status.nodes.iter().filter_map(|node| Some((node.id, node.stats.as_ref()?))) {
+        findings.extend(stats.rolled_back_to_ms.map(|time_ms| rollback(id, time_ms)));
         for entries in by_dir(&stats.discard_incidents) {
             let summary = format!("broker {id} has discarded committed records in {}", entries[0].log_dir);
             findings.push(explained(Finding::new(Severity::Critical, "committed-records-discarded", summary), entries));
         }
         for entries in by_dir(&stats.unconfirmed_discards) {
             let summary = format!(
-                "broker {id} has discarded records in {} that may have been committed, after the election of a replica that had \
-                 crashed or was out of sync",
+                "broker {id} has discarded records in {} that may have been committed, after an election that followed a crash \
+                 or was unclean",
                 entries[0].log_dir
             );
             findings
@@ -27,6 +28,19 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
         }
     }
     findings
+}
+
+fn rollback(id: i32, time_ms: i64) -> Finding {
+    let evidence = match time_ms {
+        ..=1 => "its file last-write-time is missing or corrupt".to_owned(),
+        _ => {
+            format!("its last write is from {}, and the controller has recorded a later one", human::time_text(time_ms))
+        }
+    };
+    Finding::new(Severity::Warning, "log-directory-rolled-back", format!("broker {id} runs on an old copy of a log directory"))
+        .with_evidence(evidence)
+        .with_consequence("A partition without an intact replica on another broker has lost the records since then.")
+        .with_fix("If such partitions exist and the current disk does too, stop the broker and mount it. A restart ends this finding.")
 }
 
 fn by_dir(entries: &[DiscardIncident]) -> impl Iterator<Item = &[DiscardIncident]> {

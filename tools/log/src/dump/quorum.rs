@@ -71,6 +71,13 @@ fn record((position, sync): (u64, u64), record: Record, args: &DumpArgs, printer
                     entry("entry", fields, format!("{}  {}", place(at), members_text(&members)))
                 }
                 Entry::Command(text) => match Command::read(&text) {
+                    Ok(Command { write_times: Some(times), .. }) => {
+                        let (mut fields, text) =
+                            (fields, format!("{}  write times of log directories: {times}", place(at)));
+                        fields["records"] = json!([]);
+                        fields["write_times"] = times;
+                        entry("entry", fields, text)
+                    }
                     Ok(command) => {
                         let mut fields = fields;
                         fields["base"] = command.base.into();
