@@ -1,22 +1,23 @@
 //! The network of a cluster on loopback: nodes and clients reach a node only through its proxy.
 //!
-//! All connections come from 127.0.0.1, so the proxy identifies the source by finding the socket's inode among the nodes' open files.
+//! All connections come from 127.0.0.1, so the proxy identifies the source by its socket (`owners`).
 //! A proxy cannot change TCP packets: it simulates packet loss as a retransmission delay, and does not reorder packets.
 
+mod owners;
+
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, BufRead, BufReader};
+use std::io;
 use std::net::TcpListener as StdListener;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rand::Rng;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 
 use super::links::Links;
+use owners::Owners;
 
 const CHUNK: usize = 64 << 10;
 /// How soon a held connection notices that its link is mended.
@@ -32,13 +33,13 @@ pub(crate) fn start(public: u16, private: u16, node: usize, links: &Links, pids:
     let listener = StdListener::bind(("127.0.0.1", public))?;
     listener.set_nonblocking(true)?;
     let listener = TcpListener::from_std(listener)?;
-    let (links, pids) = (links.clone(), Arc::clone(pids));
+    let (links, owners) = (links.clone(), Arc::new(Owners::of(Arc::clone(pids))));
     tokio::spawn(async move {
         loop {
             let Ok((client, peer)) = listener.accept().await else { continue };
-            let (links, pids) = (links.clone(), Arc::clone(&pids));
+            let (links, owners) = (links.clone(), Arc::clone(&owners));
             tokio::spawn(async move {
-                let from = find_owner(peer.port(), public, pids).await;
+                let from = owners.find(peer.port(), public).await;
                 if let Ok(server) = TcpStream::connect(("127.0.0.1", private)).await {
                     carry(client, server, from, node, &links).await;
                 } else {
@@ -48,39 +49,6 @@ pub(crate) fn start(public: u16, private: u16, node: usize, links: &Links, pids:
         }
     });
     Ok(())
-}
-
-/// Runs [`owner`] off the workers, which carry all open connections: the kernel needs milliseconds to list its sockets.
-async fn find_owner(port: u16, to: u16, pids: Pids) -> usize {
-    static THREADS: Semaphore = Semaphore::const_new(2);
-    let _permit = THREADS.acquire().await;
-    tokio::task::spawn_blocking(move || owner(port, to, &pids)).await.unwrap_or(0)
-}
-
-/// The node that has connected from this port, or the clients' host, 0.
-fn owner(port: u16, to: u16, pids: &Pids) -> usize {
-    let pids = pids.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    if pids.is_empty() {
-        return 0;
-    }
-    let found = inode(port, to).map(|inode| format!("socket:[{inode}]"));
-    let Some(socket) = found else { return 0 };
-    let has = |pid: u32| {
-        let files = std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-        files.into_iter().any(|file| std::fs::read_link(file.path()).is_ok_and(|link| link.as_os_str() == &*socket))
-    };
-    pids.into_iter().find(|(_, pid)| has(*pid)).map_or(0, |(node, _)| node)
-}
-
-/// The inode of the connected socket with these ports, as the kernel lists it.
-fn inode(port: u16, to: u16) -> Option<String> {
-    let lists = ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().filter_map(|path| File::open(path).ok());
-    let (own, other) = (format!(":{port:04X}"), format!(":{to:04X}"));
-    lists.flat_map(|list| BufReader::new(list).lines().map_while(Result::ok).skip(1)).find_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let is_it = fields.len() > 9 && fields[1].ends_with(&own) && fields[2].ends_with(&other);
-        is_it.then(|| fields[9].to_owned())
-    })
 }
 
 /// Both ways, until one ends.
