@@ -15,7 +15,8 @@
 //! - `options`, `directory`, `identity`: startup options, and the ids that bind files and votes to a node.
 //! - `transport`, `wire`, `network`, `serve`: requests between nodes: their transport, encoding, sending and handling.
 //! - `leadership`: the current leader, and when it is ready. `election`: when to start an election. `clock`: openraft's
-//!   ticks. `members`: membership changes. `observer`: replication without a vote.
+//!   ticks. `members`: membership changes. `observer`: replication without a vote. `download`: the snapshot that observers
+//!   are reading.
 //! - `formation`: when voters with empty logs may form a quorum. `recovery`: a new quorum from one member's files.
 //! - `node`: combines these parts. `inspect`: reads the files for tools.
 //!
@@ -39,6 +40,7 @@ mod compact;
 mod directory;
 mod disk;
 mod disk_space;
+mod download;
 mod election;
 mod formation;
 mod frame;

@@ -97,6 +97,7 @@ pub(crate) struct Inner<M: Machine> {
     pub(crate) runtime: tokio::runtime::Handle,
     /// A snapshot of which a part has come.
     pub(crate) receiving: tokio::sync::Mutex<Option<Receiving>>,
+    pub(crate) download: crate::download::Download,
     /// Held while the membership changes.
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
     /// Whether another leader is being sought.
@@ -269,6 +270,7 @@ impl<M: Machine> Quorum<M> {
             leadership: watched,
             runtime: tokio::runtime::Handle::current(),
             receiving: tokio::sync::Mutex::default(),
+            download: Default::default(),
             changing: Arc::default(),
             seeking: AtomicBool::new(false),
             silence,

@@ -13,7 +13,7 @@ use crate::formation;
 use crate::machine::{At, Machine};
 use crate::node::Inner;
 use crate::store::{Peer, TypeConfig};
-use crate::wire::{self, Answer, Ask, Hello, News, Piece, Pull, Pulled, Refusal, Request, Response, Route};
+use crate::wire::{self, Answer, Ask, Hello, News, Pull, Pulled, Refusal, Request, Response, Route};
 
 /// The largest snapshot that is taken.
 const SNAPSHOT_MAX: u64 = 1 << 30;
@@ -248,15 +248,10 @@ async fn news<M: Machine>(inner: &Inner<M>, pull: &Pull, upto: At) -> Result<(Ne
         return Ok((News::Commands { commands, upto }, Bytes::new()));
     }
     let diverged = Refusal::Diverged { index: after.index, term: after.term };
-    let loaded = inner.machine.load().await.map_err(|error| Refusal::Ended(error.to_string()))?;
-    let kept = loaded.ok_or_else(|| diverged.clone())?;
-    let at = kept.meta.last_log_id.as_ref().map(At::of).unwrap_or_default();
-    if at.index <= after.index {
-        return Err(diverged);
-    }
-    let of = Piece { at, total: kept.data.len() as u64, crc: wire::checksum(&kept.data) };
+    let loaded = inner.download.snapshot(&inner.machine).await.map_err(|error| Refusal::Ended(error.to_string()))?;
+    let (of, data) = loaded.filter(|(of, _)| of.at.index > after.index).ok_or(diverged)?;
     let offset = pull.partial.filter(|(known, have)| *known == of && *have < of.total).map_or(0, |(_, have)| have);
     let begin = usize::try_from(offset).expect("less than the length of bytes in memory");
-    let end = kept.data.len().min(begin.saturating_add(usize::try_from(max_bytes).unwrap_or(usize::MAX).max(1)));
-    Ok((News::Snapshot { of, offset }, kept.data.slice(begin..end)))
+    let end = data.len().min(begin.saturating_add(usize::try_from(max_bytes).unwrap_or(usize::MAX).max(1)));
+    Ok((News::Snapshot { of, offset }, data.slice(begin..end)))
 }

@@ -141,6 +141,29 @@ async fn an_observer_takes_a_snapshot_in_pieces_and_then_commands_one_by_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn snapshot_is_read_once_for_all_pieces_of_a_download() {
+    let directory = in_memory();
+    let quorum = start(Options { snapshot_entries: 50, kept_entries: 5, ..options(directory.path()) }).await;
+    for number in 0..60 {
+        quorum.propose(Command(format!("word {number}"))).await.unwrap();
+    }
+    // Until the log is purged, an observer gets commands instead of a piece.
+    let observer = loop {
+        let observer = Observer::new("a cluster", Words::default());
+        for _ in 0..3 {
+            pull(&quorum, &observer, 100).await.unwrap();
+        }
+        if observer.applied().borrow().index == 0 {
+            break observer;
+        }
+    };
+    std::fs::remove_file(directory.path().join("quorum.snapshot")).unwrap();
+    while pull(&quorum, &observer, 100).await.unwrap() {}
+    assert_eq!(observer.read(|words| words.0.len()), 60);
+    quorum.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_observer_that_waits_is_answered_as_soon_as_there_is_news() {
     let directory = in_memory();
     let quorum = start(options(directory.path())).await;
