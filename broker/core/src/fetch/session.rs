@@ -8,12 +8,16 @@
 //! Memory is bounded by the number of slots (`max.incremental.fetch.session.cache.slots`) and by
 //! [`MAX_CACHED_PARTITIONS`]. A client that gets no session (id 0) continues with full requests.
 
+mod shards;
+
 use std::any::Any;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use uuid::Uuid;
+
+use shards::Shards;
 
 #[doc(hidden)]
 pub use crate::compat::fetch_session::*;
@@ -82,20 +86,14 @@ pub enum SessionError {
     TopicIdMismatch,
 }
 
-/// The state of a session. Dropping it may take long, so that happens without the cache's lock.
-type State = Arc<dyn Any + std::marker::Send + Sync>;
-
 #[derive(Debug)]
 struct Session {
     privileged: bool,
-    by_topic_id: bool,
     created_ms: i64,
+    /// To within a second.
     last_used_ms: i64,
-    /// The epoch that the next request must carry.
-    epoch: i32,
     /// The number of its partitions.
     size: usize,
-    state: State,
 }
 
 impl Session {
@@ -115,8 +113,8 @@ struct Worth {
 #[derive(Debug, Default)]
 struct Cache {
     sessions: HashMap<i32, Session>,
-    /// Of the sessions that were removed since the lock was taken.
-    removed: Vec<State>,
+    /// The sessions that were removed since the lock was taken.
+    removed: Vec<i32>,
     by_last_use: BTreeSet<(i64, i32)>,
     evictable_by_all: BTreeSet<Worth>,
     evictable_by_privileged: BTreeSet<Worth>,
@@ -125,12 +123,14 @@ struct Cache {
     random: u64,
 }
 
-/// All fetch sessions of this broker. Its lock is held for a few map operations, whatever the size of a session.
+/// All fetch sessions of this broker. The lock of the cache is held for a few map operations, whatever the size of a session, and
+/// an incremental request takes it once a second at most.
 #[derive(Debug)]
 pub struct Sessions {
     slots: usize,
     max_partitions: usize,
     cache: Mutex<Cache>,
+    shards: Shards,
 }
 
 impl Sessions {
@@ -141,7 +141,12 @@ impl Sessions {
     }
 
     fn with_partition_limit(slots: usize, seed: u64, max_partitions: usize) -> Sessions {
-        Sessions { slots, max_partitions, cache: Mutex::new(Cache { random: seed, ..Cache::default() }) }
+        Sessions {
+            slots,
+            max_partitions,
+            cache: Mutex::new(Cache { random: seed, ..Cache::default() }),
+            shards: Shards::new(),
+        }
     }
 
     /// Number of sessions (metric `NumIncrementalFetchSessions`).
@@ -172,18 +177,10 @@ impl Sessions {
         by_topic_id: bool,
         now_ms: i64,
     ) -> Result<Arc<S>, SessionError> {
-        let mut cache = self.cache.lock();
-        let session = cache.sessions.get_mut(&id).ok_or(SessionError::NotFound)?;
-        if session.epoch != epoch {
-            return Err(SessionError::InvalidEpoch { session_id: NO_SESSION });
-        }
-        if session.by_topic_id != by_topic_id {
-            return Err(SessionError::TopicIdMismatch);
-        }
-        let state = session.state.clone().downcast().map_err(|_| SessionError::NotFound)?;
-        session.epoch = next_epoch(epoch);
-        if session.last_used_ms != now_ms {
-            let size = session.size;
+        let (state, is_report_due) = self.shards.resume(id, epoch, by_topic_id, now_ms)?;
+        if is_report_due {
+            let mut cache = self.cache.lock();
+            let size = cache.sessions.get(&id).ok_or(SessionError::NotFound)?.size;
             cache.unfile(id);
             cache.file(id, size, now_ms);
         }
@@ -227,10 +224,9 @@ impl Sessions {
             {
                 return NO_SESSION;
             }
-            let (id, epoch, state) = (cache.new_id(), next_epoch(INITIAL_EPOCH), state.clone());
-            let session =
-                Session { privileged, by_topic_id, created_ms: now_ms, last_used_ms: now_ms, epoch, size, state };
-            cache.sessions.insert(id, session);
+            let id = cache.new_id();
+            cache.sessions.insert(id, Session { privileged, created_ms: now_ms, last_used_ms: now_ms, size });
+            self.shards.insert(id, state.clone(), by_topic_id, now_ms);
             cache.file(id, size, now_ms);
             id
         })
@@ -239,7 +235,7 @@ impl Sessions {
     fn change<T>(&self, change: impl FnOnce(&mut Cache) -> T) -> T {
         let mut cache = self.cache.lock();
         let result = change(&mut cache);
-        let removed = std::mem::take(&mut cache.removed);
+        let removed: Vec<_> = cache.removed.drain(..).map(|id| self.shards.remove(id)).collect();
         drop(cache);
         drop(removed);
         result
@@ -255,7 +251,7 @@ impl Cache {
             mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
             mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
             let id = ((mixed ^ (mixed >> 31)) & 0x7FFF_FFFF) as i32;
-            if id != NO_SESSION && !self.sessions.contains_key(&id) {
+            if id != NO_SESSION && !self.sessions.contains_key(&id) && !self.removed.contains(&id) {
                 return id;
             }
         }
@@ -288,7 +284,7 @@ impl Cache {
 
     fn remove(&mut self, id: i32) {
         self.unfile(id);
-        self.removed.extend(self.sessions.remove(&id).map(|session| session.state));
+        self.removed.extend(self.sessions.remove(&id).map(|_| id));
     }
 
     /// Whether `wanted` partitions more may be remembered, of `most` in all. Stale sessions give way to everybody,
@@ -333,11 +329,6 @@ impl Cache {
         self.evictions += 1;
         true
     }
-}
-
-/// The epoch that follows: wraps to 1, because 0 and -1 mean full requests.
-fn next_epoch(epoch: i32) -> i32 {
-    if epoch == i32::MAX { 1 } else { epoch + 1 }
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use super::shards::next_epoch;
 use super::*;
 use crate::metadata::names::MAX_NAME_LENGTH;
 
