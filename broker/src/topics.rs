@@ -34,6 +34,7 @@ mod commands;
 mod dynamic;
 mod error;
 mod found_logs;
+mod grouped_changes;
 mod hosting;
 mod known_dirs;
 pub(crate) mod log_dirs;

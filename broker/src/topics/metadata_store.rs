@@ -2,6 +2,7 @@
 //! committed by the quorum. It does not use the log directories.
 
 use std::sync::Arc;
+use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -16,6 +17,7 @@ use tokio::sync::Semaphore;
 
 use super::command_lock::{Turn, Turns};
 use super::error::ChangeError;
+use super::grouped_changes::GroupedChanges;
 use super::quorum::MetadataQuorum;
 use super::store::{format_record, is_format_record};
 
@@ -36,6 +38,7 @@ pub(crate) struct MetadataStore {
     pub(super) quorum: Arc<MetadataQuorum>,
     pub(super) clock: Arc<Clock>,
     turns: Turns,
+    isr_changes: GroupedChanges<Arc<ChangeError>>,
     /// By [`Caller`].
     permits: [Semaphore; 2],
 }
@@ -55,6 +58,7 @@ impl MetadataStore {
             quorum,
             clock,
             turns: Turns::default(),
+            isr_changes: GroupedChanges::default(),
             permits: [const { Semaphore::const_new(PERMITS) }; 2],
         }
     }
@@ -74,6 +78,33 @@ impl MetadataStore {
             self.commit(&mut writer, &records)?;
         }
         Ok(result)
+    }
+
+    /// Like [`MetadataStore::change`], for changes of partitions that `leader` leads. Those of all leaders that wait for the lock
+    /// are committed together.
+    pub(crate) fn change_isrs<T: Send + 'static>(
+        &self,
+        leader: i32,
+        decide: impl FnOnce(&Catalog) -> (Vec<Record>, T) + Send + 'static,
+    ) -> Result<T, Arc<ChangeError>> {
+        let result = self.isr_changes.add(leader, decide);
+        loop {
+            let mut writer = self.lock();
+            match result.try_recv() {
+                Ok(result) => return result,
+                Err(TryRecvError::Empty) => {}
+                // The thread that had taken the change has panicked.
+                Err(TryRecvError::Disconnected) => return Err(Arc::new(ChangeError::NotController { leader: None })),
+            }
+            let active = self.quorum.active_catalog().map(|catalog| writer.catalog = catalog);
+            let (records, respond) = self.isr_changes.decide(&writer.catalog);
+            let committed =
+                active.and_then(|()| if records.is_empty() { Ok(()) } else { self.commit(&mut writer, &records) });
+            respond(committed.map_err(Arc::new));
+            if let Ok(result) = result.try_recv() {
+                return result;
+            }
+        }
     }
 
     /// The applied state on the active controller, without the command lock.
