@@ -2,7 +2,7 @@
 
 mod unread;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::future::poll_fn;
 use std::hash::Hash;
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
 use jackdaw_broker_core::limits;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::backlogs::{Backlogs, Client, PROGRESS_MS};
 use crate::clients::activity::Activity;
@@ -207,7 +207,7 @@ struct Known {
 
 #[derive(Default)]
 struct Connections {
-    by_id: HashMap<u64, Known>,
+    by_id: BTreeMap<u64, Known>,
     /// Those that came when a limit was reached, and may be a node's: they hold no place until they have shown that they are.
     on_trial: BTreeSet<u64>,
     per_listener: HashMap<Arc<str>, usize>,
@@ -276,6 +276,9 @@ impl Connections {
         self.on_trial.insert(id);
     }
 }
+
+/// A scan of all connections holds the lock of the registry for so many at a time.
+const COPIED_AT_ONCE: usize = 256;
 
 const NOT_A_NODE: &str = "a connection limit is reached, and the peer did not identify itself as a broker";
 
@@ -359,7 +362,16 @@ impl Registry {
 
     /// All open connections, with their ids.
     pub(crate) fn all(&self) -> Vec<(u64, Arc<Vitals>)> {
-        self.connections.lock().by_id.iter().map(|(id, known)| (*id, known.vitals.clone())).collect()
+        let mut all: Vec<(u64, Arc<Vitals>)> = Vec::new();
+        loop {
+            let (connections, count) = (self.connections.lock(), all.len());
+            let rest = connections.by_id.range(all.last().map_or(0, |(id, _)| id + 1)..);
+            all.extend(rest.take(COPIED_AT_ONCE).map(|(id, known)| (*id, known.vitals.clone())));
+            MutexGuard::unlock_fair(connections);
+            if all.len() - count < COPIED_AT_ONCE {
+                return all;
+            }
+        }
     }
 
     /// Closes a connection, if it is still open.
@@ -387,14 +399,14 @@ impl Registry {
 
     /// Closes the connections that have missed a deadline.
     pub fn check(&self, now_ms: u64, idle_ms: u64) {
-        let connections = self.connections.lock();
-        let is_memory_short = connections.by_id.values().any(|it| it.vitals.waits_for_memory.load(Ordering::Relaxed));
-        for (id, Known { vitals, .. }) in &connections.by_id {
+        let (all, on_trial) = (self.all(), self.connections.lock().on_trial.clone());
+        let is_memory_short = all.iter().any(|(_, vitals)| vitals.waits_for_memory.load(Ordering::Relaxed));
+        for (id, vitals) in &all {
             if let Some(reason) = vitals.overdue(now_ms, idle_ms) {
                 vitals.close(reason);
             } else if is_memory_short && vitals.sends_slowly(now_ms) {
                 vitals.close("the client stalled in a large request while others wait for queued.max.request.bytes");
-            } else if connections.on_trial.contains(id) && vitals.quiet_ms(now_ms) > limits::TRIAL.as_millis() as u64 {
+            } else if on_trial.contains(id) && vitals.quiet_ms(now_ms) > limits::TRIAL.as_millis() as u64 {
                 vitals.close(NOT_A_NODE);
             }
         }

@@ -38,7 +38,7 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::limits;
 use tokio::sync::Semaphore;
 
-use super::workers::{Workers, off_worker};
+use super::workers::{Stripe, Workers, off_worker};
 
 const SLOW_APPEND_NS: u64 = limits::SLOW_APPEND.as_nanos() as u64;
 
@@ -68,7 +68,8 @@ pub(crate) struct DiskQueue {
 pub(super) struct Appending<'a> {
     queue: &'a DiskQueue,
     began_ns: u64,
-    is_inline: bool,
+    /// Where it is counted, if it runs on a worker.
+    inline: Option<&'a Stripe>,
 }
 
 impl DiskQueue {
@@ -112,17 +113,18 @@ impl DiskQueue {
             self.mark_slow();
             return None;
         }
-        if self.inline.load(Ordering::Relaxed) >= self.inline_limit || !self.workers.enter() {
+        if self.inline.load(Ordering::Relaxed) >= self.inline_limit {
             return None;
         }
+        let stripe = self.workers.enter()?;
         self.inline_began_ns.store(began_ns, Ordering::Relaxed);
         self.inline.fetch_add(1, Ordering::Release);
-        Some(Appending { queue: self, began_ns, is_inline: true })
+        Some(Appending { queue: self, began_ns, inline: Some(stripe) })
     }
 
     /// Begins an append on a thread that may block.
     pub(super) fn begin_blocking(&self) -> Appending<'_> {
-        Appending { queue: self, began_ns: self.now_ns(), is_inline: false }
+        Appending { queue: self, began_ns: self.now_ns(), inline: None }
     }
 
     /// Runs an append off the workers, once the directory has a thread for it.
@@ -150,12 +152,12 @@ impl Drop for Appending<'_> {
         let queue = self.queue;
         if queue.now_ns().saturating_sub(self.began_ns) > SLOW_APPEND_NS {
             queue.mark_slow();
-        } else if !self.is_inline {
+        } else if self.inline.is_none() {
             let _ = queue.slow_appends.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
         }
-        if self.is_inline {
+        if let Some(stripe) = self.inline {
             queue.inline.fetch_sub(1, Ordering::Relaxed);
-            queue.workers.leave();
+            stripe.leave();
         }
     }
 }

@@ -23,11 +23,42 @@ const QUIET: u8 = 1;
 /// An append has begun since that check.
 const ACTIVE: u8 = 2;
 
+/// The workers share the limit in stripes of this size, so that the appends of many cores do not update one counter.
+const STRIPE_LIMIT: usize = 8;
+
+static NEXT_THREAD: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    static THREAD: usize = NEXT_THREAD.fetch_add(1, Ordering::Relaxed);
+}
+
+/// A part of the limit, in its own cache line.
+#[repr(align(128))]
+pub(super) struct Stripe {
+    limit: usize,
+    appending: AtomicUsize,
+}
+
+impl Stripe {
+    fn enter(&self) -> bool {
+        // SeqCst: either the watchdog sees this append, or this append sees that the watchdog is about to park.
+        let has_entered = self.appending.fetch_add(1, Ordering::SeqCst) < self.limit;
+        if !has_entered {
+            self.leave();
+        }
+        has_entered
+    }
+
+    pub(super) fn leave(&self) {
+        self.appending.fetch_sub(1, Ordering::SeqCst);
+    }
+}
+
 /// Counts the workers of a runtime that are in an append. All log directories share it.
 pub(crate) struct Workers {
     /// The most workers that may be in an append at once.
     limit: usize,
-    appending: AtomicUsize,
+    stripes: Box<[Stripe]>,
     activity: AtomicU8,
     watchdog: OnceLock<Thread>,
 }
@@ -49,8 +80,11 @@ impl Workers {
     }
 
     pub(super) fn with_limit(limit: usize) -> Arc<Workers> {
-        let (appending, activity) = (AtomicUsize::new(0), AtomicU8::new(PARKED));
-        Arc::new(Workers { limit, appending, activity, watchdog: OnceLock::new() })
+        let count = if limit == usize::MAX { 1 } else { limit.div_ceil(STRIPE_LIMIT).max(1) };
+        let stripe =
+            |at| Stripe { limit: limit / count + usize::from(at < limit % count), appending: AtomicUsize::new(0) };
+        let (stripes, activity) = ((0..count).map(stripe).collect(), AtomicU8::new(PARKED));
+        Arc::new(Workers { limit, stripes, activity, watchdog: OnceLock::new() })
     }
 
     /// The most workers that may append to one directory: about half, so that a hung disk leaves the rest to the others.
@@ -58,21 +92,14 @@ impl Workers {
         self.limit.div_ceil(2).max(3)
     }
 
-    /// Whether the calling worker may append. If so, it must call [`Workers::leave`] afterwards.
-    pub(super) fn enter(&self) -> bool {
-        // SeqCst: either the watchdog sees this append, or this append sees that the watchdog is about to park.
-        if self.appending.fetch_add(1, Ordering::SeqCst) >= self.limit {
-            self.leave();
-            return false;
-        }
+    /// `None` if the calling worker may not append. Otherwise it must call [`Stripe::leave`] afterwards.
+    pub(super) fn enter(&self) -> Option<&Stripe> {
+        let (before, from_own) = self.stripes.split_at(THREAD.with(|thread| *thread) % self.stripes.len());
+        let stripe = from_own.iter().chain(before).find(|stripe| stripe.enter())?;
         if self.activity.load(Ordering::SeqCst) != ACTIVE && self.activity.swap(ACTIVE, Ordering::SeqCst) == PARKED {
             self.unpark_watchdog();
         }
-        true
-    }
-
-    pub(super) fn leave(&self) {
-        self.appending.fetch_sub(1, Ordering::SeqCst);
+        Some(stripe)
     }
 
     fn unpark_watchdog(&self) {
@@ -84,7 +111,7 @@ impl Workers {
     /// One check of the watchdog. Returns whether it can park until the next append.
     fn check(&self, runtime: &Handle) -> bool {
         let activity = self.activity.load(Ordering::SeqCst);
-        if self.appending.load(Ordering::SeqCst) > 0 {
+        if self.stripes.iter().any(|stripe| stripe.appending.load(Ordering::SeqCst) > 0) {
             // The worker that wakes for this task also takes the hung worker's run queue, and then polls the sockets.
             drop(runtime.spawn(spawn::boxed(async {})));
             return false;

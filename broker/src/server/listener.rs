@@ -9,6 +9,7 @@ use jackdaw_broker_core::quota::{Door, Rates, Worked};
 use socket2::SockRef;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 
 use super::connection;
 use crate::api::{Authenticated, ConnectionInfo};
@@ -20,6 +21,9 @@ use crate::net::connections::{Comers, Most, Origin, Refused};
 use crate::net::is_at;
 use crate::spawn;
 
+/// A listener has one task that accepts connections for so many request workers.
+const WORKERS_PER_ACCEPTOR: usize = 8;
+
 /// Accepts connections until the task is dropped.
 pub async fn serve(bound: Bound, broker: Arc<Broker>) {
     // The system takes another length of the queue of a socket that listens already.
@@ -28,6 +32,15 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
         tracing::warn!(listener = %bound.name, backlog, %error, "cannot apply socket.listen.backlog.size");
     }
     let turned_away = Arc::new(Semaphore::new(limits::CONNECTIONS_TURNED_AWAY));
+    let workers = tokio::runtime::Handle::current().metrics().num_workers();
+    let (bound, mut others) = (Arc::new(bound), JoinSet::new());
+    for _ in 1..workers.div_ceil(WORKERS_PER_ACCEPTOR) {
+        others.spawn(spawn::boxed(accept(bound.clone(), broker.clone(), turned_away.clone())));
+    }
+    accept(bound, broker, turned_away).await;
+}
+
+async fn accept(bound: Arc<Bound>, broker: Arc<Broker>, turned_away: Arc<Semaphore>) {
     loop {
         match bound.listener.accept().await {
             Ok((stream, peer)) => match door(&bound.name, plain(peer), &broker) {

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::limits;
-use jackdaw_storage::{Dropped, Hold, Outlook, Reason};
+use jackdaw_storage::{Dropped, Hold, Log, Outlook, Reason, Retained, StorageError};
 use parking_lot::Mutex;
 
 use super::disk_round;
@@ -29,6 +29,7 @@ use crate::broker::Broker;
 use crate::coordinator::CommittedOffset;
 use crate::partition::Partition;
 use crate::tiering::tasks::retention as tiered;
+use crate::topics::log_dirs::in_parallel;
 use round::{Gauges, Round, committed_offsets, hold};
 use unread_loss::Warned;
 
@@ -110,33 +111,47 @@ async fn run_tiered(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Lat
     }
 }
 
+/// The outcome of retention in one log.
+struct Enforced {
+    start_before: i64,
+    retained: Result<Retained, StorageError>,
+}
+
 impl Round<'_> {
     /// Enforces the retention of local segments. Returns none if the groups are not loaded yet. Blocks.
     fn run(mut self) -> Option<Gauges> {
-        let found = self.look();
-        let partitions: Vec<_> = found.iter().map(|(partition, _)| partition.clone()).collect();
+        let dirs = self.broker.flushers().iter().filter(|flusher| flusher.is_available());
+        let candidates = dirs.map(|flusher| flusher.dir().retention_candidates(self.now_ms));
+        let candidates: Vec<_> = candidates.filter(|of_dir| !of_dir.is_empty()).collect();
+        // Deleting segments waits for syncs, so each directory that has any to delete gets a thread.
+        let mut found = in_parallel(&candidates, |of_dir| self.look(of_dir));
+        found.retain(|of_dir| !of_dir.is_empty());
+        let partitions: Vec<_> = found.iter().flatten().map(|(partition, _)| partition.clone()).collect();
         let committed = tokio::runtime::Handle::current().block_on(committed_offsets(self.broker, &partitions))?;
-        for (partition, outlook) in &found {
-            let key = (partition.topic().clone(), partition.index());
-            self.enforce(partition, *outlook, committed.get(&key).map_or(&[], Vec::as_slice));
+        let committed_of =
+            |it: &Partition| committed.get(&(it.topic().clone(), it.index())).map_or(&[][..], Vec::as_slice);
+        let outcomes = in_parallel(&found, |of_dir| {
+            of_dir.iter().map(|(partition, _)| self.enforce(partition, committed_of(partition))).collect::<Vec<_>>()
+        });
+        for ((partition, outlook), outcome) in found.iter().flatten().zip(outcomes.into_iter().flatten()) {
+            self.report(partition, *outlook, committed_of(partition), outcome);
         }
         Some(self.finish())
     }
 
-    /// The partitions in which something is due or near. Does nothing for those in which nothing happened.
-    fn look(&self) -> Vec<(Arc<Partition>, Outlook)> {
+    /// The untiered partitions among a directory's candidates. Enforces the local retention of the others.
+    fn look(&self, candidates: &[(Arc<Log>, Result<Outlook, StorageError>)]) -> Vec<(Arc<Partition>, Outlook)> {
         let mut found = Vec::new();
         let registry = self.broker.topics.registry();
         let is_held = self.now_ms < self.broker.config().deletion_hold_until_ms();
-        let dirs = self.broker.flushers().iter().filter(|flusher| flusher.is_available());
-        for (log, outlook) in dirs.flat_map(|flusher| flusher.dir().retention_candidates(self.now_ms)) {
+        for (log, outlook) in candidates {
             let hosted = registry.topic(log.topic()).and_then(|topic| topic.partition(log.partition()).ok());
-            let Some(partition) = hosted.filter(|hosted| Arc::ptr_eq(&hosted.log(), &log)) else { continue };
+            let Some(partition) = hosted.filter(|hosted| Arc::ptr_eq(&hosted.log(), log)) else { continue };
             match outlook {
                 Ok(_) if log.tiering().is_some() => self.enforce_local(partition),
                 Ok(_) if is_held => {}
-                Ok(outlook) => found.push((partition.clone(), outlook)),
-                Err(error) => self.failed(partition, &error),
+                Ok(outlook) => found.push((partition.clone(), *outlook)),
+                Err(error) => self.failed(partition, error),
             }
         }
         found
@@ -164,12 +179,12 @@ impl Round<'_> {
         );
     }
 
-    fn failed(&self, partition: &Partition, error: &jackdaw_storage::StorageError) {
+    fn failed(&self, partition: &Partition, error: &StorageError) {
         let (topic, partition) = (partition.topic(), partition.index());
         tracing::warn!(%topic, partition, %error, "cannot enforce retention");
     }
 
-    fn enforce(&mut self, partition: &Arc<Partition>, outlook: Outlook, committed: &[CommittedOffset]) {
+    fn enforce(&self, partition: &Arc<Partition>, committed: &[CommittedOffset]) -> Enforced {
         let log = partition.log();
         let config = partition.topic_config();
         let start_before = log.log_start_offset();
@@ -180,6 +195,17 @@ impl Round<'_> {
             partition.wake_fetches();
             partition.notify_fetcher();
         }
+        Enforced { start_before, retained }
+    }
+
+    fn report(
+        &mut self,
+        partition: &Arc<Partition>,
+        outlook: Outlook,
+        committed: &[CommittedOffset],
+        enforced: Enforced,
+    ) {
+        let (log, Enforced { start_before, retained }) = (partition.log(), enforced);
         match retained {
             Ok(retained) => {
                 self.dropped(partition, &retained.dropped, start_before, committed);

@@ -109,7 +109,7 @@ fn open_all<'a>(
 }
 
 /// Runs `work` for each directory on its own thread, and returns the results in the same order.
-fn in_parallel<D: Sync, T: Send>(dirs: &[D], work: impl Fn(&D) -> T + Sync) -> Vec<T> {
+pub(crate) fn in_parallel<D: Sync, T: Send>(dirs: &[D], work: impl Fn(&D) -> T + Sync) -> Vec<T> {
     let Some((first, others)) = dirs.split_first() else { return Vec::new() };
     std::thread::scope(|scope| {
         let work = &work;

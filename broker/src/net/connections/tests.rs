@@ -153,3 +153,12 @@ fn a_frame_that_trickles_is_closed_once_another_waits_for_memory() {
     registry.check(now_ms, u64::MAX);
     assert_eq!(closing(&clients), [true, false, false]);
 }
+
+#[test]
+fn check_reaches_every_connection_of_a_large_registry() {
+    let (registry, origin) = (Registry::default(), from(usize::MAX, usize::MAX, usize::MAX));
+    let enter = |_| registry.enter(origin.clone(), Comers::Clients, 0).unwrap().1;
+    let clients: Vec<_> = (0..2 * COPIED_AT_ONCE + 1).map(enter).collect();
+    registry.check(10, 5);
+    assert!(registry.all().len() == clients.len() && !closing(&clients).contains(&false));
+}

@@ -17,6 +17,14 @@ fn the_limit_of_workers_holds_over_all_directories() {
 }
 
 #[test]
+fn the_limit_of_many_workers_is_exact() {
+    for limit in [0, 8, 9, 63] {
+        let workers = Workers::with_limit(limit);
+        assert_eq!((0..100).filter_map(|_| workers.enter()).count(), limit);
+    }
+}
+
+#[test]
 fn no_worker_follows_an_append_that_has_not_returned() {
     let workers = Workers::with_limit(8);
     let (hung, healthy) = (queue(&workers), queue(&workers));

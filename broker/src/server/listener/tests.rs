@@ -27,3 +27,20 @@ async fn no_more_clients_wait_to_be_accepted_than_are_set() {
         assert!(waiting.len() < 20, "all of them may wait");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 17)]
+async fn several_acceptors_serve_a_listener_and_end_with_it() {
+    let test = TestBroker::start(&[]).await;
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, u16::try_from(test.port()).unwrap()));
+    let request = |_| async move {
+        let mut client = TcpStream::connect(address).await.unwrap();
+        client.write_all(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff").await.unwrap();
+        client.read_u32().await.unwrap()
+    };
+    assert!(futures_util::future::join_all((0..40).map(request)).await.iter().all(|len| *len > 0));
+    let (running, _dir) = test.into_parts();
+    running.stop().await;
+    while TcpStream::connect(address).await.is_ok() {
+        tokio::task::yield_now().await;
+    }
+}
