@@ -4,11 +4,12 @@
 //! [`Peer`]. Every wait is bounded: by the call's deadline, the connect timeout, the number of requests in flight, and
 //! the request timeout, after which an unresponsive connection is closed.
 //!
-//! - `connection`: one connection and its task.
+//! - `connection`: one connection and its task. `large_buffer`: the memory of its large responses.
 //! - `authentication`: SASL authentication on that connection.
 
 pub(crate) mod authentication;
 pub(crate) mod connection;
+mod large_buffer;
 
 use std::future::Future;
 use std::io;

@@ -8,8 +8,8 @@
 //! The decisions of leaders and followers, and their roles, are in [`crate::partition`]; the leader's side of a fetch is
 //! `api/fetch.rs`.
 //!
-//! Followers fetch from leaders, with `num.replica.fetchers` fetchers for each leader and log directory. Pure state
-//! machines (`partition/leader.rs`, `partition/follower.rs`) make the decisions. A round touches only the partitions that
+//! Followers fetch from leaders, with `num.replica.fetchers` fetchers for each leader and log directory, and as many for
+//! the replicas that are catching up. Pure state machines (`partition/leader.rs`, `partition/follower.rs`) make the decisions. A round touches only the partitions that
 //! the response names or that have reported a change (`replication/replicas.rs`), and waits only for the syncs of its own
 //! directory. A partition that is being truncated, or that waits for a slow disk, leaves the fetch session
 //! until that is done.

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Notify, OwnedSemaphorePermit, RwLock, RwLockWriteGuard, Semaphore, mpsc, oneshot, watch};
 
+use super::large_buffer::{self, LargeBuffer};
 use super::{PeerConfig, PeerError};
 use crate::net::buffers;
 use crate::net::stream::Stream;
@@ -276,10 +277,17 @@ async fn read_answers(
     first_answer: &watch::Sender<bool>,
 ) -> PeerError {
     let mut input = BytesMut::new();
-    let mut frame_bytes = 0;
+    let (mut frame_bytes, mut large) = (0, LargeBuffer::default());
     loop {
-        let at_most = buffers::room_for_frame(&mut input, frame_bytes);
-        match read_some(flight, &mut from, &mut input, at_most, timeout).await {
+        large.reuse(&mut input, frame_bytes).into_iter().for_each(buffers::give);
+        let (at_most, size) = (buffers::room_for_frame(&mut input, frame_bytes), frame_bytes);
+        let read = read_some(flight, &mut from, &mut input, at_most, timeout);
+        let read = if large.is_kept() { tokio::time::timeout(large_buffer::IDLE, read).await } else { Ok(read.await) };
+        let Ok(read) = read else {
+            large = LargeBuffer::default();
+            continue;
+        };
+        match read {
             Err(why) => return why,
             Ok(0) => return flight.closed("the peer closed it"),
             Ok(_) => {}
@@ -297,7 +305,7 @@ async fn read_answers(
             }
         };
         if input.is_empty() {
-            buffers::give(std::mem::take(&mut input));
+            large.keep(std::mem::take(&mut input), size).into_iter().for_each(buffers::give);
         }
     }
 }

@@ -17,6 +17,23 @@ pub(super) fn dir_of(partition: &Partition) -> DirId {
     Arc::as_ptr(partition.log().flusher()).addr()
 }
 
+/// Why a partition needs another fetcher.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Move {
+    /// Its log is in another directory.
+    Directory,
+    /// It has begun or ended to catch up.
+    To(Traffic),
+}
+
+/// Replicas that are far behind have their own fetchers, so that their large responses delay no replica that producers wait for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) enum Traffic {
+    #[default]
+    InSync,
+    CatchUp,
+}
+
 #[derive(Default)]
 struct State {
     partitions: HashMap<Key, Followed>,
@@ -33,12 +50,21 @@ pub(super) struct Assigned {
     urgent: Notify,
     rechecks: Arc<Rechecks>,
     /// The fetcher's log directory, and where it reports the partitions that have left it.
-    home: Option<(DirId, mpsc::UnboundedSender<Key>)>,
+    home: Option<(DirId, mpsc::UnboundedSender<(Key, Move)>)>,
+    traffic: Traffic,
 }
 
 impl Assigned {
-    pub(super) fn for_dir(dir: DirId, report_move: mpsc::UnboundedSender<Key>) -> Assigned {
-        Assigned { home: Some((dir, report_move)), ..Assigned::default() }
+    pub(super) fn for_dir(dir: DirId, traffic: Traffic, report_move: mpsc::UnboundedSender<(Key, Move)>) -> Assigned {
+        Assigned { home: Some((dir, report_move)), traffic, ..Assigned::default() }
+    }
+
+    /// Reports the partition if this fetcher is for other traffic. It stays assigned until [`Assigned::take`].
+    pub(super) fn report_traffic(&self, key: Key, traffic: Traffic) {
+        if let Some((_, report_move)) = self.home.as_ref().filter(|_| traffic != self.traffic) {
+            // It fails only at shutdown.
+            let _ = report_move.send((key, Move::To(traffic)));
+        }
     }
 
     /// Reports the partition if its log has moved to another directory. It stays assigned until [`Assigned::take`].
@@ -47,7 +73,7 @@ impl Assigned {
             && *dir != dir_of(partition)
         {
             // It fails only at shutdown.
-            let _ = report_move.send(key);
+            let _ = report_move.send((key, Move::Directory));
         }
     }
 

@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use uuid::Uuid;
 
-use super::assigned::{Assigned, DirId, dir_of};
+use super::assigned::{Assigned, DirId, Traffic, dir_of};
 use super::log_starts::LogStarts;
 use super::progress::Progress;
 use super::replicas::{FIRST_PAUSE, Pause, Replica, Replicas};
@@ -47,6 +47,8 @@ const READ_WITHIN: Duration = Duration::from_millis(100);
 const DISK_PATIENCE: Duration = Duration::from_millis(250);
 /// The longest poll while a job runs, so that its partitions return to the session soon.
 const JOB_POLL: Duration = Duration::from_millis(5);
+/// A partition with this many bytes in a response may have been limited by its fetch size.
+const BULK_BYTES: usize = 512 << 10;
 /// The truncations that one fetcher runs at once.
 const TRUNCATIONS_MAX: usize = 4;
 
@@ -239,7 +241,7 @@ impl Fetcher {
             self.session.remove(&key);
             return None;
         };
-        let (followed, is_accepted) = (replica.followed.clone(), replica.is_accepted);
+        let (followed, is_accepted, is_bulk) = (replica.followed.clone(), replica.is_accepted, replica.is_bulk);
         let is_throttled = is_throttled(&self.broker, &key, replica);
         if !followed.turn.has_come() {
             self.defer(key);
@@ -254,7 +256,9 @@ impl Fetcher {
             }
         }
         let of_brokers = self.conditions.sizes.0;
-        let max_bytes = |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers));
+        let least = if is_bulk { self.bulk_fetch_bytes(&key) } else { 0 };
+        let max_bytes =
+            |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers)).max(least);
         match round::position(&followed, max_bytes) {
             Position::Synced(params) => {
                 let start = followed.partition.log().log_start_offset();
@@ -273,6 +277,15 @@ impl Fetcher {
             Position::Unavailable => self.back_off(key),
         }
         None
+    }
+
+    /// Producers wait for a busy replica in the ISR, so it may fill a response, and pays the round trip and the sync less often.
+    /// One that is catching up keeps to small fetches, which delay the others less.
+    fn bulk_fetch_bytes(&self, key: &Key) -> usize {
+        let (config, node) = (self.broker.config(), self.broker.node_id());
+        let may_grow =
+            config.replica_fetch_max_bytes.is_none() && self.broker.topics.image().is_in_sync(node, key.0, key.1);
+        if may_grow { config.replica_fetch_response_max_bytes.min(limits::PEER_ANSWER_BYTES / 2) } else { 0 }
     }
 
     /// Leaves a partition out of this round, and checks it again soon.
@@ -518,8 +531,14 @@ impl Fetcher {
                     self.throttle.spend(bytes);
                 }
                 (replica.pause, replica.caught_up) = (Pause::default(), lag == 0);
-                replica.is_accepted = true;
+                (replica.is_accepted, replica.is_bulk) = (true, bytes >= BULK_BYTES);
                 self.progress.note(&followed.partition, lag, now);
+                if lag == 0 {
+                    self.assigned.report_traffic(key, Traffic::InSync);
+                } else if bytes >= BULK_BYTES {
+                    // An in-sync replica has every record below the high watermark.
+                    self.assigned.report_traffic(key, Traffic::CatchUp);
+                }
             }
             // The next check adds it again, so the next request names it even at the same offset.
             RoundResult::Retry => self.session.remove(&key),

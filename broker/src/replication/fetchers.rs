@@ -2,7 +2,7 @@
 //!
 //! A round waits for the syncs of its partitions, so each log directory has its own fetchers.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::assigned::{Assigned, DirId, dir_of};
+use super::assigned::{Assigned, DirId, Move, Traffic, dir_of};
 use super::fetcher::Fetcher;
 use super::round::{Followed, Key, Told, Turn};
 use crate::broker::Broker;
@@ -19,7 +19,7 @@ use crate::partition::{Partition, RoleTask};
 use crate::spawn;
 
 /// A leader, a log directory of this broker, and one of the fetchers that copy from the first to the second.
-type Place = (i32, DirId, usize);
+type Place = (i32, DirId, usize, Traffic);
 
 struct Fetchers {
     broker: Arc<Broker>,
@@ -29,23 +29,34 @@ struct Fetchers {
     /// `num.replica.fetchers`, as it is in force here.
     count: usize,
     tasks: JoinSet<()>,
-    /// Fetchers report the partitions whose logs have moved to another directory.
-    report_move: mpsc::UnboundedSender<Key>,
-    moved: mpsc::UnboundedReceiver<Key>,
+    /// Fetchers report the partitions that belong to another one.
+    report_move: mpsc::UnboundedSender<(Key, Move)>,
+    moved: mpsc::UnboundedReceiver<(Key, Move)>,
+    /// The replicas that have caught up, and the monotonic time at which they return to their fetchers.
+    caught_up: HashSet<Key>,
+    return_at: Duration,
 }
 
 /// How often it is looked whether there shall be more fetchers, or fewer.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
+/// A move interrupts both fetchers, so the replicas that catch up within this time return together.
+const RETURN_DELAY: Duration = Duration::from_secs(1);
+
 /// Runs until its task is dropped, and all fetchers with it.
 pub(super) async fn run(broker: Arc<Broker>) {
     let mut fetchers = Fetchers::new(broker.clone());
     loop {
+        let until_return = fetchers.return_at.saturating_sub(broker.clock.monotonic());
         // A partition that keeps its leader has no new task when `num.replica.fetchers` is changed.
         let tasks = tokio::select! {
             tasks = broker.topics.view().role_tasks() => tasks,
-            Some(key) = fetchers.moved.recv() => {
-                fetchers.relocate(key);
+            Some((key, cause)) = fetchers.moved.recv() => {
+                fetchers.note_move(key, cause);
+                Vec::new()
+            }
+            () = tokio::time::sleep(until_return), if !fetchers.caught_up.is_empty() => {
+                fetchers.return_caught_up();
                 Vec::new()
             }
             _ = broker.pause(LOOK_EVERY) => Vec::new(),
@@ -63,6 +74,8 @@ impl Fetchers {
         Fetchers {
             report_move,
             moved,
+            caught_up: HashSet::new(),
+            return_at: Duration::ZERO,
             count: broker.config().num_replica_fetchers,
             broker,
             throttle: Arc::default(),
@@ -78,15 +91,32 @@ impl Fetchers {
             return;
         }
         let keys: Vec<Key> = self.places.keys().copied().collect();
-        keys.into_iter().for_each(|key| self.relocate(key));
+        keys.into_iter().for_each(|key| self.relocate(key, Move::Directory));
+    }
+
+    fn note_move(&mut self, key: Key, cause: Move) {
+        if cause != Move::To(Traffic::InSync) {
+            return self.relocate(key, cause);
+        }
+        if self.caught_up.is_empty() {
+            self.return_at = self.broker.clock.monotonic() + RETURN_DELAY;
+        }
+        self.caught_up.insert(key);
+    }
+
+    fn return_caught_up(&mut self) {
+        for key in std::mem::take(&mut self.caught_up) {
+            self.relocate(key, Move::To(Traffic::InSync));
+        }
     }
 
     /// Hands a partition to the fetcher that it belongs to now, within its leader epoch.
-    fn relocate(&mut self, key: Key) {
+    fn relocate(&mut self, key: Key, cause: Move) {
         let Some(&old) = self.places.get(&key) else { return };
         let Some(assigned) = self.by_place.get(&old) else { return };
         let Some(dir) = assigned.current_dir(&key) else { return };
-        let place = (old.0, dir, self.index_of(&key));
+        let traffic = if let Move::To(traffic) = cause { traffic } else { old.3 };
+        let place = (old.0, dir, self.index_of(&key), traffic);
         if place != old
             && let Some(followed) = assigned.take(&key)
         {
@@ -99,7 +129,7 @@ impl Fetchers {
     fn assign(&mut self, partition: Arc<Partition>, task: RoleTask) {
         let key = (partition.topic_id(), partition.index());
         let place = match task {
-            RoleTask::Follow { leader, .. } => Some((leader, dir_of(&partition), self.index_of(&key))),
+            RoleTask::Follow { leader, .. } => Some((leader, dir_of(&partition), self.index_of(&key), Traffic::InSync)),
             RoleTask::Lead | RoleTask::Wait => None,
         };
         if let Some(old) = self.places.remove(&key)
@@ -122,7 +152,7 @@ impl Fetchers {
 
     fn fetcher(&mut self, place: Place) -> &Arc<Assigned> {
         self.by_place.entry(place).or_insert_with(|| {
-            let assigned = Arc::new(Assigned::for_dir(place.1, self.report_move.clone()));
+            let assigned = Arc::new(Assigned::for_dir(place.1, place.3, self.report_move.clone()));
             let fetcher = Fetcher::new(self.broker.clone(), place.0, assigned.clone(), self.throttle.clone());
             self.tasks.spawn(spawn::boxed(fetcher.run()));
             assigned

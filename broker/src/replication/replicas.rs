@@ -40,6 +40,8 @@ pub(super) struct Replica {
     pub(super) has_slow_sync: bool,
     /// The leader has accepted a fetch since the partition was assigned.
     pub(super) is_accepted: bool,
+    /// Its last response was large.
+    pub(super) is_bulk: bool,
     pub(super) pause: Pause,
 }
 
@@ -77,7 +79,10 @@ impl Replicas {
             let caught_up = before.as_ref().is_some_and(|before| before.caught_up);
             let pause = before.filter(|before| before.followed.epoch == followed.epoch).map(|before| before.pause);
             let (followed, pause) = (Arc::new(followed), pause.unwrap_or_default());
-            self.all.insert(key, Replica { followed, caught_up, has_slow_sync: false, is_accepted: false, pause });
+            self.all.insert(
+                key,
+                Replica { followed, caught_up, has_slow_sync: false, is_accepted: false, is_bulk: false, pause },
+            );
         }
         self.stale.insert(key);
     }

@@ -8,6 +8,7 @@ use jackdaw_protocol::records::{BatchBuilder, Codec};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
+use super::super::assigned::Move;
 use super::super::round::{Told, Turn};
 use super::*;
 use crate::testing::{TestBroker, damage, on_full_disk};
@@ -377,4 +378,42 @@ async fn a_log_start_is_reported_once_it_is_durable_and_fetching_continues_meanw
     };
     tokio::time::timeout(Duration::from_secs(20), reported).await.unwrap();
     assert_eq!(own.partition.log().durable_log_start(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replica_that_is_far_behind_is_handed_to_another_fetcher_until_it_has_caught_up() {
+    let (broker, key, followed) = broker_with(&[]).await;
+    let moves_after = |traffic, bytes, lag| {
+        let (report_move, mut moves) = tokio::sync::mpsc::unbounded_channel();
+        let assigned = Arc::new(Assigned::for_dir(dir_of(&followed.partition), traffic, report_move));
+        let mut fetcher = Fetcher::new(broker.broker().clone(), 2, assigned, Arc::default());
+        fetcher.assigned.put(key, followed.clone());
+        fetcher.apply_changes();
+        let followed = fetcher.replicas.get(&key).unwrap().followed.clone();
+        fetcher.apply((key, followed, RoundResult::Fine { bytes, lag }), Duration::ZERO);
+        moves.try_recv().ok().map(|(_, cause)| cause)
+    };
+    assert_eq!(moves_after(Traffic::InSync, 1 << 20, 5), Some(Move::To(Traffic::CatchUp)));
+    assert_eq!(moves_after(Traffic::InSync, 100, 5), None);
+    assert_eq!(moves_after(Traffic::InSync, 1 << 20, 0), None);
+    assert_eq!(moves_after(Traffic::CatchUp, 100, 5), None);
+    assert_eq!(moves_after(Traffic::CatchUp, 100, 0), Some(Move::To(Traffic::InSync)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_busy_replica_in_the_isr_fetches_more_than_the_default() {
+    let cases = [
+        (&[][..], true, 10 << 20),
+        (&[], false, 1_048_588),
+        (&[("replica.fetch.max.bytes", "2000000")], true, 2_000_000),
+    ];
+    for (settings, is_in_sync, expected) in cases {
+        let (broker, key, followed) = broker_and_topic(settings, &[]).await;
+        let followed = if is_in_sync { followed } else { leave_in_sync(&broker, followed) };
+        let mut fetcher = fetcher_of(&broker, [(key, followed)]);
+        assert!(fetcher.prepare().await.partitions[0].1.max_bytes <= 2_000_000);
+        let followed = fetcher.replicas.get(&key).unwrap().followed.clone();
+        fetcher.apply((key, followed, RoundResult::Fine { bytes: 1 << 20, lag: 0 }), Duration::ZERO);
+        assert_eq!(fetcher.prepare().await.partitions[0].1.max_bytes, expected, "{settings:?} {is_in_sync}");
+    }
 }

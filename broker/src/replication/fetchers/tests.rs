@@ -44,7 +44,9 @@ async fn another_number_of_fetchers_holds_for_partitions_that_keep_their_leader_
 async fn a_partition_is_followed_by_its_next_fetcher_when_the_round_of_the_last_one_is_over() {
     let (_broker, mut fetchers) = of_sixteen_partitions().await;
     let dir = fetchers.places.values().next().unwrap().1;
-    let of = |fetchers: &Fetchers, index| fetchers.by_place.get(&(2, dir, index)).map_or_else(Vec::new, |at| at.all());
+    let of = |fetchers: &Fetchers, index| {
+        fetchers.by_place.get(&(2, dir, index, Traffic::InSync)).map_or_else(Vec::new, |at| at.all())
+    };
     let round = of(&fetchers, 0);
     // There, back, and there again, before the round ends.
     [2, 1, 2].into_iter().for_each(|count| fetchers.spread(count));
@@ -67,7 +69,7 @@ async fn each_log_directory_has_its_own_fetcher_also_after_a_replica_moves() {
     }
     let sizes = |fetchers: &Fetchers| {
         let size = |flusher: &Arc<Flusher>| {
-            fetchers.by_place.get(&(2, Arc::as_ptr(flusher).addr(), 0)).map(|fetcher| fetcher.len())
+            fetchers.by_place.get(&(2, Arc::as_ptr(flusher).addr(), 0, Traffic::InSync)).map(|fetcher| fetcher.len())
         };
         topics.dirs().iter().map(size).collect::<Vec<_>>()
     };
@@ -76,7 +78,21 @@ async fn each_log_directory_has_its_own_fetcher_also_after_a_replica_moves() {
     let (moved, to) = (topics.partitions_in(0).remove(0), &topics.dirs()[1]);
     topics.move_partition("t", moved.index(), absolute(to.dir().path()).to_str().unwrap()).unwrap();
     until("the move ends", || Arc::ptr_eq(&moved.flusher(), to)).await;
-    let key = tokio::time::timeout(Duration::from_secs(20), fetchers.moved.recv()).await.unwrap().unwrap();
-    fetchers.relocate(key);
+    let (key, cause) = tokio::time::timeout(Duration::from_secs(20), fetchers.moved.recv()).await.unwrap().unwrap();
+    fetchers.relocate(key, cause);
     assert_eq!(sizes(&fetchers), [Some(7), Some(9)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_leave_for_their_catch_up_at_once_and_return_together() {
+    let (_broker, mut fetchers) = of_sixteen_partitions().await;
+    let keys: Vec<Key> = fetchers.places.keys().copied().take(3).collect();
+    let catching_up = |fetchers: &Fetchers| -> usize {
+        fetchers.by_place.iter().filter(|(place, _)| place.3 == Traffic::CatchUp).map(|(_, it)| it.len()).sum()
+    };
+    keys.iter().for_each(|key| fetchers.note_move(*key, Move::To(Traffic::CatchUp)));
+    keys[..2].iter().for_each(|key| fetchers.note_move(*key, Move::To(Traffic::InSync)));
+    assert_eq!(catching_up(&fetchers), 3);
+    fetchers.return_caught_up();
+    assert_eq!(catching_up(&fetchers), 1);
 }

@@ -69,7 +69,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "The number of replica fetcher connections from each log directory of this broker to each other broker.",
+        "The number of replica fetcher connections from each log directory of this broker to each other broker. \
+         Replicas that are catching up have as many of their own.",
     ),
     row(
         "replica.fetch.backoff.ms",
@@ -89,7 +90,7 @@ pub(super) const DEFS: &[Def] = &[
         ReadOnly,
         "The maximum bytes that a follower fetches per partition. It must not be less than message.max.bytes or any \
          topic's max.message.bytes; changes that would break this rule are rejected. Best left unset: it then \
-         follows the largest of them.",
+         follows the largest of them, and a busy in-sync replica may fetch up to replica.fetch.response.max.bytes.",
     ),
     row(
         "replica.fetch.min.bytes",
