@@ -129,7 +129,7 @@ impl Cleaner {
     pub(crate) fn spawn_worker(self: &Arc<Self>) {
         if self.begin_worker() {
             let cleaner = self.clone();
-            spawn::blocking(move || {
+            spawn::background(move || {
                 let _end = WorkerEnd(&cleaner);
                 work(&cleaner);
             });

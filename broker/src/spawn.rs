@@ -3,7 +3,11 @@
 //! Tokio's task machinery is compiled several times for each type of future or closure that is spawned. Boxing the task costs
 //! one allocation, and leaves one copy for each type of result.
 
+use std::sync::LazyLock;
+
 use futures_util::future::BoxFuture;
+use jackdaw_storage::lower_thread_priority;
+use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
 /// Like [`tokio::spawn`].
@@ -15,6 +19,19 @@ pub(crate) fn task<T: Send + 'static>(future: impl Future<Output = T> + Send + '
 pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
     tokio::task::spawn_blocking(work)
+}
+
+/// Like [`blocking`], on a thread of a lower priority. `work` must not start a thread or a blocking task, which would inherit it.
+pub(crate) fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    // Only its blocking pool is used, which has no thread while it is idle.
+    static POOL: LazyLock<Option<Runtime>> = LazyLock::new(|| {
+        Builder::new_current_thread().thread_name("background").on_thread_start(lower_thread_priority).build().ok()
+    });
+    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
+    match &*POOL {
+        Some(pool) => pool.spawn_blocking(work),
+        None => tokio::task::spawn_blocking(work),
+    }
 }
 
 /// A future for the `spawn` method of a runtime or of a set of tasks.

@@ -412,6 +412,7 @@ impl Running {
         tasks.push(spawn::task(broker.transactions.clone().run_markers(broker.clone())));
         for flusher in broker.flushers() {
             let flusher = flusher.clone();
+            tasks.push(spawn::task(crate::tasks::writeback::run(flusher.dir().clone())));
             tasks.push(spawn::blocking(move || log_dirs::finish_recovery(&flusher)));
         }
         let (groups, transactions) = (broker.groups.clone(), broker.transactions.clone());

@@ -2,7 +2,7 @@
 //!
 //! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
 //!   expiration.
-//! - `discarded`: removes the records that logs have set aside.
+//! - `discarded`: removes the records that logs have set aside. `writeback`: syncs logs in the background.
 //! - `disk_round`: keeps a log directory that hangs from stopping these tasks for the others.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
 //! - `hot_keys`: reads the keys of sampled batches, for misuse detection.
@@ -24,3 +24,4 @@ pub(crate) mod producer_expiry;
 pub(crate) mod retention;
 pub(crate) mod sketches;
 pub(crate) mod state_change_log;
+pub(crate) mod writeback;

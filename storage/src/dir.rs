@@ -18,6 +18,7 @@ mod startup;
 mod strays;
 mod uploads;
 mod write_time;
+mod writeback;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -40,6 +41,7 @@ use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
 use crate::suspects::{MISSING_DISK, SUSPENDED_REPLICAS, Suspects, write_suspensions};
+use crate::write_time::WriteTime;
 
 use closed::{take_closed_index, write_closed_index};
 pub use corruption::{DAMAGE_REPORT, DamagedRange};
@@ -55,8 +57,6 @@ pub(crate) use shared::Shared;
 pub use startup::{LoadedLog, RecoveryProgress};
 use startup::{load_all, read_meta};
 pub use strays::StrayReach;
-pub(crate) use write_time::LAST_WRITE_TIME;
-use write_time::WriteTime;
 
 /// A log directory, locked against other brokers while it is open.
 ///
@@ -126,6 +126,7 @@ impl LogDir {
             found_damage: Default::default(),
             suspects,
             discarded: Default::default(),
+            writeback: Default::default(),
         });
         shared.discarded.load(&shared.disk)?;
         let interrupted = future::remove_unfinished(&shared)?;

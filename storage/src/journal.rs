@@ -21,7 +21,7 @@ mod scan;
 use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
@@ -114,6 +114,8 @@ pub(crate) struct Journal {
     state: Mutex<State>,
     /// Held while files are made, emptied or removed.
     tending: Mutex<()>,
+    /// The threads that wait for that lock.
+    waiting: AtomicUsize,
     untended: AtomicBool,
     pub(crate) load: Load,
 }
@@ -134,6 +136,7 @@ impl Journal {
             max_logs: (max_logs / 2).max(1),
             state: Mutex::new(state),
             tending: Mutex::new(()),
+            waiting: AtomicUsize::new(0),
             untended: AtomicBool::new(false),
             load: Load::default(),
         }
@@ -208,6 +211,12 @@ impl Journal {
         !std::mem::take(&mut state.is_used) && state.halves.iter().any(|half| !half.logs.is_empty())
     }
 
+    /// Whether a thread waits for the file that is being emptied, or the other file is nearly full.
+    pub(crate) fn is_emptying_awaited(&self) -> bool {
+        let has_space = |half: &Half| half.is_open() && half.position < half.len - half.len / 4;
+        self.waiting.load(Ordering::Relaxed) > 0 || !self.state.lock().halves.iter().any(has_space)
+    }
+
     /// Makes the files that are missing, and empties those that take no more frames.
     pub(crate) fn tend(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
         self.empty_where(disk, sync_logs, |half| !half.is_open())
@@ -239,7 +248,9 @@ impl Journal {
         if !self.state.lock().halves.iter().any(&is_meant) {
             return Ok(());
         }
+        self.waiting.fetch_add(1, Ordering::Relaxed);
         let _tending = self.tending.lock();
+        self.waiting.fetch_sub(1, Ordering::Relaxed);
         // The current one last: the other one is ready for its frames by then.
         let current = self.state.lock().current;
         [1 - current, current].into_iter().try_for_each(|at| {

@@ -20,7 +20,7 @@
 //!   are read. `walk`: reads batches with `pread`.
 //! - `segment_list`: pure. The segments that a log must have; `log/listed` writes it, and `recovery/lost` checks it.
 //! - `suspects`: the logs that may have lost records, kept across restarts. `dir/strays` takes stray partitions back.
-//!   `dir/write_time` lets the cluster detect a directory that was rolled back.
+//!   `write_time` lets the cluster detect a directory that was rolled back.
 //! - [`inspect`]: parses Jackdaw's and Kafka's files for tools. It changes nothing and opens nothing.
 //! - `disk`: the only interface to the file system, with the fail-stop latch, the budgets, delayed deletion and the handling
 //!   of a full disk. Tests replace the [`FileSystem`] trait below it to inject failures.
@@ -45,6 +45,8 @@
 //!   point moves. Up to 8 threads sync one log each. From 32 waiting logs on, one `syncfs` serves them all, if the
 //!   kernel reports its errors (`disk/kernel.rs`). These calls run one at a time, because Linux reports an error to
 //!   only one caller (`disk/syncfs.rs`).
+//! - **Writeback** (`storage/src/dir/writeback.rs`). Flushes logs one by one, seconds after their appends, and stores what a
+//!   scan of each active segment would find (`segment/recovery_snapshot.rs`).
 //! - **Discarding** (`storage/src/discard.rs`, `broker/src/tasks/discarded.rs`). Link whole segments and copy the tail
 //!   into a new directory, sync it, and name it; then the caller gets a permit to change the log. A whole log is
 //!   renamed. The task compares each entry with the metadata and the log start offset, and applies the limits.
@@ -160,6 +162,8 @@ mod swap;
 mod tiering;
 mod times;
 mod walk;
+mod write_time;
+mod writeback;
 
 pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
 #[doc(hidden)]
@@ -171,6 +175,8 @@ pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,
 };
+#[doc(hidden)]
+pub use disk::lower_thread_priority;
 pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};
 #[doc(hidden)]
 pub use disk::{MapFaults, check_records, copy_records, write_records};

@@ -37,6 +37,7 @@ mod types;
 mod undo;
 mod upload;
 mod verify;
+mod writeback;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
@@ -68,6 +69,7 @@ pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
 pub use types::{Append, Appended, Slice, TimestampOffset};
+pub(crate) use writeback::PendingSnapshots;
 
 /// The log of one partition. All methods may be called from any thread.
 pub struct Log {
@@ -177,6 +179,7 @@ pub(crate) struct Writer {
     /// The log's fence when the current append began: one value for all of its batches.
     fence: i32,
     scratch: append::Scratch,
+    appended: writeback::Appended,
 }
 
 impl Writer {
@@ -203,6 +206,7 @@ impl Writer {
             next_asked: false,
             fence: i32::MIN,
             scratch: append::Scratch::default(),
+            appended: writeback::Appended::default(),
         }
     }
 }

@@ -199,7 +199,7 @@ impl Loader<'_> {
         let mut doubtful = &bases[first_doubtful..];
         while let Some((&base, rest)) = doubtful.split_first() {
             let rest = &rest[self.in_the_way(base, rest, listing)?..];
-            let goes_on = self.scan(base, listing.logs[&base], rest.first().copied())?;
+            let goes_on = self.scan(base, listing, rest.first().copied())?;
             if !goes_on {
                 self.cut_segments(rest, listing)?;
                 break;

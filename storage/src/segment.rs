@@ -26,6 +26,7 @@ mod indexes;
 pub(crate) mod order;
 mod readers;
 mod rebuild;
+pub(crate) mod recovery_snapshot;
 pub(crate) mod scan;
 mod shorten;
 pub(crate) mod snapshots;

@@ -35,3 +35,4 @@ mod suspects;
 mod sync_errors;
 mod tiered;
 mod truncate;
+mod writeback;

@@ -100,6 +100,7 @@ impl Store {
             .worker_threads(threads)
             .max_blocking_threads(2 * CONCURRENT_REQUESTS)
             .thread_name("tiered")
+            .on_thread_start(jackdaw_storage::lower_thread_priority)
             .enable_all()
             .build()
             .map_err(|error| Error::Config(format!("cannot start the threads of tiered storage: {error}")))?;

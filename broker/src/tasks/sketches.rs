@@ -56,7 +56,7 @@ async fn build_queued(dir: &LogDir, stopping: &Arc<AtomicBool>) {
             }
         };
         // The panic hook has reported a panic; that log is queued again by its next roll.
-        let _ = spawn::blocking(work).await;
+        let _ = spawn::background(work).await;
     }
 }
 

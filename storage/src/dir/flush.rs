@@ -13,6 +13,33 @@ const SYNCS_AT_ONCE: usize = 8;
 /// From so many dirty logs on, syncing the file system is cheaper than syncing their files.
 pub(super) const SYNC_TOGETHER_MIN: usize = 16;
 
+/// Up to so many logs are flushed one by one if no request waits for them.
+const ONE_BY_ONE_MAX: usize = 512;
+
+/// Flushes logs one by one, until `is_awaited`. A sync of the file system would fill the disk's queue, and delay the syncs that
+/// producers wait for.
+pub(super) fn flush_in_background(
+    disk: &Disk,
+    mut logs: &[Arc<Log>],
+    is_awaited: impl Fn() -> bool,
+) -> Result<(), StorageError> {
+    while logs.len() <= ONE_BY_ONE_MAX
+        && !is_awaited()
+        && let Some(log) = logs.split_off_first()
+    {
+        unless_gone(log.flush())?;
+    }
+    flush_many(disk, logs).into_iter().try_for_each(|(_, result)| unless_gone(result))
+}
+
+/// A deleted log needs no flush, and a moved one was flushed in its new directory.
+pub(super) fn unless_gone(flushed: Result<i64, StorageError>) -> Result<(), StorageError> {
+    match flushed {
+        Ok(_) | Err(StorageError::Deleted { .. } | StorageError::Moved { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
 pub(super) fn flush_many(disk: &Disk, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
     if logs.len() <= SYNC_TOGETHER_MIN {
         return logs.iter().map(|log| log.flush()).enumerate().collect();

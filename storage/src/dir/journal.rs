@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::LogDir;
-use super::flush::flush_many;
+use super::flush::{flush_in_background, flush_many, unless_gone};
 use super::shared::Shared;
 use crate::error::StorageError;
 use crate::journal::{Frame, Key, is_worth_journaling};
@@ -78,7 +78,7 @@ impl LogDir {
     /// Makes the journal's files, and empties one that is full by a flush of its logs. Blocks for the disk, and holds up
     /// neither appends nor the other file. If it is never called, every log is synced by itself.
     pub fn tend_journal(&self) -> Result<(), StorageError> {
-        self.shared.journal.tend(&self.shared.disk, &|keys| self.shared.flush_named(keys))
+        self.shared.journal.tend(&self.shared.disk, &|keys| self.shared.flush_named_in_background(keys))
     }
 
     /// Whether the journal holds something, and has taken nothing since the last call.
@@ -89,21 +89,22 @@ impl LogDir {
     /// Flushes the logs that the journal holds something of: their recovery points move, and their files may be closed. To be
     /// called now and then.
     pub fn empty_journal(&self) -> Result<(), StorageError> {
-        self.shared.journal.empty(&self.shared.disk, &|keys| self.shared.flush_named(keys))
+        self.shared.journal.empty(&self.shared.disk, &|keys| self.shared.flush_named_in_background(keys))
     }
 }
 
 impl Shared {
-    /// Flushes the logs of these names. Of one that was deleted nothing is owed, and one that was moved has all it promised in
-    /// its new place.
+    /// Flushes the logs of these names that still exist.
     pub(super) fn flush_named(&self, keys: &[Key]) -> Result<(), StorageError> {
-        let logs: Vec<_> = {
-            let all = self.logs.lock();
-            keys.iter().filter_map(|key| all.get(key).cloned()).collect()
-        };
-        flush_many(&self.disk, &logs).into_iter().try_for_each(|(_, result)| match result {
-            Ok(_) | Err(StorageError::Deleted { .. } | StorageError::Moved { .. }) => Ok(()),
-            Err(error) => Err(error),
-        })
+        flush_many(&self.disk, &self.named(keys)).into_iter().try_for_each(|(_, result)| unless_gone(result))
+    }
+
+    fn flush_named_in_background(&self, keys: &[Key]) -> Result<(), StorageError> {
+        flush_in_background(&self.disk, &self.named(keys), || self.journal.is_emptying_awaited())
+    }
+
+    pub(super) fn named<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> Vec<Arc<Log>> {
+        let all = self.logs.lock();
+        keys.into_iter().filter_map(|key| all.get(key).cloned()).collect()
     }
 }

@@ -27,6 +27,7 @@ use crate::names::{NAME_MAX, set_aside_name};
 use crate::producers::Producers;
 use crate::segment::{End, Segment};
 use crate::suspects::Suspects;
+use crate::writeback::Writeback;
 
 /// By topic and partition.
 pub(super) type Logs = BTreeMap<(Arc<str>, i32), Arc<Log>>;
@@ -49,6 +50,7 @@ pub(crate) struct Shared {
     pub(super) found_damage: FoundDamage,
     pub(super) suspects: Suspects,
     pub(super) discarded: Store,
+    pub(super) writeback: Writeback,
 }
 
 impl Shared {
@@ -293,6 +295,10 @@ impl Directory for Shared {
 
     fn queue_for_upload(&self, log: &Log) {
         self.to_upload.lock().insert((Arc::clone(log.topic_arc()), log.partition()));
+    }
+
+    fn queue_for_writeback(&self, log: &Log, bytes: u32) {
+        self.writeback.add(log.key(), bytes, self.disk.period.load(Ordering::Relaxed));
     }
 
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError) {

@@ -7,16 +7,23 @@ use std::os::fd::AsFd;
 
 use rustix::io::Errno;
 
+use super::kept_file::KeptFile;
 use super::map::list::{self, MappedFile, is_unreadable};
 
-/// The mapped file that `bytes` lie in, opened for this once, and where in it they begin. `None` if they are of no map, or if the
-/// file has lost its name.
-fn file_of(bytes: &[u8]) -> Option<(File, MappedFile, u64)> {
-    let (mapped, position) = list::file_of(bytes)?;
+/// The open file of a map. It stays open with the map if descriptors allow, and is otherwise put into `once`. `None` if the file has
+/// lost its name.
+fn open<'a>(mapped: &'a MappedFile, once: &'a mut Option<File>) -> Option<&'a File> {
+    if let Some(kept) = mapped.descriptor.get() {
+        return Some(kept.file());
+    }
     // No disk is waited for: the map keeps what the kernel knows of the name.
     let file = File::open(&mapped.path).ok()?;
     // After a compaction, another file has the name.
-    (list::inode_of(&file).ok()? == mapped.inode).then_some((file, mapped, position))
+    list::inode_of(&file).ok().filter(|inode| *inode == mapped.inode)?;
+    Some(match KeptFile::new(file) {
+        Ok(kept) => mapped.descriptor.get_or_init(|| kept).file(),
+        Err(file) => once.insert(file),
+    })
 }
 
 /// Sends records that [`Log::read`](crate::Log::read) gave from their file to a socket, until all are sent or it takes no more.
@@ -31,9 +38,10 @@ fn file_of(bytes: &[u8]) -> Option<(File, MappedFile, u64)> {
 /// a read error take the log directory offline.
 pub fn send_from_file(records: &[u8], to: impl AsFd, sent: &mut usize) -> io::Result<()> {
     *sent = 0;
-    let Some((file, mapped, mut position)) = file_of(records) else { return Err(io::ErrorKind::Unsupported.into()) };
+    let ((mapped, mut position), mut once) = (list::file_of(records).ok_or(io::ErrorKind::Unsupported)?, None);
+    let file = open(&mapped, &mut once).ok_or(io::ErrorKind::Unsupported)?;
     while *sent < records.len() {
-        match mapped.while_reading(|| rustix::fs::sendfile(&to, &file, Some(&mut position), records.len() - *sent)) {
+        match mapped.while_reading(|| rustix::fs::sendfile(&to, file, Some(&mut position), records.len() - *sent)) {
             Ok(0) => return Err(unreadable(&mapped, io::ErrorKind::UnexpectedEof.into())),
             Ok(taken) => *sent += taken,
             Err(Errno::INTR) => {}

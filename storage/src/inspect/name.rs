@@ -11,8 +11,10 @@ use crate::local_start::LOCAL_START;
 use crate::log_start::LOG_START_FILE;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
+use crate::segment::recovery_snapshot::RECOVERY_SNAPSHOT;
 use crate::segment_list::{HAS_SEGMENT_LISTS, is_segment_list_file};
 use crate::suspects::{MISSING_DISK, SUSPECT_LOGS, SUSPENDED_REPLICAS};
+use crate::write_time::LAST_WRITE_TIME;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
 const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
@@ -107,7 +109,9 @@ impl FileKind {
             CLEAN_SHUTDOWN => return FileKind::CleanShutdown,
             LOCAL_START => return FileKind::LocalStart,
             CLOSED_INDEX | KNOWN_TIMES => return FileKind::ClosedIndex,
-            _ if is_segment_list_file(name) || name == LOG_START_FILE => return FileKind::Unknown, // no leftover, despite its suffix
+            _ if is_segment_list_file(name) || [LOG_START_FILE, RECOVERY_SNAPSHOT].contains(&name) => {
+                return FileKind::Unknown;
+            } // no leftover, despite its suffix
             UNFINISHED_IMPORT => return FileKind::UnfinishedImport,
             DAMAGE_REPORT | QUARANTINED | SUSPECT_LOGS => return FileKind::DamageReport,
             "quorum-state" => return FileKind::QuorumState,
@@ -171,12 +175,11 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
     match name {
         _ if is_segment_list_file(name) => Some("lets startup detect a lost segment"),
         HAS_SEGMENT_LISTS => Some("lets startup detect a lost segment"),
+        RECOVERY_SNAPSHOT => Some("shortens the recovery after a crash"),
         LOG_START_FILE => Some("keeps deleted records unreadable after a crash"),
         MISSING_DISK => Some("records that empty logs may replace those of a missing disk"),
         SUSPENDED_REPLICAS => Some("lists the replicas that wait after a crash for another one"),
-        PREVIOUS_EPOCH | crate::dir::LAST_WRITE_TIME => {
-            Some("lets the controller detect an old copy of this directory")
-        }
+        PREVIOUS_EPOCH | LAST_WRITE_TIME => Some("lets the controller detect an old copy of this directory"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }
 }

@@ -317,7 +317,7 @@ impl Log {
             // A leader's batch may be larger than a segment is here.
             active.set_capacity(config.segment_bytes.max(writer.end.size));
         }
-        let file = active.data_file()?;
+        let (file, bytes) = (active.data_file()?, writer.end.size - position as u32);
         active.pin_file(true);
         if u64::from(writer.end.size) > writer.reserved {
             self.reserve(writer, config, &file, position);
@@ -348,6 +348,7 @@ impl Log {
         self.recent.note_append(self.end.load(Ordering::Relaxed), self.disk.period.load(Ordering::Relaxed));
         self.end.store(writer.end.offset, Ordering::Release);
         self.ask_for_next(writer, config);
+        self.count_for_writeback(writer, bytes);
         writer.scratch.clear();
         Ok(())
     }

@@ -16,6 +16,8 @@ pub(crate) trait Directory: Send + Sync {
     fn queue_for_compaction(&self, log: &Log);
     /// A tiered log may have records to upload, now or later.
     fn queue_for_upload(&self, log: &Log);
+    /// So many more bytes were appended.
+    fn queue_for_writeback(&self, log: &Log, bytes: u32);
     /// A read met damage at `offset`.
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError);
     /// Below it, the log has been compacted; `None` if it never was.

@@ -15,6 +15,7 @@ use crate::error::{OpenError, StorageError};
 use crate::local_start::LOCAL_START;
 use crate::log_start::{LOG_START_FILE, decode_log_start};
 use crate::names::{ABORT_FLAG, base_of, file_name};
+use crate::segment::recovery_snapshot::RECOVERY_SNAPSHOT;
 use crate::segment_list::{ListedSegment, SEGMENT_LIST, decode_segment_list, start_marker_base};
 use crate::swap::{CLEANED, SWAP, settle};
 
@@ -36,6 +37,7 @@ pub(super) struct Listing {
     /// The last start found it damaged.
     pub(super) was_quarantined: bool,
     pub(super) has_local_start: bool,
+    pub(super) has_recovery_snapshot: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -74,6 +76,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
             listing.expected = decode_segment_list(&bytes).unwrap_or_default();
         } else if name == LOG_START_FILE {
             listing.log_start = disk.read_file(&path.join(name))?.and_then(|bytes| decode_log_start(&bytes));
+        } else if name == RECOVERY_SNAPSHOT {
+            listing.has_recovery_snapshot = true;
         } else if let Some(base) = start_marker_base(name) {
             if Some(base) != listing.marked_base {
                 disk.remove_file(&path.join(name))?; // restored with the files of a backup

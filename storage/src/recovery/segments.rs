@@ -14,7 +14,8 @@ use crate::index::{OffsetIndex, TimeIndex, txns_between};
 use crate::log::{Hole, SealedFiles};
 use crate::names::file_name;
 use crate::producers::encode_snapshot;
-use crate::segment::scan::{Replay, Scan, resume, scan};
+use crate::segment::recovery_snapshot::{RECOVERY_SNAPSHOT, Restored, restore};
+use crate::segment::scan::{Replay, Scan, go_on, resume, scan};
 use crate::segment::snapshots::load_producers;
 use crate::segment::{End, Segment};
 use crate::segment_list::SEGMENT_LIST;
@@ -100,9 +101,20 @@ impl Loader<'_> {
         Ok(true)
     }
 
-    /// Walks a segment from its start and rebuilds everything that follows from it. `false` if the log ends in it
-    /// though there are more.
-    pub(super) fn scan(&mut self, base: i64, file_len: u64, next_base: Option<i64>) -> Result<bool, OpenError> {
+    /// The recovery snapshot, if it is of this segment and covers only records that were synced and committed.
+    fn restore_snapshot(&self, file: &DataFile, base: i64, size: u32) -> Result<Option<Restored>, OpenError> {
+        let request = &self.request;
+        if request.clean || self.was_quarantined || self.damage.is_some() || !self.epochs_known {
+            return Ok(None);
+        }
+        let bytes = request.disk.read_file(&request.path.join(RECOVERY_SNAPSHOT))?.unwrap_or_default();
+        Ok(restore(&bytes, file, base, End { offset: self.checked_from.min(request.high_watermark), size })?)
+    }
+
+    /// Walks a segment from its start or its recovery snapshot, and rebuilds everything that follows from it. `false` if the log
+    /// ends in it though there are more.
+    pub(super) fn scan(&mut self, base: i64, listing: &Listing, next_base: Option<i64>) -> Result<bool, OpenError> {
+        let file_len = listing.logs[&base];
         let probe = self.segment_at(base, End { offset: base, size: 0 });
         let file = self.request.disk.open_data(&probe.path("log"), false)?;
         // Bytes beyond 4 GiB cannot be ours: they are cut, or reported, like any other tail.
@@ -110,11 +122,21 @@ impl Loader<'_> {
         let interval = u64::from(self.request.config.index_interval_bytes);
         let mut replay = std::mem::take(&mut self.replay);
         let watch = self.request.watch;
-        let mut scan = scan(&file, base, walked, self.checked_from, interval, |step| {
+        let restored = if listing.has_recovery_snapshot { self.restore_snapshot(&file, base, walked)? } else { None };
+        let (mut scan, has_complete_times) = match restored {
+            Some(Restored { scan, has_complete_times, aborted, producers }) => {
+                (replay.aborted, replay.producers) = (aborted, producers);
+                (scan, has_complete_times)
+            }
+            None => (Scan::empty(base), true),
+        };
+        let skipped = u64::from(scan.end.size);
+        watch.add(skipped);
+        go_on(&mut scan, &file, base, (skipped, walked), self.checked_from, interval, |step| {
             replay.apply(&step);
             watch.add(step.header.size_in_bytes() as u64);
         })?;
-        self.checked_bytes += file_len;
+        self.checked_bytes += file_len - skipped;
         if scan.bad.is_none() && u64::from(scan.end.size) < file_len {
             scan.bad = Some((u64::from(scan.end.size), "the file exceeds the maximum segment size".to_owned()));
         }
@@ -130,7 +152,7 @@ impl Loader<'_> {
         let capacity = self.request.config.segment_bytes;
         let end = End { offset: next_base.filter(|_| goes_on).unwrap_or(scan.end.offset), ..scan.end };
         let segment = Segment::active(disk, path, base, capacity, end, (scan.index, scan.times, txns));
-        if self.damage.is_none() {
+        if self.damage.is_none() && has_complete_times {
             segment.set_knows_times();
         }
         self.since_index = scan.since_index;

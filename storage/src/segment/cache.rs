@@ -28,6 +28,9 @@ pub(super) struct Usage {
     bytes: AtomicUsize,
     /// The index file was found in the page cache.
     is_index_cached: AtomicBool,
+    /// The end of the last range that was found there, and the period of that probe. A reader that continues needs only one probe.
+    probed_end: AtomicU32,
+    probed_period: AtomicU32,
 }
 
 impl Usage {
@@ -37,6 +40,8 @@ impl Usage {
             to: AtomicU32::new(0),
             bytes: AtomicUsize::new(0),
             is_index_cached: AtomicBool::new(false),
+            probed_end: AtomicU32::new(0),
+            probed_period: AtomicU32::new(0),
         }
     }
 }
@@ -83,7 +88,17 @@ impl Segment {
             }
             mapped.usage.is_index_cached.store(true, Ordering::Relaxed);
         }
-        !seems_cached(&mapped.map, self.range_of_read(&mapped, offset, max_bytes))
+        let (range, usage) = (self.range_of_read(&mapped, offset, max_bytes), &mapped.usage);
+        let period = self.disk.period.load(Ordering::Relaxed);
+        let probed_end = usage.probed_end.load(Ordering::Relaxed) as usize;
+        // Eviction takes the start of a range first, and the last probe has just found that.
+        let continues =
+            usage.probed_period.load(Ordering::Relaxed) == period && (range.start + 1..range.end).contains(&probed_end);
+        let is_cached =
+            if continues { mapped.map.is_cached(range.end - 1) } else { seems_cached(&mapped.map, range.clone()) };
+        usage.probed_end.store(if is_cached { range.end as u32 } else { 0 }, Ordering::Relaxed);
+        usage.probed_period.store(period, Ordering::Relaxed);
+        !is_cached
     }
 
     /// Reads in all pages that [`Segment::is_cold`] checks. Blocks for the disk. A read error takes the directory offline.

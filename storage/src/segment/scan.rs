@@ -25,6 +25,11 @@ pub(crate) struct Scan {
 }
 
 impl Scan {
+    pub(crate) fn empty(base: i64) -> Scan {
+        let (index, times) = Default::default();
+        Scan { index, times, end: End { offset: base, size: 0 }, since_index: 0, bad: None, after_gap: None }
+    }
+
     /// The bytes behind the last batch show that its offsets have changed: if there is a gap before it, it is no part of
     /// the log.
     pub(crate) fn doubt_last(&mut self, reason: &str) -> bool {
@@ -73,14 +78,7 @@ pub(crate) fn scan(
     interval: u64,
     take: impl FnMut(Step<'_>),
 ) -> Result<Scan, StorageError> {
-    let mut scan = Scan {
-        index: OffsetIndex::default(),
-        times: TimeIndex::default(),
-        end: End { offset: base, size: 0 },
-        since_index: 0,
-        bad: None,
-        after_gap: None,
-    };
+    let mut scan = Scan::empty(base);
     go_on(&mut scan, file, base, (0, size), checked_from, interval, take)?;
     Ok(scan)
 }
@@ -110,7 +108,8 @@ pub(crate) fn resume(
     Ok(resumed_at)
 }
 
-fn go_on(
+/// Continues a scan at `position`.
+pub(crate) fn go_on(
     scan: &mut Scan,
     file: &DataFile,
     base: i64,

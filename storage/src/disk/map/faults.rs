@@ -108,7 +108,7 @@ fn has_failed_maps() -> bool {
 #[cold]
 fn check_map_of(records: &[u8]) -> Result<(), StorageError> {
     match file_of(records) {
-        Some((file, _)) if file.has_failed && !records.is_empty() => Err(file.report_fault()),
+        Some((file, _)) if file.has_failed() && !records.is_empty() => Err(file.report_fault()),
         _ => Ok(()),
     }
 }

@@ -6,20 +6,21 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError, Weak};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, TryLockError, Weak};
 use std::time::Duration;
 
 use rustix::io::Errno;
 
 use crate::disk::in_flight::InFlight;
+use crate::disk::kept_file::KeptFile;
 use crate::error::StorageError;
 
-type Maps = BTreeMap<usize, MappedFile>;
+type Maps = BTreeMap<usize, Arc<MappedFile>>;
 
 /// By first address. The SIGBUS handler takes this lock: its holders never read a map, and unlike `parking_lot`'s, it is only
-/// an atomic and a futex.
-static MAPS: Mutex<Maps> = Mutex::new(BTreeMap::new());
+/// an atomic and a futex. Only mapping and unmapping take it exclusively.
+static MAPS: RwLock<Maps> = RwLock::new(BTreeMap::new());
 /// The number of maps that have ever failed. It rises before a map's pages become zeros.
 pub(super) static FAILURES: AtomicUsize = AtomicUsize::new(0);
 /// The number of failed maps that still exist. It rises at the same time.
@@ -46,16 +47,21 @@ pub(crate) fn is_unreadable(error: &io::Error) -> bool {
     Errno::from_io_error(error).is_some_and(|errno| errors.contains(&errno))
 }
 
-#[derive(Clone)]
 pub(crate) struct MappedFile {
     len: usize,
     pub(crate) path: Arc<Path>,
     pub(crate) inode: (u64, u64),
     disk: Weak<dyn Directory>,
-    pub(super) has_failed: bool,
+    has_failed: AtomicBool,
+    /// For `sendfile`, from its first use until the file is unmapped.
+    pub(crate) descriptor: OnceLock<KeptFile>,
 }
 
 impl MappedFile {
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::SeqCst)
+    }
+
     /// Counts `read` as an operation of the file's disk while it runs.
     pub(crate) fn while_reading<T>(&self, read: impl FnOnce() -> T) -> T {
         let disk = self.disk.upgrade();
@@ -85,7 +91,9 @@ impl Listed {
     pub(super) fn new(map: &[u8], file: &File, path: &Arc<Path>, disk: Weak<dyn Directory>) -> io::Result<Listed> {
         let (path, inode) = (Arc::clone(path), inode_of(file)?);
         let start = map.as_ptr().addr();
-        maps().insert(start, MappedFile { len: map.len(), path, inode, disk, has_failed: false });
+        let (has_failed, descriptor) = Default::default();
+        let file = Arc::new(MappedFile { len: map.len(), path, inode, disk, has_failed, descriptor });
+        maps_mut().insert(start, file);
         Ok(Listed(start))
     }
 }
@@ -94,18 +102,24 @@ impl Drop for Listed {
     fn drop(&mut self) {
         // A thread that read zeros from this map may check its directory only after this.
         report_failures();
-        if maps().remove(&self.0).is_some_and(|file| file.has_failed) {
+        // Its descriptor is closed without the lock.
+        let removed = maps_mut().remove(&self.0);
+        if removed.is_some_and(|file| file.has_failed()) {
             FAILED_MAPS.fetch_sub(1, Ordering::SeqCst);
         }
     }
 }
 
-fn maps() -> MutexGuard<'static, Maps> {
-    MAPS.lock().unwrap_or_else(PoisonError::into_inner)
+fn maps() -> RwLockReadGuard<'static, Maps> {
+    MAPS.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn containing(maps: &mut Maps, address: usize) -> Option<(usize, &mut MappedFile)> {
-    let (start, file) = maps.range_mut(..=address).next_back()?;
+fn maps_mut() -> RwLockWriteGuard<'static, Maps> {
+    MAPS.write().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn containing(maps: &Maps, address: usize) -> Option<(usize, &Arc<MappedFile>)> {
+    let (start, file) = maps.range(..=address).next_back()?;
     (address - start < file.len).then_some((*start, file))
 }
 
@@ -115,15 +129,16 @@ pub(crate) fn inode_of(file: &File) -> io::Result<(u64, u64)> {
 }
 
 /// The file that `bytes` are mapped from, and their position in it; `None` if they belong to no map.
-pub(crate) fn file_of(bytes: &[u8]) -> Option<(MappedFile, u64)> {
+pub(crate) fn file_of(bytes: &[u8]) -> Option<(Arc<MappedFile>, u64)> {
     let address = bytes.as_ptr().addr();
-    containing(&mut maps(), address).map(|(start, file)| (file.clone(), (address - start) as u64))
+    containing(&maps(), address).map(|(start, file)| (file.clone(), (address - start) as u64))
 }
 
 /// Marks the map that contains `address` as failed, and returns its addresses. Safe in a signal handler: it neither allocates
 /// nor blocks for ever.
 pub(super) fn mark_failed(address: usize) -> Option<Range<usize>> {
-    let mut maps = (0..LOCK_ATTEMPTS).find_map(|_| match MAPS.try_lock() {
+    // Exclusively, so that a thread that finds the counters raised also finds the map marked.
+    let maps = (0..LOCK_ATTEMPTS).find_map(|_| match MAPS.try_write() {
         Ok(maps) => Some(maps),
         Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
         Err(TryLockError::WouldBlock) => {
@@ -131,10 +146,11 @@ pub(super) fn mark_failed(address: usize) -> Option<Range<usize>> {
             None
         }
     })?;
-    let (start, file) = containing(&mut maps, address)?;
-    if !std::mem::replace(&mut file.has_failed, true) {
+    let (start, file) = containing(&maps, address)?;
+    if !file.has_failed() {
         FAILED_MAPS.fetch_add(1, Ordering::SeqCst);
         FAILURES.fetch_add(1, Ordering::SeqCst);
+        file.has_failed.store(true, Ordering::SeqCst);
     }
     Some(start..start + file.len)
 }
@@ -150,7 +166,7 @@ pub(super) fn report_failures() {
 
 #[cold]
 fn report_up_to(failures: usize) {
-    let failed: Vec<MappedFile> = maps().values().filter(|file| file.has_failed).cloned().collect();
+    let failed: Vec<_> = maps().values().filter(|file| file.has_failed()).cloned().collect();
     for file in failed {
         file.report_fault();
     }

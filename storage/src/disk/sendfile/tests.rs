@@ -58,6 +58,14 @@ fn what_no_file_has_any_more_is_left_to_the_caller() {
 }
 
 #[test]
+fn file_is_opened_once_for_its_map() {
+    let (file, map) = mapped();
+    send(&map).1.unwrap();
+    std::fs::remove_file(file.path()).unwrap();
+    assert!(send(&map).0 == map);
+}
+
+#[test]
 fn where_the_kernel_cannot_send_a_file_that_is_left_to_the_caller() {
     let (_file, map) = mapped();
     let to = NamedTempFile::new().unwrap();

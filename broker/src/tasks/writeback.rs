@@ -1,0 +1,28 @@
+//! Drives the writeback of one log directory. It sleeps while nothing is written.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_storage::LogDir;
+use tokio::sync::Notify;
+
+use crate::spawn;
+
+/// The time between two rounds while logs wait for their age or for a checkpoint.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs until its task is dropped.
+pub(crate) async fn run(dir: Arc<LogDir>) {
+    let due = Arc::new(Notify::new());
+    let waker = due.clone();
+    dir.on_writeback_due(move || waker.notify_one());
+    while dir.is_online() {
+        let on_thread = dir.clone();
+        // A full or failed directory reports itself, and a panic is reported by the panic hook.
+        if matches!(spawn::blocking(move || on_thread.write_back()).await, Ok(Ok(false))) {
+            due.notified().await;
+        } else {
+            let _ = tokio::time::timeout(INTERVAL, due.notified()).await;
+        }
+    }
+}
