@@ -63,7 +63,9 @@ BROKER = [
 ]
 STORAGE = [
     *rows("recovery after `kill -9`", "recovery", ("s/GiB, cold cache", "cold_s_per_gib")),
-    *rows("restart after `kill -9`, 3 GiB unsynced", "restart", ("s/GiB, warm cache", "s_per_gib")),
+    *rows(
+        "restart after `kill -9`, 3 GiB written", "restart", ("s, warm cache", "warm_s"), ("s, cold cache", "cold_s")
+    ),
     *rows("produce 16 KiB batches, fsync", "synced rate", MIB, ("share of the rate of `dd`", "share_of_dd")),
     *rows("read 4 GiB from disk", "cold reader", ("s", "read_s"), ("concurrent produce, p50 µs", "beside_p50_us")),
     *rows("compact 1 GiB", "compaction, none", ("CPU s", "cpu_s"), MIB),

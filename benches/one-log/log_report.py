@@ -12,8 +12,8 @@ CLEANED = {
 UNITS = {
     "warm_s_per_gib": "s per GiB after kill -9, warm",
     "cold_s_per_gib": "s per GiB after kill -9, cold",
-    "s_per_gib": "s per GiB after kill -9",
-    "dirty_mib": "MiB dirty at the kill",
+    "warm_s": "s after kill -9, warm",
+    "cold_s": "s after kill -9, cold",
     "share_of_dd": "share of the rate of dd",
     "clean_s": "s after a clean shutdown",
     "read_s": "s to read 4 GiB",
@@ -27,7 +27,7 @@ UNITS = {
 AIMS = [
     ("recovery", "cold_s_per_gib", "jackdaw", None, "most", 1.5, "≤ 1.5 s per GiB, cold"),
     ("recovery", "warm_s_per_gib", "jackdaw", None, "most", 0.3, "≤ 0.3 s per GiB, warm"),
-    ("restart", "s_per_gib", "jackdaw", None, "most", 0.3, "≤ 0.3 s per GiB with 3 GiB unsynced"),
+    ("restart", "warm_s", "jackdaw", None, "most", 1, "≤ 1 s after 3 GiB at 100 MB/s"),
     ("synced rate", "share_of_dd", "jackdaw", None, "least", 0.8, "≥ 0.8 of the disk's synced write rate"),
     ("upkeep", "p99.9_us", "rolls, deletes, compaction", "idle log", "most", 2, "p99.9 ≤ 2 × that of an idle log"),
     ("cold reader", "beside_p99_us", "jackdaw", "alone_p99_us", "most", 1.5, "p99 during a cold read ≤ 1.5 × p99 without it"),

@@ -157,7 +157,7 @@ async fn snapshot_is_read_once_for_all_pieces_of_a_download() {
             break observer;
         }
     };
-    std::fs::remove_file(directory.path().join("quorum.snapshot")).unwrap();
+    std::fs::remove_file(directory.path().join("quorum/quorum.snapshot")).unwrap();
     while pull(&quorum, &observer, 100).await.unwrap() {}
     assert_eq!(observer.read(|words| words.0.len()), 60);
     quorum.shutdown().await;
