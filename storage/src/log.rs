@@ -37,7 +37,7 @@ mod types;
 mod undo;
 mod upload;
 mod verify;
-mod writeback;
+pub(crate) mod writeback;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
@@ -69,7 +69,6 @@ pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
 pub use types::{Append, Appended, Slice, TimestampOffset};
-pub(crate) use writeback::PendingSnapshots;
 
 /// The log of one partition. All methods may be called from any thread.
 pub struct Log {
@@ -179,7 +178,9 @@ pub(crate) struct Writer {
     /// The log's fence when the current append began: one value for all of its batches.
     fence: i32,
     scratch: append::Scratch,
-    appended: writeback::Appended,
+    /// The appended bytes that the writeback does not know of, and those since the last recovery snapshot.
+    unreported_bytes: u32,
+    bytes_since_snapshot: u32,
 }
 
 impl Writer {
@@ -206,7 +207,8 @@ impl Writer {
             next_asked: false,
             fence: i32::MIN,
             scratch: append::Scratch::default(),
-            appended: writeback::Appended::default(),
+            unreported_bytes: 0,
+            bytes_since_snapshot: 0,
         }
     }
 }

@@ -8,7 +8,8 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use crate::journal::Key;
-use crate::log::{Log, PendingSnapshots};
+use crate::log::Log;
+use crate::log::writeback::PendingSnapshots;
 use backlog::Backlog;
 
 #[derive(Default)]

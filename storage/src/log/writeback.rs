@@ -17,13 +17,6 @@ const SNAPSHOT_SHARE: u64 = 32;
 /// About the size of a producer in a snapshot.
 const PRODUCER_BYTES: usize = 64;
 
-/// The bytes that a log has appended, up to 4 GiB.
-#[derive(Default)]
-pub(super) struct Appended {
-    unreported: u32,
-    since_snapshot: u32,
-}
-
 /// A recovery snapshot that is not written yet.
 struct Snapshot {
     segment: Weak<Segment>,
@@ -73,16 +66,16 @@ impl PendingSnapshots {
 impl Log {
     #[inline]
     pub(super) fn count_for_writeback(&self, writer: &mut Writer, bytes: u32) {
-        writer.appended.unreported = writer.appended.unreported.saturating_add(bytes);
-        if writer.appended.unreported >= REPORTED_BYTES {
-            self.report_for_writeback(&mut writer.appended);
+        writer.unreported_bytes = writer.unreported_bytes.saturating_add(bytes);
+        if writer.unreported_bytes >= REPORTED_BYTES {
+            self.report_for_writeback(writer);
         }
     }
 
     #[cold]
-    fn report_for_writeback(&self, appended: &mut Appended) {
-        let bytes = std::mem::take(&mut appended.unreported);
-        appended.since_snapshot = appended.since_snapshot.saturating_add(bytes);
+    fn report_for_writeback(&self, writer: &mut Writer) {
+        let bytes = std::mem::take(&mut writer.unreported_bytes);
+        writer.bytes_since_snapshot = writer.bytes_since_snapshot.saturating_add(bytes);
         if let Some(shared) = self.shared.upgrade() {
             shared.queue_for_writeback(self, bytes);
         }
@@ -92,11 +85,11 @@ impl Log {
     fn capture_snapshot(&self) -> Option<Snapshot> {
         let mut writer = self.writer.lock();
         let size = (writer.active.index_bytes() + PRODUCER_BYTES * writer.producers.len()) as u64;
-        let appended = u64::from(writer.appended.since_snapshot.min(writer.end.size));
+        let appended = u64::from(writer.bytes_since_snapshot.min(writer.end.size));
         if appended < SNAPSHOT_INTERVAL.max(SNAPSHOT_SHARE * size) {
             return None;
         }
-        writer.appended.since_snapshot = 0;
+        writer.bytes_since_snapshot = 0;
         let captured = writer.active.capture(writer.since_index, &writer.producers)?;
         Some(Snapshot { segment: Arc::downgrade(&writer.active), captured })
     }
