@@ -52,8 +52,9 @@ pub(super) fn missed_write_time(broker: &Broker, dir: &LogDir) -> Option<i64> {
 pub(crate) async fn store(broker: Arc<Broker>, flusher: Arc<Flusher>) {
     loop {
         let missed = missed_write_time(&broker, flusher.dir());
-        // A broker without others has no replica to yield to.
-        let is_due = flusher.dir().is_write_time_due() && broker.topics.image().brokers.len() > 1;
+        // The snapshot of a single node has the controller's record too.
+        let is_single = || broker.topics.quorum().is_alone() && broker.topics.image().brokers.len() < 2;
+        let is_due = flusher.dir().is_write_time_due() && !is_single();
         if (is_due || missed.is_some()) && flusher.is_available() {
             let (dir, time_ms) =
                 (flusher.dir().clone(), broker.clock.now_ms().max(missed.unwrap_or(0).saturating_add(1)));

@@ -83,6 +83,7 @@ impl Catalog {
         defaults: ElectionDefaults,
     ) -> Result<(), ApplyError> {
         self.known(broker, epoch)?.in_controlled_shutdown = true;
+        Arc::make_mut(&mut self.image_mut().crashed_brokers).remove(&broker);
         self.follow(broker, Event::ShuttingDown, defaults);
         Ok(())
     }

@@ -106,6 +106,16 @@ fn crash_is_no_rollback_and_a_snapshot_is_reported_once() {
 }
 
 #[test]
+fn only_broker_of_a_dedicated_controller_reports_its_rollback() {
+    let mut cluster = cluster_of(&[2]);
+    snapshot_and_rejoin(&mut cluster, 2, &[2]);
+    produce_and_record(&cluster, &[2]);
+    crash(&mut cluster, 2);
+    start_on_old_snapshot(&mut cluster, 2);
+    assert!(cluster.try_jackdaw(&["doctor"]).unwrap_err().contains("broker 2 runs on an old copy"));
+}
+
+#[test]
 fn doctor_reports_the_records_that_a_snapshot_of_the_last_seconds_has_displaced() {
     let mut cluster = roll_back_with_a_stale_replica(0);
     super::forget_high_watermarks(cluster.data_dir(3));

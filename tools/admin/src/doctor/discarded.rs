@@ -40,7 +40,10 @@ fn rollback(id: i32, time_ms: i64) -> Finding {
     Finding::new(Severity::Warning, "log-directory-rolled-back", format!("broker {id} runs on an old copy of a log directory"))
         .with_evidence(evidence)
         .with_consequence("A partition without an intact replica on another broker has lost the records since then.")
-        .with_fix("If such partitions exist and the current disk does too, stop the broker and mount it. A restart ends this finding.")
+        .with_fix(
+            "If such partitions exist and the original disk does too, stop the broker and mount that. Keep this copy, because only \
+             it has their newest records. The finding then appears once more, for the original disk. A restart ends it.",
+        )
 }
 
 fn by_dir(entries: &[DiscardIncident]) -> impl Iterator<Item = &[DiscardIncident]> {

@@ -1,6 +1,7 @@
 use super::*;
+use crate::controller::testing::{registered, registration};
 use crate::metadata::catalog::Catalog;
-use crate::metadata::record::{PartitionState, Record};
+use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 use crate::metadata::snapshot;
 
 #[test]
@@ -32,4 +33,24 @@ fn partitions_that_crash_together_share_an_entry() {
     assert_eq!(intact, [500, 1000]);
     record_crash(&mut image, 2);
     assert_eq!(image.losses.get(&id).unwrap().len(), 2);
+}
+
+#[test]
+fn election_from_the_elr_is_uncertain_after_a_crash_and_not_after_the_next_controlled_shutdown() {
+    let defaults = ElectionDefaults { min_insync_replicas: 2, unclean: false };
+    for is_shut_down in [false, true] {
+        let (mut catalog, id) = (Catalog::default(), Uuid::from_u128(7));
+        let crash = Record::BrokerRegistered { broker: 2, registration: registration(2, 9), unclean: true, defaults };
+        let shutdown = is_shut_down.then_some(Record::BrokerInControlledShutdown { broker: 2, epoch: 9, defaults });
+        let topic = Record::TopicCreated { name: "t".into(), id, assignments: vec![vec![1, 2]], configs: [].into() };
+        let states = [(-1, vec![], vec![1]), (1, vec![1], vec![])].map(|(leader, isr, elr)| {
+            let state = PartitionState { replicas: vec![1, 2], isr, elr, leader, ..PartitionState::default() };
+            Record::PartitionChanged { id, partition: 0, state }
+        });
+        let brokers = [1, 2].into_iter().flat_map(|broker| registered(broker, registration(broker, broker.into())));
+        for record in brokers.chain([crash]).chain(shutdown).chain([topic]).chain(states) {
+            catalog.apply(&record).unwrap();
+        }
+        assert_eq!(last_uncertain_election(catalog.image(), id, 0).is_some(), !is_shut_down);
+    }
 }
