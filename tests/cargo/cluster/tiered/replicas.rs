@@ -29,6 +29,8 @@ fn two_replicas(bucket: &Bucket, configs: &[(&str, &str)]) -> Cluster {
     let mut cluster = bucket.cluster(1).and_brokers(2).set("transaction.partition.verification.enable", false).start();
     cluster.start_node(LEADER);
     cluster.start_node(FOLLOWER);
+    // A broker that is still fenced when the topic is created does not become its leader.
+    cluster.wait_for("three brokers", |cluster| (cluster.metadata_of(1, None)?.brokers.len() == 3).then_some(()));
     let mut request = requests::create_request(TOPIC, -1, &[TIERED, &[("min.insync.replicas", "1")], configs].concat());
     let replicas = CreatableReplicaAssignment::default().with_broker_ids(vec![LEADER.into(), FOLLOWER.into()]);
     (request.topics[0].replication_factor, request.topics[0].assignments) = (-1, vec![replicas]);
