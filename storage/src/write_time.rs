@@ -1,4 +1,4 @@
-//! The time of a directory's last write, by which a copy of an earlier state can be told from the directory itself.
+//! The time of a directory's last write, which distinguishes the directory from a copy of an earlier state.
 //!
 //! The broker has the controller record each stored time. A directory that later shows an earlier one was rolled back.
 
