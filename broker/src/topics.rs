@@ -3,8 +3,8 @@
 //! [`Topics`] joins two parts. A command becomes records ([`jackdaw_broker_core::metadata`]), the quorum commits them,
 //! every node applies them, and logs are created or deleted to match.
 //!
-//! - The metadata store: `metadata_store` (commits changes), `command_lock`, `quorum` (this node's role in the metadata
-//!   quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
+//! - The metadata store: `metadata_store` (commits changes), `command_lock`, `command_group`, `quorum` (this node's role in the
+//!   metadata quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
 //! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `role_retries`
 //!   (roles of busy logs), `moves`; at startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects`
@@ -13,8 +13,9 @@
 //! # Metadata changes
 //!
 //! - **Metadata changes** only through `topics/metadata_store.rs`, on the active controller: the quorum's leader, once
-//!   it has applied everything before its term. A decision is a pure function of the applied state (`controller/`). Its
-//!   records are one command, which names the version of that state; a command for another version is rejected.
+//!   it has applied everything before its term. A decision is a pure function of the state (`controller/`). Its
+//!   records are one command, which names the version of that state; a command for another version is rejected. Concurrent
+//!   changes share a command. No caller gets a result before the state that it was decided on is committed.
 //! - **The controller never waits for a data disk.** The command lock is released once a command is applied. Fencing,
 //!   ISR changes and producer ids wait for nothing else, and a heartbeat that changes nothing does not take that lock.
 //!   Clients' requests then wait for publication and for their logs. Eight admin requests and eight auto-creations may
@@ -29,12 +30,12 @@
 //!   5,000 partitions they are built on blocking threads, a few at a time (`api/metadata.rs`).
 
 mod changes;
+mod command_group;
 mod command_lock;
 mod commands;
 mod dynamic;
 mod error;
 mod found_logs;
-mod grouped_changes;
 mod hosting;
 mod known_dirs;
 pub(crate) mod log_dirs;

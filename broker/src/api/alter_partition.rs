@@ -34,7 +34,7 @@ impl Handler for AlterPartitionRequest {
         let defaults = election_defaults(&ctx.broker.config());
         let version = ctx.api_version;
         let changed = ctx.broker.blocking(|| {
-            ctx.broker.topics.store().change_isrs(self.broker_id.0, move |catalog| {
+            ctx.broker.topics.store().change(|catalog| {
                 let mut records = Vec::new();
                 let response = decide(self, catalog.image(), version, defaults, &mut records);
                 (records, response)

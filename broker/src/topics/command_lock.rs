@@ -1,46 +1,75 @@
-//! Serializes metadata commands, each until the quorum has applied it. The liveness check needs the age of the oldest
-//! queued command, because heartbeats can wait behind a request in this queue.
+//! Serializes metadata commands, in the order of their arrival. The liveness check needs the age of the oldest unfinished command,
+//! because heartbeats can wait after a request in this queue.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{Condvar, Mutex};
 
-/// One command at a time.
+use super::command_group::CommandGroup;
+
+/// Admits one command at a time.
 #[derive(Default)]
-pub(super) struct Turns {
-    one: Mutex<()>,
-    /// When those came who have their turn or wait for it, the oldest first.
-    came: Mutex<BTreeMap<u64, Duration>>,
+pub(super) struct CommandLock {
+    state: Mutex<State>,
+    released: Condvar,
 }
 
-/// A command's turn, until it is dropped.
-pub(super) struct Turn<'a> {
-    turns: &'a Turns,
-    place: u64,
-    _one: MutexGuard<'a, ()>,
+#[derive(Default)]
+struct State {
+    /// The sequence numbers of the next arrival, and of the holder.
+    next: u64,
+    holder: u64,
+    /// What the last holder has left for the next one to commit.
+    group: Option<CommandGroup>,
+    /// The arrival times of the unfinished commands, by sequence number.
+    arrivals: BTreeMap<u64, Duration>,
 }
 
-impl Turns {
-    /// Waits for the turn of a command that comes `now`, by the monotonic clock.
-    pub(super) fn wait(&self, now: Duration) -> Turn<'_> {
-        let place = {
-            let mut came = self.came.lock();
-            let place = came.last_key_value().map_or(0, |(last, _)| last + 1);
-            came.insert(place, now);
-            place
-        };
-        Turn { turns: self, place, _one: self.one.lock() }
+/// Holds the lock until it is dropped or handed over, and counts its command as unfinished until it is dropped.
+pub(super) struct CommandGuard<'a> {
+    lock: &'a CommandLock,
+    sequence: u64,
+}
+
+impl CommandLock {
+    /// Waits for the lock, for a command that arrives `now` by the monotonic clock. The caller must commit the returned group, or
+    /// hand it over.
+    pub(super) fn acquire(&self, now: Duration) -> (CommandGuard<'_>, Option<CommandGroup>) {
+        let mut state = self.state.lock();
+        let sequence = state.next;
+        state.next += 1;
+        state.arrivals.insert(sequence, now);
+        self.released.wait_while(&mut state, |state| state.holder != sequence);
+        (CommandGuard { lock: self, sequence }, state.group.take())
     }
 
-    /// When the oldest command came that has not ended.
+    /// How many commands wait for the lock. A waiter never gives up.
+    pub(super) fn waiters(&self) -> u64 {
+        let state = self.state.lock();
+        state.next.saturating_sub(state.holder + 1)
+    }
+
+    /// The arrival time of the oldest unfinished command.
     pub(super) fn oldest(&self) -> Option<Duration> {
-        self.came.lock().first_key_value().map(|(_, came)| *came)
+        self.state.lock().arrivals.first_key_value().map(|(_, arrived)| *arrived)
     }
 }
 
-impl Drop for Turn<'_> {
+impl CommandGuard<'_> {
+    /// Releases the lock unless that was done, and leaves `group` to its next holder. With a group, a command must be waiting.
+    pub(super) fn hand_over(&self, group: Option<CommandGroup>) {
+        let mut state = self.lock.state.lock();
+        if state.holder == self.sequence {
+            (state.holder, state.group) = (self.sequence + 1, group);
+            self.lock.released.notify_all();
+        }
+    }
+}
+
+impl Drop for CommandGuard<'_> {
     fn drop(&mut self) {
-        self.turns.came.lock().remove(&self.place);
+        self.lock.state.lock().arrivals.remove(&self.sequence);
+        self.hand_over(None);
     }
 }

@@ -35,15 +35,11 @@ impl Topics {
     /// Creates topics, each or none of its partitions; results are in the order of `commands`. With `validate_only`
     /// nothing changes. Waits for the disk.
     pub fn create(&self, commands: &[CreateTopic], validate_only: bool) -> Vec<Result<CreatedTopic, CreateTopicError>> {
-        let (mut results, config) = self.command(|writer| {
-            let (config, catalog) = (self.store.config.load_full(), &writer.catalog);
-            let mut results =
-                catalog.create_topics(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
-            if let Err(error) = self.commit_partitions(writer, &results, validate_only) {
-                fail_all(&mut results, CreateTopicError::Storage(error));
-            }
-            (results, config)
-        });
+        let writer = self.store.join();
+        let (config, catalog) = (self.store.config.load_full(), &writer.catalog);
+        let mut results =
+            catalog.create_topics(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
+        self.commit_results(writer, &mut results, validate_only);
         if !validate_only {
             // Also for a topic that exists already: another client may have created it a moment ago.
             self.wait_for_logs_of(commands.iter().map(|command| command.name.as_str()));
@@ -52,22 +48,31 @@ impl Topics {
         results.into_iter().map(|result| Ok(created(&result?, &config))).collect()
     }
 
-    /// Commits the records of new topics or partitions, or only checks them.
-    fn commit_partitions<E>(
+    /// Commits the records among `results`, or only checks them, and waits for their publication. Fails the results that did not
+    /// take effect.
+    fn commit_results<E: From<NotChanged>>(
         &self,
-        writer: &mut Writer<'_>,
-        results: &[Result<Record, E>],
+        writer: Writer<'_>,
+        results: &mut [Result<Record, E>],
         validate_only: bool,
-    ) -> Result<(), NotChanged> {
+    ) {
         let records: Vec<Record> = results.iter().flatten().cloned().collect();
-        if validate_only {
+        let checked = if validate_only {
             let checked = growth::check(writer.catalog.image(), &records, &self.store.config.load().memory);
-            checked.map_err(ChangeError::from)?;
-        } else if !records.is_empty() {
-            self.check_room(&records)?;
-            self.store.commit(writer, &records)?;
+            checked.map_err(|error| ChangeError::from(error).into())
+        } else {
+            self.check_room(&records).map_err(NotChanged::from)
+        };
+        let to_commit = if checked.is_ok() && !validate_only { &records[..] } else { &[] };
+        // After an outer error, even a rejection may be based on a change that was not committed.
+        let (error, fails_all) = match self.store.finish(writer, to_commit) {
+            Ok(own) => (checked.and(own.map_err(NotChanged::from)).err(), false),
+            Err(error) => (Some(error.into()), true),
+        };
+        if let Some(error) = error {
+            results.iter_mut().filter(|it| fails_all || it.is_ok()).for_each(|it| *it = Err(error.clone().into()));
         }
-        Ok(())
+        self.hosting.wait_published(Some(self.hosting.request_timeout()));
     }
 
     /// Refuses new partitions that only this broker would have while every log directory is full, before anything of them is
@@ -143,15 +148,11 @@ impl Topics {
         commands: &[AddPartitions],
         validate_only: bool,
     ) -> Vec<Result<(), AddPartitionsError>> {
-        let mut results = self.command(|writer| {
-            let (config, catalog) = (self.store.config.load_full(), &writer.catalog);
-            let mut results =
-                catalog.add_partitions(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
-            if let Err(error) = self.commit_partitions(writer, &results, validate_only) {
-                fail_all(&mut results, AddPartitionsError::Storage(error));
-            }
-            results
-        });
+        let writer = self.store.join();
+        let (config, catalog) = (self.store.config.load_full(), &writer.catalog);
+        let mut results =
+            catalog.add_partitions(commands, &self.rules(catalog.image(), &config, &check_with(&config, catalog)));
+        self.commit_results(writer, &mut results, validate_only);
         if !validate_only {
             self.wait_for_logs_of(commands.iter().map(|command| command.topic.as_str()));
             for (result, command) in results.iter_mut().zip(commands) {
@@ -171,25 +172,13 @@ impl Topics {
 
     /// Deletes topics with all they hold. Readers in flight finish. Waits for the disk.
     pub fn delete(&self, topics: &[Uuid]) -> Vec<Result<(), DeleteTopicError>> {
-        let results = self.command(|writer| {
-            let known = |id: &Uuid| writer.catalog.image().topic_by_id(*id).is_some();
-            let mut results: Vec<Result<Record, DeleteTopicError>> = Vec::with_capacity(topics.len());
-            let mut seen = HashSet::with_capacity(topics.len());
-            for id in topics {
-                results.push(if known(id) && seen.insert(*id) {
-                    Ok(Record::TopicRemoved { id: *id })
-                } else {
-                    Err(DeleteTopicError::UnknownTopicId)
-                });
-            }
-            let records: Vec<Record> = results.iter().flatten().cloned().collect();
-            if !records.is_empty()
-                && let Err(error) = self.store.commit(writer, &records)
-            {
-                fail_all(&mut results, DeleteTopicError::Storage(error.into()));
-            }
-            results
-        });
+        let (writer, mut seen) = (self.store.join(), HashSet::with_capacity(topics.len()));
+        let removal = |id: &Uuid| {
+            let is_known = writer.catalog.image().topic_by_id(*id).is_some() && seen.insert(*id);
+            is_known.then_some(Record::TopicRemoved { id: *id }).ok_or(DeleteTopicError::UnknownTopicId)
+        };
+        let mut results: Vec<_> = topics.iter().map(removal).collect();
+        self.commit_results(writer, &mut results, false);
         self.wait_for_logs(topics);
         results.into_iter().map(|result| result.map(|_| ())).collect()
     }
@@ -214,7 +203,7 @@ impl Topics {
     }
 
     /// Changes the metadata as the active controller: `decide` sees the current state and returns the records of the
-    /// change, with a result for the caller. Commands run one at a time, so the records are applied to that state. When
+    /// change, with a result for the caller. Changes are decided one at a time, so the records are applied to that state. When
     /// this returns, the change is durable and published here, and its logs are created or deleted; a disk that hangs is
     /// awaited only until a timeout. With no records nothing happens.
     ///
@@ -324,12 +313,6 @@ fn topic_with_other_logs(image: &Image, record: &Record, node: i32) -> Option<Uu
             (before.replicas.contains(&node) != state.replicas.contains(&node)).then_some(*id)
         }
         _ => None,
-    }
-}
-
-fn fail_all<T, E: Clone>(results: &mut [Result<T, E>], error: E) {
-    for result in results.iter_mut().filter(|result| result.is_ok()) {
-        *result = Err(error.clone());
     }
 }
 

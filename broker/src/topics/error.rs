@@ -40,6 +40,17 @@ pub enum ChangeError {
 }
 
 impl ChangeError {
+    /// The error of a commit, for another change that was part of it.
+    pub(super) fn duplicate(&self) -> ChangeError {
+        match self {
+            ChangeError::NotController { leader } => ChangeError::NotController { leader: *leader },
+            ChangeError::GivesWay(error) => ChangeError::GivesWay(error.clone()),
+            ChangeError::Storage(MetadataError::Propose(error)) => MetadataError::Propose(error.clone()).into(),
+            ChangeError::Storage(MetadataError::Refused(reason)) => MetadataError::Refused(reason.clone()).into(),
+            other => MetadataError::Refused(other.to_string()).into(),
+        }
+    }
+
     /// What a client can do about it.
     pub fn cause(&self) -> NotChangedCause {
         match self {

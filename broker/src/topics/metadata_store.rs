@@ -1,8 +1,11 @@
 //! The metadata store: every change of topics, brokers, ACLs, quotas and tokens is decided under its command lock and
 //! committed by the quorum. It does not use the log directories.
+//!
+//! Changes that arrive during a commit wait for the lock. Each then adds its records to a group and passes the lock on, and the last
+//! one commits the group. Changes of settings and of mirrors, which can take several commands, are committed alone.
 
+use std::borrow::Cow;
 use std::sync::Arc;
-use std::sync::mpsc::TryRecvError;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -15,9 +18,9 @@ use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::{growth, record_versions};
 use tokio::sync::Semaphore;
 
-use super::command_lock::{Turn, Turns};
+use super::command_group::CommandGroup;
+use super::command_lock::{CommandGuard, CommandLock};
 use super::error::ChangeError;
-use super::grouped_changes::GroupedChanges;
 use super::quorum::MetadataQuorum;
 use super::store::{format_record, is_format_record};
 
@@ -37,8 +40,7 @@ pub(crate) struct MetadataStore {
     pub(super) config: Arc<ArcSwap<Config>>,
     pub(super) quorum: Arc<MetadataQuorum>,
     pub(super) clock: Arc<Clock>,
-    turns: Turns,
-    isr_changes: GroupedChanges<Arc<ChangeError>>,
+    commands: CommandLock,
     /// By [`Caller`].
     permits: [Semaphore; 2],
 }
@@ -46,7 +48,9 @@ pub(crate) struct MetadataStore {
 /// The command lock, and the state that its holder decides on.
 pub(super) struct Writer<'a> {
     pub(super) catalog: Arc<Catalog>,
-    _turn: Turn<'a>,
+    /// The uncommitted changes that the state includes.
+    group: Option<CommandGroup>,
+    guard: CommandGuard<'a>,
 }
 
 impl MetadataStore {
@@ -57,8 +61,7 @@ impl MetadataStore {
             config,
             quorum,
             clock,
-            turns: Turns::default(),
-            isr_changes: GroupedChanges::default(),
+            commands: CommandLock::default(),
             permits: [const { Semaphore::const_new(PERMITS) }; 2],
         }
     }
@@ -71,40 +74,10 @@ impl MetadataStore {
     /// Changes the metadata as the active controller, like [`Topics::change`](super::Topics::change), but returns as soon as
     /// the change is applied. Fencing and ISR changes use this, because publication may wait for a data disk.
     pub(crate) fn change<T>(&self, decide: impl FnOnce(&Catalog) -> (Vec<Record>, T)) -> Result<T, ChangeError> {
-        let mut writer = self.lock();
-        writer.catalog = self.quorum.active_catalog()?;
+        let writer = self.join_as_controller()?;
         let (records, result) = decide(&writer.catalog);
-        if !records.is_empty() {
-            self.commit(&mut writer, &records)?;
-        }
+        self.finish(writer, &records)??;
         Ok(result)
-    }
-
-    /// Like [`MetadataStore::change`], for changes of partitions that `leader` leads. Those of all leaders that wait for the lock
-    /// are committed together.
-    pub(crate) fn change_isrs<T: Send + 'static>(
-        &self,
-        leader: i32,
-        decide: impl FnOnce(&Catalog) -> (Vec<Record>, T) + Send + 'static,
-    ) -> Result<T, Arc<ChangeError>> {
-        let result = self.isr_changes.add(leader, decide);
-        loop {
-            let mut writer = self.lock();
-            match result.try_recv() {
-                Ok(result) => return result,
-                Err(TryRecvError::Empty) => {}
-                // The thread that had taken the change has panicked.
-                Err(TryRecvError::Disconnected) => return Err(Arc::new(ChangeError::NotController { leader: None })),
-            }
-            let active = self.quorum.active_catalog().map(|catalog| writer.catalog = catalog);
-            let (records, respond) = self.isr_changes.decide(&writer.catalog);
-            let committed =
-                active.and_then(|()| if records.is_empty() { Ok(()) } else { self.commit(&mut writer, &records) });
-            respond(committed.map_err(Arc::new));
-            if let Ok(result) = result.try_recv() {
-                return result;
-            }
-        }
     }
 
     /// The applied state on the active controller, without the command lock.
@@ -112,32 +85,83 @@ impl MetadataStore {
         self.quorum.active_catalog()
     }
 
-    /// Waits for the command lock.
+    /// Waits for the command lock, for a caller that commits alone. Its state is the applied one.
     pub(super) fn lock(&self) -> Writer<'_> {
-        let turn = self.turns.wait(self.clock.monotonic());
-        Writer { catalog: self.quorum.catalog(), _turn: turn }
+        let mut writer = self.join();
+        // The members of the group get the error.
+        let _ = self.commit_group(&mut writer);
+        writer
     }
 
-    /// The monotonic arrival time of the oldest command that holds or waits for the lock.
-    pub(crate) fn oldest_command(&self) -> Option<Duration> {
-        self.turns.oldest()
+    /// Waits for the command lock. The state includes the changes of an uncommitted group, so the caller must pass the writer to
+    /// [`MetadataStore::finish`], and reveal nothing of the state before that has succeeded.
+    pub(super) fn join(&self) -> Writer<'_> {
+        let (guard, group) = self.commands.acquire(self.clock.monotonic());
+        let catalog = group.as_ref().map_or_else(|| self.quorum.catalog(), |group| group.catalog().clone());
+        Writer { catalog, group, guard }
     }
 
-    /// Commits records that were decided on the writer's state. They are then durable and
-    /// applied, but may not be published yet. Partitions that they would elect uncleanly stay without a leader instead.
-    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
-        // The response to CreateDelegationToken has no field for the reason.
-        static LOG: LogThrottle = LogThrottle::new();
-        if self.quorum.is_importing() {
-            return Err(ChangeError::NotController { leader: None });
+    fn join_as_controller(&self) -> Result<Writer<'_>, ChangeError> {
+        let mut writer = self.join();
+        match self.quorum.active_catalog() {
+            Ok(catalog) if writer.group.is_none() => writer.catalog = catalog,
+            Ok(_) => {}
+            Err(error) => return self.commit_group(&mut writer).and(Err(error)),
         }
-        growth::check(writer.catalog.image(), records, &self.config.load().memory).inspect_err(|error| {
-            if LOG.is_due(self.clock.coarse_ms()) {
-                tracing::warn!(%error, "rejected a metadata change");
+        Ok(writer)
+    }
+
+    /// Commits the records of a writer that has joined, together with the changes of those that wait for the lock.
+    ///
+    /// # Errors
+    /// The outer one: the writer's state, or its records with it, may not be committed. The inner one concerns only its records.
+    pub(super) fn finish(
+        &self,
+        mut writer: Writer<'_>,
+        records: &[Record],
+    ) -> Result<Result<(), ChangeError>, ChangeError> {
+        let admitted = (!records.is_empty()).then(|| self.admit(&writer.catalog, records)).transpose();
+        if let Ok(Some(records)) = &admitted {
+            let is_grouped = match &mut writer.group {
+                Some(group) => group.add(records),
+                None if self.commands.waiters() > 0 => {
+                    writer.group = CommandGroup::start(&writer.catalog, records);
+                    writer.group.is_some()
+                }
+                None => false,
+            };
+            if !is_grouped {
+                let decided_on = writer.catalog.image().version;
+                self.commit_group(&mut writer)?;
+                return Ok(self.propose(&mut writer, decided_on, records));
             }
-        })?;
-        let records = defer_unclean_elections(&writer.catalog, records);
-        self.commit_unlimited(writer, &records)
+        }
+        match writer.group.take_if(|group| group.is_open() && self.commands.waiters() > 0) {
+            Some(mut group) => {
+                let outcome = group.subscribe();
+                writer.catalog = Arc::default();
+                writer.guard.hand_over(Some(group));
+                outcome.recv().unwrap_or(Err(ChangeError::NotController { leader: None }))?;
+            }
+            None => self.commit_group(&mut writer)?,
+        }
+        Ok(admitted.map(drop))
+    }
+
+    fn commit_group(&self, writer: &mut Writer<'_>) -> Result<(), ChangeError> {
+        writer.group.take().map_or(Ok(()), |group| group.commit(|base, records| self.propose(writer, base, records)))
+    }
+
+    /// The monotonic arrival time of the oldest command that is not committed yet.
+    pub(crate) fn oldest_command(&self) -> Option<Duration> {
+        self.commands.oldest()
+    }
+
+    /// Commits records that were decided on the state of [`MetadataStore::lock`]. They are then durable and applied, but may not be
+    /// published yet.
+    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
+        let (base, records) = (writer.catalog.image().version, self.admit(&writer.catalog, records)?);
+        self.propose(writer, base, &records)
     }
 
     /// Like [`MetadataStore::commit`], for state that is already on disk and must load even above the limits.
@@ -145,6 +169,28 @@ impl MetadataStore {
         let image = writer.catalog.image();
         record_versions::check(image, records, self.node_id, || self.quorum.voters_read())?;
         let base = image.version;
+        self.propose(writer, base, records)
+    }
+
+    /// Checks a change, and returns the records to commit. Partitions that it would elect uncleanly stay without a leader instead.
+    fn admit<'a>(&self, catalog: &Catalog, records: &'a [Record]) -> Result<Cow<'a, [Record]>, ChangeError> {
+        // The response to CreateDelegationToken has no field for the reason.
+        static LOG: LogThrottle = LogThrottle::new();
+        if self.quorum.is_importing() {
+            return Err(ChangeError::NotController { leader: None });
+        }
+        growth::check(catalog.image(), records, &self.config.load().memory).inspect_err(|error| {
+            if LOG.is_due(self.clock.coarse_ms()) {
+                tracing::warn!(%error, "rejected a metadata change");
+            }
+        })?;
+        let records = defer_unclean_elections(catalog, records);
+        record_versions::check(catalog.image(), &records, self.node_id, || self.quorum.voters_read())?;
+        Ok(records)
+    }
+
+    /// Has the quorum apply records that were decided on version `base`, and updates the writer's state.
+    fn propose(&self, writer: &mut Writer<'_>, base: u64, records: &[Record]) -> Result<(), ChangeError> {
         let format = (base == 0).then(format_record);
         let has_format = records.iter().any(is_format_record);
         let records: Vec<Record> = format.filter(|_| !has_format).into_iter().chain(records.iter().cloned()).collect();
@@ -156,3 +202,6 @@ impl MetadataStore {
         proposed.map(drop)
     }
 }
+
+#[cfg(test)]
+mod tests;
