@@ -48,12 +48,8 @@ impl Catalog {
         let cached = was_cached || registration.write_caching;
         // So it is until a heartbeat says otherwise.
         let cordoned = known.is_some_and(|known| known.cordoned);
-        let has_crashed = unclean && known.is_some();
-        let crashed = Arc::make_mut(&mut self.image_mut().crashed_brokers);
-        if has_crashed {
-            crashed.insert(broker);
-        } else {
-            crashed.remove(&broker);
+        if unclean && known.is_some() {
+            Arc::make_mut(&mut self.image_mut().crashed_brokers).insert(broker);
         }
         let registration = registration.clone();
         let now = BrokerImage { registration, fenced: true, in_controlled_shutdown: false, cordoned };
@@ -83,7 +79,7 @@ impl Catalog {
         defaults: ElectionDefaults,
     ) -> Result<(), ApplyError> {
         self.known(broker, epoch)?.in_controlled_shutdown = true;
-        Arc::make_mut(&mut self.image_mut().crashed_brokers).remove(&broker);
+        losses::forget_crash_if_caught_up(self.image_mut(), broker);
         self.follow(broker, Event::ShuttingDown, defaults);
         Ok(())
     }

@@ -62,7 +62,7 @@ pub struct Image {
     pub(super) losses: AllLosses,
     /// When partitions elected a leader that may lack committed records.
     pub(super) uncertain_elections: AllLosses,
-    /// The brokers whose last registration followed a crash, until their controlled shutdown.
+    /// The brokers that have registered after a crash, until a controlled shutdown finds all their replicas in the ISR.
     pub(super) crashed_brokers: Arc<BTreeSet<i32>>,
     /// When log directories were last written. It changes without the version.
     pub(super) write_times: Arc<WriteTimes>,

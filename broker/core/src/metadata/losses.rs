@@ -97,6 +97,14 @@ pub(super) fn record_crash(image: &mut Image, broker: i32) {
     }
 }
 
+/// Forgets the crash of `broker` if all its replicas have returned to their ISRs. Any other one may still be as the crash left it.
+pub(super) fn forget_crash_if_caught_up(image: &mut Image, broker: i32) {
+    let is_outside_isr = |it: &PartitionImage| it.replicas.contains(&broker) && !it.isr.contains(&broker);
+    if image.crashed_brokers.contains(&broker) && !image.topics().any(|it| it.partitions.iter().any(is_outside_isr)) {
+        Arc::make_mut(&mut image.crashed_brokers).remove(&broker);
+    }
+}
+
 fn is_uncertain(crashed: &BTreeSet<i32>, before: &PartitionImage, after: &PartitionImage) -> bool {
     let is_from_outside = after.leader != PartitionImage::NO_LEADER && !before.isr.contains(&after.leader);
     if !is_from_outside || before.replicas.len() < 2 {

@@ -54,3 +54,33 @@ fn election_from_the_elr_is_uncertain_after_a_crash_and_not_after_the_next_contr
         assert_eq!(last_uncertain_election(catalog.image(), id, 0).is_some(), !is_shut_down);
     }
 }
+
+#[test]
+fn restart_before_a_crashed_replica_has_caught_up_leaves_the_election_uncertain() {
+    let defaults = ElectionDefaults { min_insync_replicas: 2, unclean: false };
+    let (mut catalog, id) = (Catalog::default(), Uuid::from_u128(7));
+    let register = |epoch, unclean| Record::BrokerRegistered {
+        broker: 2,
+        registration: registration(2, epoch),
+        unclean,
+        defaults,
+    };
+    let change = |leader, isr, elr| {
+        let state = PartitionState { replicas: vec![1, 2], isr, elr, leader, ..PartitionState::default() };
+        Record::PartitionChanged { id, partition: 0, state }
+    };
+    let history = [
+        Record::TopicCreated { name: "t".into(), id, assignments: vec![vec![1, 2]], configs: [].into() },
+        register(9, true),
+        change(-1, vec![], vec![1]),
+        Record::BrokerInControlledShutdown { broker: 2, epoch: 9, defaults },
+        register(10, false),
+        change(1, vec![1], vec![]),
+    ];
+    let brokers = [1, 2].into_iter().flat_map(|broker| registered(broker, registration(broker, broker.into())));
+    let (election, before) = history.split_last().unwrap();
+    brokers.chain(before.iter().cloned()).for_each(|record| catalog.apply(&record).unwrap());
+    assert!(catalog.image().crashed_brokers.contains(&2));
+    catalog.apply(election).unwrap();
+    assert!(last_uncertain_election(catalog.image(), id, 0).is_some());
+}
