@@ -124,6 +124,8 @@ pub struct Log {
     pub(crate) look_at_ms: AtomicI64,
     /// Not below what the file of recovery points says of this log; -1 if it says nothing.
     pub(crate) checkpointed: AtomicI64,
+    /// The high watermark in the last checkpoint since the log was opened, or -1.
+    pub(crate) checkpointed_high_watermark: AtomicI64,
     deleted: AtomicBool,
     /// Another log, in another directory, has taken its place: it can be read for a while, and takes nothing more.
     moved: AtomicBool,
@@ -268,6 +270,7 @@ impl Log {
             flush_lock: Mutex::new(()),
             journal_lock: Mutex::new(()),
             checkpointed: AtomicI64::new(-1),
+            checkpointed_high_watermark: AtomicI64::new(-1),
             deleted: AtomicBool::new(false),
             untended: AtomicBool::new(false),
             is_list_due: AtomicBool::new(false),

@@ -125,6 +125,19 @@ fn checkpoint_is_followed_by_the_latest_committed_snapshot() {
 }
 
 #[test]
+fn snapshot_is_not_replaced_before_a_checkpoint_has_the_high_watermark_of_the_next() {
+    let temp = fast_temp();
+    let (dir, log) = with_snapshot(temp.path());
+    fill(&log, 5, 0);
+    dir.write_back().unwrap();
+    dir.checkpoint().unwrap();
+    log.set_high_watermark(log.log_end_offset());
+    (0..2).for_each(|_| _ = dir.write_back().unwrap());
+    drop((dir, log));
+    assert!((5 * MIB..6 * MIB).contains(&assert_same_as_a_full_scan(temp.path())));
+}
+
+#[test]
 fn snapshot_of_records_that_were_replaced_is_ignored() {
     let temp = fast_temp();
     let (dir, log) = with_snapshot(temp.path());

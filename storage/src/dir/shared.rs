@@ -250,7 +250,9 @@ impl Shared {
             let flushed = log.flushed_offset();
             recovery_points.push(topic, *partition, flushed);
             log.checkpointed.fetch_max(flushed, Ordering::AcqRel);
-            high_watermarks.push(topic, *partition, log.high_watermark());
+            let high_watermark = log.high_watermark();
+            high_watermarks.push(topic, *partition, high_watermark);
+            log.checkpointed_high_watermark.store(high_watermark, Ordering::Release);
             let start = log.log_start_offset();
             if start > 0 {
                 starts.push(topic, *partition, start);

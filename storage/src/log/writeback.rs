@@ -54,7 +54,8 @@ impl PendingSnapshots {
 
     /// Writes the snapshot that a checkpoint has covered, if there is one.
     pub(crate) fn store(&mut self, log: &Log) {
-        let checkpointed = log.checkpointed.load(Ordering::Acquire);
+        let high_watermark = log.checkpointed_high_watermark.load(Ordering::Acquire);
+        let checkpointed = log.checkpointed.load(Ordering::Acquire).min(high_watermark);
         let Some(snapshot) = self.committed.take_if(|it| it.captured.end.offset <= checkpointed) else { return };
         // Without it recovery only takes longer, and a failed disk reports itself.
         if let Err(error) = log.store_snapshot(&snapshot) {
