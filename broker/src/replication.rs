@@ -16,7 +16,8 @@
 //!
 //! # Invariants
 //!
-//! - A follower's fetch offset means that its disk has every record below it. So acks=all, which waits for the leader's
+//! - A follower's fetch offset means that its disk has every record below it, unless it is below a high watermark that this leader
+//!   has sent, where it cannot commit a record or join the ISR. So acks=all, which waits for the leader's
 //!   own sync and for the fetch offsets of the ISR, covers all their disks, and a broker that restarts after a crash
 //!   still has every record that it acknowledged and stays eligible. With `write.caching=true`, or on another disk, it
 //!   leaves the ISR and the ELR.

@@ -59,9 +59,10 @@ impl Assigned {
         Assigned { home: Some((dir, report_move)), traffic, ..Assigned::default() }
     }
 
-    /// Reports the partition if this fetcher is for other traffic. It stays assigned until [`Assigned::take`].
+    /// Reports the partition's traffic, unless it is in sync and belongs here. It stays assigned until [`Assigned::take`].
     pub(super) fn report_traffic(&self, key: Key, traffic: Traffic) {
-        if let Some((_, report_move)) = self.home.as_ref().filter(|_| traffic != self.traffic) {
+        let may_move = traffic == Traffic::CatchUp || self.traffic == Traffic::CatchUp;
+        if let Some((_, report_move)) = self.home.as_ref().filter(|_| may_move) {
             // It fails only at shutdown.
             let _ = report_move.send((key, Move::To(traffic)));
         }

@@ -2,6 +2,8 @@
 //!
 //! A round syncs what the last one appended, requests records from the end of each log, and appends them. So a fetch offset
 //! means that this broker's disk has everything below it. A round touches only the partitions that changed (`replicas`).
+//! Below the leader's high watermark, a fetch offset acknowledges nothing, so a replica that is catching up syncs concurrently with
+//! its next requests and appends.
 //! A partition that has failed, is being truncated or waits for a slow disk leaves the fetch session and delays no other.
 
 use std::collections::BTreeMap;
@@ -49,6 +51,8 @@ const DISK_PATIENCE: Duration = Duration::from_millis(250);
 const JOB_POLL: Duration = Duration::from_millis(5);
 /// A partition with this many bytes in a response may have been limited by its fetch size.
 const BULK_BYTES: usize = 512 << 10;
+/// After a fetcher has appended so many bytes without waiting for their syncs, it waits once. So a slow disk slows a catch-up down.
+const OVERLAP_BYTES: usize = 32 << 20;
 /// The truncations that one fetcher runs at once.
 const TRUNCATIONS_MAX: usize = 4;
 
@@ -74,6 +78,10 @@ pub(super) struct Fetcher {
     /// The append jobs that a round has stopped waiting for, by log directory. Each directory has at most one.
     late_jobs: Vec<(DirId, AbortHandle)>,
     truncation_permits: Arc<Semaphore>,
+    /// What replicas that are catching up have appended since the last wait for their syncs.
+    overlapped_bytes: usize,
+    /// The partitions of the next request whose syncs run concurrently with it.
+    overlapped: Vec<Arc<Partition>>,
     log_starts: LogStarts,
     /// Some partition is out of the session and waits for something that sends no notice.
     has_deferred: bool,
@@ -115,6 +123,8 @@ impl Fetcher {
             jobs: JoinSet::new(),
             late_jobs: Vec::new(),
             truncation_permits: Arc::new(Semaphore::new(TRUNCATIONS_MAX)),
+            overlapped_bytes: 0,
+            overlapped: Vec::new(),
             log_starts: LogStarts::default(),
             has_deferred: false,
             pause: Pause::default(),
@@ -214,6 +224,13 @@ impl Fetcher {
                 self.sync(logs, timeout).await;
             }
         }
+        if !self.overlapped.is_empty() {
+            // The next sync that is awaited reports a failure.
+            sync_replicas(&std::mem::take(&mut self.overlapped), Duration::ZERO).await;
+        }
+        if self.overlapped_bytes >= OVERLAP_BYTES {
+            self.overlapped_bytes = 0;
+        }
         self.log_starts.start_if_due(now);
     }
 
@@ -242,6 +259,7 @@ impl Fetcher {
             return None;
         };
         let (followed, is_accepted, is_bulk) = (replica.followed.clone(), replica.is_accepted, replica.is_bulk);
+        let may_overlap = replica.is_catching_up && self.overlapped_bytes < OVERLAP_BYTES && !replica.has_slow_sync;
         let is_throttled = is_throttled(&self.broker, &key, replica);
         if !followed.turn.has_come() {
             self.defer(key);
@@ -259,23 +277,29 @@ impl Fetcher {
         let least = if is_bulk { self.bulk_fetch_bytes(&key) } else { 0 };
         let max_bytes =
             |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers)).max(least);
-        match round::position(&followed, max_bytes) {
-            Position::Synced(params) => {
-                let start = followed.partition.log().log_start_offset();
-                if params.log_start_offset < start {
-                    self.log_starts.request_sync(key, followed.partition.clone());
-                    // A new leader must recognize an empty log, which it does by the reported start.
-                    if start >= params.fetch_offset && !is_accepted {
-                        self.defer(key);
-                        return None;
-                    }
-                }
-                self.session.set(key, params);
-                self.replicas.get(&key)?.has_slow_sync = false;
+        let params = match round::position(&followed, max_bytes) {
+            Position::Synced(params) => params,
+            Position::Unsynced if may_overlap => {
+                self.overlapped.push(followed.partition.clone());
+                round::params(&followed, &followed.partition.log(), max_bytes)
             }
             Position::Unsynced => return self.replicas.get(&key),
-            Position::Unavailable => self.back_off(key),
+            Position::Unavailable => {
+                self.back_off(key);
+                return None;
+            }
+        };
+        let start = followed.partition.log().log_start_offset();
+        if params.log_start_offset < start {
+            self.log_starts.request_sync(key, followed.partition.clone());
+            // A new leader must recognize an empty log, which it does by the reported start.
+            if start >= params.fetch_offset && !is_accepted {
+                self.defer(key);
+                return None;
+            }
         }
+        self.session.set(key, params);
+        self.replicas.get(&key)?.has_slow_sync = false;
         None
     }
 
@@ -502,7 +526,18 @@ impl Fetcher {
                 };
                 (key, followed, result)
             };
-            let job = async move { blocking(move || fetched.into_iter().map(take).collect()).await.unwrap_or(failed) };
+            let is_background = fetched.iter().all(|(key, followed, _)| {
+                self.replicas.get(key).is_some_and(|it| it.is_catching_up) && !starts_syncs(&followed.partition)
+            });
+            let runtime = tokio::runtime::Handle::current();
+            let work = move || {
+                // An append may spawn a task, which belongs on the workers.
+                let _entered = runtime.enter();
+                fetched.into_iter().map(take).collect()
+            };
+            let job = async move {
+                if is_background { spawn::background(work) } else { spawn::blocking(work) }.await.unwrap_or(failed)
+            };
             awaited.push((dir, self.jobs.spawn(spawn::boxed(job))));
         }
         let all_ended = async {
@@ -525,8 +560,10 @@ impl Fetcher {
         let Some(replica) = self.replicas.get(&key).filter(|replica| Arc::ptr_eq(&replica.followed, &followed)) else {
             return; // reassigned during its job
         };
+        replica.is_catching_up = matches!(result, RoundResult::Fine { bytes: 1.., lag: 1.. });
         match result {
             RoundResult::Fine { bytes, lag } => {
+                self.overlapped_bytes += if replica.is_catching_up { bytes } else { 0 };
                 if is_throttled(&self.broker, &key, replica) {
                     self.throttle.spend(bytes);
                 }
@@ -597,6 +634,11 @@ fn is_throttled(broker: &Broker, key: &Key, replica: &Replica) -> bool {
     !replica.caught_up
         && partition.with_config(|config| config.follower_replication_throttled_replicas.contains(key.1, node))
         && !broker.topics.image().is_in_sync(node, key.0, key.1)
+}
+
+/// Whether an append may start a sync, and so a thread that would inherit the priority of the caller.
+fn starts_syncs(partition: &Partition) -> bool {
+    partition.with_config(|config| config.flush_messages < i64::MAX || config.flush_ms < i64::MAX)
 }
 
 /// Runs `work` on a thread that may wait for the disk. `None` after a panic, which the panic hook has logged.

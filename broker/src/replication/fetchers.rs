@@ -95,6 +95,9 @@ impl Fetchers {
     }
 
     fn note_move(&mut self, key: Key, cause: Move) {
+        if cause == Move::To(Traffic::CatchUp) {
+            self.caught_up.remove(&key);
+        }
         if cause != Move::To(Traffic::InSync) {
             return self.relocate(key, cause);
         }

@@ -42,6 +42,8 @@ pub(super) struct Replica {
     pub(super) is_accepted: bool,
     /// Its last response was large.
     pub(super) is_bulk: bool,
+    /// Its last response had records, and left it below the leader's high watermark.
+    pub(super) is_catching_up: bool,
     pub(super) pause: Pause,
 }
 
@@ -81,7 +83,15 @@ impl Replicas {
             let (followed, pause) = (Arc::new(followed), pause.unwrap_or_default());
             self.all.insert(
                 key,
-                Replica { followed, caught_up, has_slow_sync: false, is_accepted: false, is_bulk: false, pause },
+                Replica {
+                    followed,
+                    caught_up,
+                    has_slow_sync: false,
+                    is_accepted: false,
+                    is_bulk: false,
+                    is_catching_up: false,
+                    pause,
+                },
             );
         }
         self.stale.insert(key);

@@ -138,8 +138,7 @@ pub(super) enum Position {
 /// What to request for a partition. A request claims that the disk has every record below its offset. `max_bytes` gives the
 /// fetch size for the largest batch that the topic accepts.
 pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) -> Position {
-    let Followed { partition, epoch, .. } = followed;
-    let log = partition.log();
+    let (partition, log) = (&followed.partition, followed.partition.log());
     if !log.flusher().is_available() || log.quarantine().is_some() {
         return Position::Unavailable;
     }
@@ -147,8 +146,14 @@ pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) 
     if partition.on_disk() < log.log_end_offset() {
         return if has_disk(partition) { Position::Unsynced } else { Position::Unavailable };
     }
+    Position::Synced(params(followed, &log, max_bytes))
+}
+
+/// The request for the records after the end of the partition's `log`, whether or not that is synced.
+pub(super) fn params(followed: &Followed, log: &Log, max_bytes: impl Fn(usize) -> usize) -> Params {
+    let Followed { partition, epoch, .. } = followed;
     let max_bytes = max_bytes(partition.with_config(|config| config.max_message_bytes));
-    Position::Synced(partition.read_locked(|| ask(&log, *epoch, i32::try_from(max_bytes).unwrap_or(i32::MAX))))
+    partition.read_locked(|| ask(log, *epoch, i32::try_from(max_bytes).unwrap_or(i32::MAX)))
 }
 
 /// Logs a failed sync, once for each cause.

@@ -312,6 +312,25 @@ async fn a_fetch_offset_is_sent_only_after_the_records_below_it_are_synced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn replica_below_the_high_watermark_fetches_during_its_sync_within_a_limit() {
+    for (high_watermark, overlapped_bytes, is_requested) in [(2, 0, true), (1, 0, false), (2, OVERLAP_BYTES, false)] {
+        let (broker, hang) = TestBroker::with_two_dirs(&[]).await;
+        broker.create("t", 1, &[]);
+        let (key, own) = partition_of(&broker, 0);
+        let (mut fetcher, mut response) = (fetcher_of(&broker, [(key, own.clone())]), one_record(key.0));
+        (fetcher.overlapped_bytes, response.responses[0].partitions[0].high_watermark) =
+            (overlapped_bytes, high_watermark);
+        hang.begin(jackdaw_storage::Operation::Sync, "t-0");
+        fetcher.take(response).await;
+        fetcher.update_session().await;
+        hang.reached().await;
+        let offsets: Vec<_> = fetcher.session.next_request().partitions.iter().map(|it| it.1.fetch_offset).collect();
+        assert_eq!(own.partition.log().durable_offset(), 0);
+        assert_eq!(offsets, Vec::from_iter(is_requested.then_some(1)), "[DATA_LOSS] high watermark {high_watermark}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_idle_partition_is_requested_again_when_its_topic_accepts_larger_batches() {
     let (broker, key, own) = broker_with(&[]).await;
     let mut fetcher = fetcher_of(&broker, [(key, own.clone())]);

@@ -96,3 +96,17 @@ async fn replicas_leave_for_their_catch_up_at_once_and_return_together() {
     fetchers.return_caught_up();
     assert_eq!(catching_up(&fetchers), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replica_that_lags_again_before_its_return_stays_with_its_fetcher() {
+    let (_broker, mut fetchers) = of_sixteen_partitions().await;
+    let key = *fetchers.places.keys().next().unwrap();
+    fetchers.note_move(key, Move::To(Traffic::CatchUp));
+    let assigned = fetchers.by_place[&fetchers.places[&key]].clone();
+    [Traffic::InSync, Traffic::CatchUp].into_iter().for_each(|traffic| assigned.report_traffic(key, traffic));
+    while let Ok((key, cause)) = fetchers.moved.try_recv() {
+        fetchers.note_move(key, cause);
+    }
+    fetchers.return_caught_up();
+    assert_eq!(fetchers.places[&key].3, Traffic::CatchUp);
+}
