@@ -19,6 +19,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let upkeep = |flusher: &Arc<Flusher>| Upkeep {
         dir: flusher.dir().clone(),
         busy: Arc::default(),
+        purging: Arc::default(),
         checkpointed: now,
         swept: now,
     };
@@ -54,6 +55,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 struct Upkeep {
     dir: Arc<LogDir>,
     busy: Arc<AtomicBool>,
+    purging: Arc<AtomicBool>,
     checkpointed: Duration,
     swept: Duration,
 }
@@ -64,7 +66,15 @@ impl Upkeep {
         let now = broker.clock.monotonic();
         self.dir.set_time(now);
         let checkpoint = now.saturating_sub(self.checkpointed) >= every || self.dir.holds_too_many_files();
-        let (is_full, has_deleted) = (self.dir.is_full(), self.dir.has_deleted());
+        let is_full = self.dir.is_full();
+        if self.dir.has_deleted() && !self.purging.swap(true, Ordering::AcqRel) {
+            // Most of retention's CPU time is here, where the kernel frees the files' pages and blocks.
+            let (dir, now_ms, purging) = (self.dir.clone(), broker.clock.now_ms(), Busy(self.purging.clone()));
+            spawn::background(move || {
+                let _purging = purging;
+                dir.purge(now_ms);
+            });
+        }
         if self.busy.swap(true, Ordering::AcqRel) {
             return;
         }
@@ -75,8 +85,7 @@ impl Upkeep {
         if sweep {
             self.swept = now;
         }
-        let (dir, now_ms) = (self.dir.clone(), broker.clock.now_ms());
-        let busy = Busy(self.busy.clone());
+        let (dir, busy) = (self.dir.clone(), Busy(self.busy.clone()));
         // A panic in there is reported by the panic hook; the next round tries again.
         spawn::blocking(move || {
             let _busy = busy;
@@ -92,9 +101,6 @@ impl Upkeep {
             }
             if checkpoint {
                 warn_unless_told(&dir, dir.checkpoint(), "cannot write the checkpoint");
-            }
-            if has_deleted {
-                dir.purge(now_ms);
             }
             if sweep {
                 dir.let_go_of_idle_files();

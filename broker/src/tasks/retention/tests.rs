@@ -68,3 +68,20 @@ async fn retention_and_producer_expiry_continue_while_another_directory_hangs() 
     until("retention deletes the records", || healthy.log().log_start_offset() == 2).await;
     until("the producer expires", || healthy.log().producers().is_empty()).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn slow_directory_does_not_delay_the_retention_of_another_in_the_same_round() {
+    let (test, hang) = TestBroker::with_two_dirs(&[("log.dir.io.timeout.ms", "600000")]).await;
+    for name in ["slow", "fast"] {
+        test.create(name, 1, &[("retention.ms", "1000")]);
+        test.append(name, &[1]);
+    }
+    hang.begin(Operation::Create, "slow-0/00000000000000000001");
+    let broker = test.broker().clone();
+    let round = tokio::task::spawn_blocking(move || Round::new(&broker, &mut Warned::default()).run().is_some());
+    hang.reached().await;
+    let fast = test.broker().topics.find("fast", 0).unwrap();
+    until("retention deletes the records", || fast.log().log_start_offset() == 1).await;
+    hang.resume();
+    assert!(round.await.unwrap());
+}
