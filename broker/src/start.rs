@@ -52,8 +52,8 @@ use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
 use crate::spawn;
 use crate::tasks::{
-    credential_upkeep, discarded, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention,
-    sketches, state_change_log,
+    credential_upkeep, discarded, hot_keys, housekeeping, key_refresh, leader_balance, loss_report, producer_expiry,
+    retention, sketches, state_change_log,
 };
 use crate::tiering::Tiering;
 use crate::tiering::reads::TieredReads;
@@ -456,6 +456,9 @@ impl Running {
             let checked = broker.clone();
             let report = self.liveness.spawn(async move { crash_check::run(&checked).await });
             report.await.map_err(std::io::Error::other)??;
+            // Before the write times, which overwrite the evidence of a rollback.
+            let stored_in = spawn::in_place(|| loss_report::store(&broker));
+            tasks.push(spawn::task(loss_report::expire(broker.clone(), stored_in)));
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
             tasks.push(spawn::task(crash_check::suspensions::run(broker.clone())));
             tasks

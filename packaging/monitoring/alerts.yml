@@ -127,6 +127,14 @@ groups:
           summary: "{{ $labels.instance }} has discarded committed records"
           description: Acknowledged records may be missing from a partition. The broker keeps them for a limited time.
 
+      - alert: JackdawRecordsMayBeLost
+        expr: jackdaw_partitions_with_possible_loss > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} may have lost records of partitions without another replica"
+          description: Startup found their logs missing, incomplete or rolled back, and serves what is left.
+
       - alert: JackdawCompactionFailed
         expr: jackdaw_cleaner_uncleanable_partitions > 0
         for: 5m

@@ -40,7 +40,9 @@ use crate::journal::Journal;
 use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
-use crate::suspects::{MISSING_DISK, SUSPENDED_REPLICAS, Suspects, write_suspensions};
+use crate::suspects::{
+    MISSING_DISK, POSSIBLE_LOSS, SUSPENDED_REPLICAS, Suspects, write_loss_report, write_suspensions,
+};
 use crate::write_time::WriteTime;
 
 use closed::{take_closed_index, write_closed_index};
@@ -259,6 +261,19 @@ impl LogDir {
     #[doc(hidden)]
     pub fn write_suspensions(&self, content: Option<&[u8]>) -> Result<(), StorageError> {
         write_suspensions(&self.shared.disk, content)
+    }
+
+    /// What [`LogDir::write_loss_report`] stored, unless an operator has deleted it. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn read_loss_report(&self) -> Result<Option<Vec<u8>>, StorageError> {
+        self.shared.disk.read_file(&self.path().join(POSSIBLE_LOSS))
+    }
+
+    /// Stores or removes the report of records that may be lost. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn write_loss_report(&self, content: Option<&[u8]>) -> Result<(), StorageError> {
+        self.shared.disk.check_open()?;
+        write_loss_report(&self.shared.disk, content)
     }
 
     /// What is known to be damaged: what the start found, and what reads have met since.

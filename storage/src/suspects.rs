@@ -14,6 +14,8 @@ use crate::error::StorageError;
 
 /// The file, in the root of the directory. Apache Kafka and earlier releases ignore it.
 pub(crate) const SUSPECT_LOGS: &str = "suspect-logs";
+/// The broker's report of records that it may have lost for good. Only the broker interprets it.
+pub(crate) const POSSIBLE_LOSS: &str = "possible-loss.json";
 
 /// A file in the root of the directory: another disk of the broker is missing, and its replicas have not all been copied. It has
 /// a line for each missing directory id, or is empty if they are unknown.
@@ -108,6 +110,16 @@ impl Suspects {
         let stored = std::mem::take(&mut *self.0.lock()).stored;
         if stored == Stored::Nothing { Ok(()) } else { disk.remove_file(&disk.root().join(SUSPECT_LOGS)) }
     }
+}
+
+/// Replaces or removes [`POSSIBLE_LOSS`] durably, unless it has this content.
+pub(crate) fn write_loss_report(disk: &Disk, content: Option<&[u8]>) -> Result<(), StorageError> {
+    let path = disk.root().join(POSSIBLE_LOSS);
+    if disk.read_file(&path)?.as_deref() == content {
+        return Ok(());
+    }
+    content.map_or_else(|| disk.remove_file(&path), |bytes| disk.replace_file(&path, bytes))?;
+    disk.sync_dir(disk.root())
 }
 
 /// Replaces or removes [`SUSPENDED_REPLICAS`] durably, unless it has this content. After a failed write, there is no file.

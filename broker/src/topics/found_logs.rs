@@ -39,9 +39,8 @@ pub(super) struct FoundLogs {
     pub(super) offline: usize,
     /// Partitions that have a stray to take back. If that failed, they get no empty log.
     pub(super) in_strays: BTreeSet<(Uuid, i32)>,
-    /// The number of suspect logs without another replica, and the name of the first.
-    pub(super) unreplicated: usize,
-    pub(super) first_unreplicated: Option<String>,
+    /// The names of the suspect logs without another replica.
+    pub(super) unreplicated: Vec<String>,
 }
 
 impl FoundLogs {

@@ -58,6 +58,8 @@ pub(super) struct Hosting {
     pub(super) changes: Changes,
     /// Partitions may be in log directories that are missing.
     pub(super) has_offline: AtomicBool,
+    /// The names of the suspect replicas that were opened because they have no other replica.
+    pub(super) unreplicated_suspects: Mutex<Vec<String>>,
 }
 
 impl Hosting {
@@ -91,6 +93,7 @@ impl Hosting {
             log_workers: Mutex::default(),
             registry: ArcSwap::default(),
             has_offline: AtomicBool::new(false),
+            unreplicated_suspects: Mutex::default(),
         });
         for (dir, jobs) in receivers.into_iter().enumerate() {
             let (weak, worker) = (Arc::downgrade(&hosting), std::thread::Builder::new().name("log-worker".to_owned()));

@@ -271,8 +271,7 @@ impl Opener<'_, '_> {
         }
         // A new directory, as after a restore, is expected to be empty.
         if is_suspect && partition.replicas.len() == 1 && !hosting.dirs.iter().all(|flusher| flusher.dir().is_fresh()) {
-            self.found.unreplicated += 1;
-            self.found.first_unreplicated.get_or_insert_with(|| format!("{}-{index}", topic.name()));
+            self.found.unreplicated.push(format!("{}-{index}", topic.name()));
         }
         match found {
             Some((dir, log)) => self.open(topic, index, dir, log),

@@ -29,6 +29,11 @@ impl Topics {
         self.hosting.registry.load().withholding().len() > 0
     }
 
+    /// The names of the suspect replicas of this startup that have no other replica to copy from.
+    pub(crate) fn take_unreplicated_suspects(&self) -> Vec<String> {
+        std::mem::take(&mut self.hosting.unreplicated_suspects.lock())
+    }
+
     /// The replicas to report at registration: the withheld ones, and the quarantined ones that another eligible replica can
     /// replace. The last eligible one stays: it serves what is readable, and no follower truncates to match it.
     pub(crate) fn suspect_replicas(&self) -> Vec<(Uuid, i32)> {
@@ -57,7 +62,7 @@ impl Hosting {
         self.dirs.iter().any(|flusher| flusher.dir().is_suspect(log.topic(), log.partition()))
     }
 
-    /// Logs the suspect replicas of this startup.
+    /// Logs the suspect replicas of this startup, and notes those without another replica.
     pub(super) fn log_suspects(&self, found: &FoundLogs) {
         let registry = self.registry.load();
         for topic in registry.withholding().filter_map(|id| registry.topic_by_id(id)) {
@@ -69,12 +74,13 @@ impl Hosting {
                  the controller has removed it from their ISR and ELR"
             );
         }
-        if let Some(first) = &found.first_unreplicated {
+        if let Some(first) = found.unreplicated.first() {
             tracing::error!(
-                partitions = found.unreplicated, %first,
+                partitions = found.unreplicated.len(), %first,
                 "the logs of partitions without another replica are missing or may have lost records; serving what is left"
             );
         }
+        self.unreplicated_suspects.lock().clone_from(&found.unreplicated);
     }
 
     /// Lets the `dir`-th directory forget its suspect logs.

@@ -13,7 +13,7 @@ use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
 use crate::segment::recovery_snapshot::RECOVERY_SNAPSHOT;
 use crate::segment_list::{HAS_SEGMENT_LISTS, is_segment_list_file};
-use crate::suspects::{MISSING_DISK, SUSPECT_LOGS, SUSPENDED_REPLICAS};
+use crate::suspects::{MISSING_DISK, POSSIBLE_LOSS, SUSPECT_LOGS, SUSPENDED_REPLICAS};
 use crate::write_time::LAST_WRITE_TIME;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -180,6 +180,7 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         MISSING_DISK => Some("records that empty logs may replace those of a missing disk"),
         SUSPENDED_REPLICAS => Some("lists the replicas that wait after a crash for another one"),
         PREVIOUS_EPOCH | LAST_WRITE_TIME => Some("lets the controller detect an old copy of this directory"),
+        POSSIBLE_LOSS => Some("lists the records that this broker may have lost"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use jackdaw_client::human;
 use serde::Serialize;
 
+use crate::nodes::NodeStats;
 use crate::status::{Node, Status, Troubled};
 use crate::survey::Unknown;
 use crate::{liveness, nodes};
@@ -78,6 +79,16 @@ pub fn problems(status: &Status) -> Vec<Problem> {
         add(ProblemKind::WaitingElections, None, wait.clone());
     }
     problems
+}
+
+/// A warning for each broker that reports lost records. They are no [`problems`], because waiting does not end them. Internal.
+#[doc(hidden)]
+pub fn loss_warnings(status: &Status) -> Vec<String> {
+    let reports_loss = |it: &NodeStats| {
+        it.possible_losses.is_some() || it.rolled_back_to_ms.is_some() || !it.discard_incidents.is_empty()
+    };
+    let affected = status.nodes.iter().filter(|node| node.stats.as_ref().is_some_and(reports_loss));
+    affected.map(|node| format!("broker {} may have lost records; `jackdaw doctor` has the details", node.id)).collect()
 }
 
 /// What is unknown of the facts that [`problems`] examines. They do not include the statistics of nodes.

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::ClientError;
-use jackdaw_protocol::extensions::{DELETION_HOLD_TAG, ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, read_longs};
+use jackdaw_protocol::extensions::{
+    DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, read_longs,
+};
 use jackdaw_protocol::messages::describe_node_response::{self, ApiStatistics, ListenerCertificate, TopicTraffic};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use serde::Serialize;
@@ -45,9 +47,12 @@ pub struct NodeStats {
     /// The number of the cluster's ACLs, if it has any and this broker has no authorizer.
     #[serde(skip)]
     pub(crate) unenforced_acls: Option<i64>,
-    /// The last write time of a log directory that this startup found rolled back; 1 if it has none.
+    /// The last write time of a log directory that startup found rolled back; 1 if it has none.
     #[serde(skip)]
     pub(crate) rolled_back_to_ms: Option<i64>,
+    /// The number of partitions whose only replica may have lost records, if there are any.
+    #[serde(skip)]
+    pub(crate) possible_losses: Option<i64>,
 }
 
 /// Committed records that a broker has discarded.
@@ -155,6 +160,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         deletion_hold_until_ms: tagged(DELETION_HOLD_TAG),
         unenforced_acls: tagged(UNENFORCED_ACLS_TAG),
         rolled_back_to_ms: tagged(ROLLED_BACK_TAG),
+        possible_losses: tagged(POSSIBLE_LOSSES_TAG),
     })
 }
 

@@ -19,8 +19,16 @@ pub(super) fn find(broker: &Broker) -> BTreeSet<PartitionId> {
              last-write-time. Its replicas are suspect. A partition without an intact replica on another broker has lost the records \
              since then"
         );
-        broker.lifecycle.rolled_back_to_ms.get_or_init(|| dir.write_time());
-        replicas.extend(dir.logs().iter().filter_map(|log| Some((image.topic(log.topic())?.id, log.partition()))));
+        let (logs, mut report) = (dir.logs(), broker.lifecycle.loss_report.lock());
+        report.rolled_back_to_ms.get_or_insert(dir.write_time());
+        for log in logs {
+            let Some(topic) = image.topic(log.topic()) else { continue };
+            let id = (topic.id, log.partition());
+            if super::partition_image(&image, id).is_some_and(|partition| partition.replicas.len() == 1) {
+                report.partitions.insert(format!("{}-{}", topic.name, id.1));
+            }
+            replicas.insert(id);
+        }
     }
     if !replicas.is_empty() {
         broker.lifecycle.has_lost_records.store(true, Ordering::Relaxed);

@@ -84,6 +84,8 @@ fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
     });
     let help = "Times that a replica discarded records below its high watermark";
     scrape.counter("jackdaw_discard_incidents_total", help, dirs().map(|dir| dir.discard_incidents()).sum::<u64>());
+    let help = "Partitions whose only replica may have lost records";
+    scrape.gauge("jackdaw_partitions_with_possible_loss", help, broker.lifecycle.loss_report.lock().partitions.len());
 }
 
 fn collect_corruption(scrape: &mut Scrape, states: &[DirState]) {

@@ -10,6 +10,7 @@ use super::snapshots::{
 use super::{WRITE_TIME, leader};
 
 const ROLLED_BACK: &str = "this log directory was rolled back";
+const LOST: &str = "[unreplicated-records-lost]";
 
 fn write_time(cluster: &Cluster, id: i32) -> Option<i64> {
     fs::read_to_string(cluster.data_dir(id).join(WRITE_TIME)).ok()?.trim().parse().ok()
@@ -97,7 +98,8 @@ fn crash_is_no_rollback_and_a_snapshot_is_reported_once() {
     start_on_old_snapshot(&mut cluster, 2);
     cluster.wait_isr("orders", 0, &[2, 3]);
     let report = cluster.try_jackdaw(&["doctor"]).unwrap_err();
-    assert!(report.contains("broker 2 runs on an old copy") && !report.contains("broker 3 runs on"), "{report}");
+    assert!(report.contains("broker 2 was started on") && !report.contains("broker 3 was started on"), "{report}");
+    assert!(!report.contains(LOST), "{report}");
     produce_and_record(&cluster, &[2]);
     crash(&mut cluster, 2);
     start(&mut cluster, 2);
@@ -112,7 +114,30 @@ fn only_broker_of_a_dedicated_controller_reports_its_rollback() {
     produce_and_record(&cluster, &[2]);
     crash(&mut cluster, 2);
     start_on_old_snapshot(&mut cluster, 2);
-    assert!(cluster.try_jackdaw(&["doctor"]).unwrap_err().contains("broker 2 runs on an old copy"));
+    assert!(cluster.try_jackdaw(&["doctor"]).unwrap_err().contains("broker 2 was started on"));
+    assert_loss_is_reported_until_its_file_is_deleted(&mut cluster);
+}
+
+#[test]
+fn only_replica_reports_its_missing_directory() {
+    let mut cluster = cluster_of(&[2]);
+    crash(&mut cluster, 2);
+    fs::remove_dir_all(cluster.data_dir(2).join("orders-0")).unwrap();
+    start(&mut cluster, 2);
+    assert_loss_is_reported_until_its_file_is_deleted(&mut cluster);
+}
+
+fn assert_loss_is_reported_until_its_file_is_deleted(cluster: &mut Cluster) {
+    let report = |cluster: &Cluster| cluster.try_jackdaw(&["doctor"]).unwrap_or_else(|findings| findings);
+    assert!(report(cluster).contains(LOST), "{}", report(cluster));
+    stop(cluster, 2);
+    start(cluster, 2);
+    assert!(report(cluster).contains("broker 2 may have lost records of 1 partition "), "{}", report(cluster));
+    assert!(cluster.jackdaw(&["cluster", "health", "--wait", "--json"]).contains("broker 2 may have lost records"));
+    let file = cluster.data_dir(2).join("possible-loss.json");
+    assert!(fs::read_to_string(&file).unwrap().contains("\"orders-0\""));
+    fs::remove_file(file).unwrap();
+    cluster.wait_for("the end of the finding", |cluster| (!report(cluster).contains("possible-loss")).then_some(()));
 }
 
 #[test]

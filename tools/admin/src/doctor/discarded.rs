@@ -1,4 +1,4 @@
-//! The check for discarded records that were committed, or may have been, and for records that a rollback has removed.
+//! The check for discarded records that were committed, or may have been, and for records that a broker's disks have lost.
 
 use jackdaw_client::{escape, human};
 
@@ -12,6 +12,7 @@ const NAMED: usize = 3;
 pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (id, stats) in facts.status.nodes.iter().filter_map(|node| Some((node.id, node.stats.as_ref()?))) {
+        findings.extend(stats.possible_losses.map(|partitions| possible_loss(id, partitions)));
         findings.extend(stats.rolled_back_to_ms.map(|time_ms| rollback(id, time_ms)));
         for entries in by_dir(&stats.discard_incidents) {
             let summary = format!("broker {id} has discarded committed records in {}", entries[0].log_dir);
@@ -30,6 +31,18 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     findings
 }
 
+fn possible_loss(id: i32, partitions: i64) -> Finding {
+    let counted = if partitions == 1 { "1 partition".to_owned() } else { format!("{partitions} partitions") };
+    let summary = format!("broker {id} may have lost records of {counted} without another replica");
+    Finding::new(Severity::Critical, "unreplicated-records-lost", summary)
+        .with_evidence(
+            "startup found their logs missing, incomplete or rolled back; the file possible-loss.json in one of the broker's log \
+             directories lists them",
+        )
+        .with_consequence("The broker serves what is left, and new records reuse the offsets of lost ones.")
+        .with_fix("Restore the records from another disk or a backup, or produce them again. Then delete that file.")
+}
+
 fn rollback(id: i32, time_ms: i64) -> Finding {
     let evidence = match time_ms {
         ..=1 => "its file last-write-time is missing or corrupt".to_owned(),
@@ -37,12 +50,14 @@ fn rollback(id: i32, time_ms: i64) -> Finding {
             format!("its last write is from {}, and the controller has recorded a later one", human::time_text(time_ms))
         }
     };
-    Finding::new(Severity::Warning, "log-directory-rolled-back", format!("broker {id} runs on an old copy of a log directory"))
+    let summary = format!("broker {id} was started on a log directory that lacks its latest writes");
+    Finding::new(Severity::Warning, "log-directory-rolled-back", summary)
         .with_evidence(evidence)
         .with_consequence("A partition without an intact replica on another broker has lost the records since then.")
         .with_fix(
-            "If such partitions exist and the original disk does too, stop the broker and mount that. Keep this copy, because only \
-             it has their newest records. The finding then appears once more, for the original disk. A restart ends it.",
+            "Those writes are on the disk that the broker used before: the original if this is a snapshot, or the snapshot if you \
+             have returned to the original. For such partitions, print that disk's newer records with `jackdaw log dump --records` \
+             and produce them again. Then delete the file possible-loss.json in the broker's log directory.",
         )
 }
 

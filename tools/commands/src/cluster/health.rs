@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Check that all nodes are up and all partitions are fully replicated
 ///
 /// The exit code is 0 if the cluster is healthy, 1 if it is not or cannot be reached, and 3 if no problem was found but
-/// a check lacked a permission or a response.
+/// a check lacked a permission or a response. Lost records cause only a warning; `jackdaw doctor` fails for them.
 #[derive(Debug, Args)]
 pub struct HealthArgs {
     /// Wait until the cluster is reachable and healthy, at most this long [default: 5m]
@@ -30,6 +30,8 @@ struct Health {
     healthy: Option<bool>,
     problems: Vec<Problem>,
     unknown: Vec<Unknown>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
     nodes: usize,
     partitions: usize,
 }
@@ -38,7 +40,8 @@ impl Health {
     fn new(status: &Status) -> Health {
         let (problems, unknown) = (health::problems(status), health::unknown(status));
         let healthy = (!problems.is_empty() || unknown.is_empty()).then_some(problems.is_empty());
-        Health { healthy, problems, unknown, nodes: status.nodes.len(), partitions: status.partitions }
+        let warnings = health::loss_warnings(status);
+        Health { healthy, problems, unknown, warnings, nodes: status.nodes.len(), partitions: status.partitions }
     }
 
     /// Whether waiting cannot improve the result.
@@ -89,6 +92,7 @@ async fn check(client: &mut Option<Client>, connect: &ConnectArgs) -> Result<Hea
 }
 
 fn print(health: &Health) -> Result<(), CliError> {
+    health.warnings.iter().for_each(|warning| output::complain(&format!("warning: {warning}")));
     health.problems.iter().try_for_each(|problem| output::field("unhealthy: ", &problem.message))?;
     match health.healthy {
         Some(true) => output::line(&format!("healthy: {} nodes, {} partitions", health.nodes, health.partitions)),
