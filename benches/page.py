@@ -9,6 +9,7 @@ from statistics import median
 from typing import NamedTuple
 
 from parts import Results, hardware, origins
+from rounds import medians, with_range
 from runner import HERE, QUICK, ROOT, number
 
 PAGE, CHART = ROOT / "docs/benchmarks.md", ROOT / "docs/benchmarks.svg"
@@ -107,7 +108,7 @@ def table(measured: Sequence[Measured]) -> list[str]:
     lines, previous = ["| workload | metric | Jackdaw | Kafka 4.3.1 |", "|---|---|--:|--:|"], ""
     for row, samples in measured:
         if any(samples):
-            cells = [number(median(values) * row.scale) if values else "-" for values in samples]
+            cells = [with_range([value * row.scale for value in values]) for values in samples]
             lines.append(f"| {row.workload if row.workload != previous else ''} | {row.metric} | {' | '.join(cells)} |")
             previous = row.workload
     return [*lines, ""]
@@ -167,10 +168,6 @@ def production_parts(results: Results) -> list[tuple[str, str]]:
         order = list(PRODUCTION_TITLES).index(kind), int(rate or 0)
         parts.append((order, part, PRODUCTION_TITLES[kind].format(int(rate or 0))))
     return [(part, title) for _, part, title in sorted(parts)]
-
-
-def medians(samples: dict[str, list[float]]) -> dict[str, float]:
-    return {key: median(values) for key, values in samples.items()}
 
 
 def keeps_up(values: dict[str, float]) -> bool:

@@ -8,7 +8,8 @@ from statistics import median
 
 import page
 from parts import Results, hardware
-from runner import HERE, ROOT, number
+from rounds import with_range
+from runner import HERE, ROOT
 
 RESULTS, CHART = HERE / "sustained.json", ROOT / "docs/sustained.svg"
 # In the order of a run. Kafka's long warm-up also warms up the clients.
@@ -31,11 +32,6 @@ def highest_rate(steps: dict[str, Step]) -> int:
     return max((int(rate) for rate, step in steps.items() if is_sustained(int(rate), step)), default=0)
 
 
-def with_spread(values: list[float]) -> str:
-    spread = f" ({number(min(values))} to {number(max(values))})" if len(values) > 1 else ""
-    return number(median(values)) + spread
-
-
 def limit(steps: dict[str, Step]) -> str:
     """What used the cores in the first step that was not sustained."""
     rate = next((rate for rate in steps if int(rate) > highest_rate(steps)), None)
@@ -55,7 +51,7 @@ def table(results: Results) -> str:
 
     def add(title: str, key: str, rate_of: dict[str, int]) -> None:
         steps = [found[system].get(str(rate_of[system])) for system in found]
-        lines.append(f"| {title} | {' | '.join(with_spread(step[key]) if step else '-' for step in steps)} |")
+        lines.append(f"| {title} | {' | '.join(with_range(step[key]) if step else '-' for step in steps)} |")
 
     add("at that rate: brokers' CPU s/GiB", "cpu_s_per_gib", highest)
     if common := min(highest.values()):

@@ -1,0 +1,52 @@
+"""Repeats a measurement, and formats the values of its rounds."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterable, Mapping, Sequence
+from statistics import median
+from typing import TypeVar
+
+from runner import amount, number
+
+K = TypeVar("K")
+
+
+def add_rounds_option(parser: argparse.ArgumentParser) -> None:
+    def count(text: str) -> int:
+        if int(text) < 1:
+            raise argparse.ArgumentTypeError(f"must be at least 1, not {text}")
+        return int(text)
+
+    default = amount(3, quick=1)
+    parser.add_argument("--rounds", type=count, default=default, help="rounds, each with new brokers (default: 3)")
+
+
+def by_row(rounds: Iterable[Mapping[K, float]]) -> dict[K, list[float]]:
+    samples: dict[K, list[float]] = {}
+    for results in rounds:
+        for row, value in results.items():
+            samples.setdefault(row, []).append(value)
+    return samples
+
+
+def medians(samples: Mapping[K, Sequence[float]]) -> dict[K, float]:
+    return {row: median(values) for row, values in samples.items()}
+
+
+def with_range(values: Sequence[float]) -> str:
+    """The median, and the range unless all values print the same."""
+    if not values:
+        return "-"
+    lowest, highest = number(min(values)), number(max(values))
+    return number(median(values)) + (f" ({lowest} to {highest})" if lowest != highest else "")
+
+
+def compared(ours: Sequence[float], theirs: Sequence[float]) -> str:
+    """Three cells: both results, and the ratio of their medians."""
+    ratio = f"{median(ours) / median(theirs):.2f}" if theirs and median(theirs) else "-"
+    return f"{with_range(ours)} | {with_range(theirs)} | {ratio}"
+
+
+def counted(rounds: int) -> str:
+    return "1 round" if rounds == 1 else f"the median and range of {rounds} rounds"
