@@ -88,7 +88,7 @@ fn elect_due(broker: &Broker) -> Overview {
     // A wait does not take the command lock.
     let mut has_due = !due(broker.topics.quorum().catalog().image()).is_empty();
     while has_due {
-        let elected = broker.topics.store().change(|catalog| {
+        let elected = broker.topics.store().change_committed(|catalog| {
             let elected = due(catalog.image());
             (elected.iter().map(|it| it.record.clone()).collect(), elected)
         });
@@ -105,7 +105,7 @@ fn elect_due(broker: &Broker) -> Overview {
 fn forget_recreated(broker: &Broker) {
     let records = |image: &_| broker.members.log_elections.lock().forget_recreated(image);
     while !records(broker.topics.quorum().catalog().image()).is_empty() {
-        if let Err(error) = broker.topics.store().change(|catalog| (records(catalog.image()), ())) {
+        if let Err(error) = broker.topics.store().change_committed(|catalog| (records(catalog.image()), ())) {
             return tracing::warn!(%error, "cannot record that logs were missing; retrying");
         }
     }

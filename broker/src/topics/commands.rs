@@ -72,7 +72,7 @@ impl Topics {
         if let Some(error) = error {
             results.iter_mut().filter(|it| fails_all || it.is_ok()).for_each(|it| *it = Err(error.clone().into()));
         }
-        self.hosting.wait_published(Some(self.hosting.request_timeout()));
+        self.wait_published_for_request();
     }
 
     /// Refuses new partitions that only this broker would have while every log directory is full, before anything of them is
@@ -203,7 +203,8 @@ impl Topics {
     }
 
     /// Changes the metadata as the active controller: `decide` sees the current state and returns the records of the
-    /// change, with a result for the caller. Changes are decided one at a time, so the records are applied to that state. When
+    /// change, with a result for the caller. Changes are decided one at a time, so the records are applied to that state, which
+    /// may include changes that are not committed yet: `decide` must keep nothing of it outside its result. When
     /// this returns, the change is durable and published here, and its logs are created or deleted; a disk that hangs is
     /// awaited only until a timeout. With no records nothing happens.
     ///
@@ -244,7 +245,7 @@ impl Topics {
     /// The first of [`Topics::allocate_producer_ids`], for programs that take one at a time.
     pub fn next_producer_id(&self) -> Result<i64, ChangeError> {
         let ids = self.allocate_producer_ids()?;
-        self.hosting.wait_published(Some(self.hosting.request_timeout()));
+        self.wait_published_for_request();
         Ok(ids.start)
     }
 
@@ -278,8 +279,13 @@ impl Topics {
         let mut writer = self.store.lock();
         let result = run(&mut writer);
         drop(writer);
-        self.hosting.wait_published(Some(self.hosting.request_timeout()));
+        self.wait_published_for_request();
         result
+    }
+
+    /// Waits until the applied state is published, for at most the request timeout.
+    pub(crate) fn wait_published_for_request(&self) {
+        self.hosting.wait_published(Some(self.hosting.request_timeout()));
     }
 
     fn wait_for_logs(&self, topics: &[Uuid]) {

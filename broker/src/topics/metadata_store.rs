@@ -24,7 +24,7 @@ use super::error::ChangeError;
 use super::quorum::MetadataQuorum;
 use super::store::{format_record, is_format_record};
 
-/// How many requests of each [`Caller`] may block a thread to change the metadata. Fencing waits behind at most these.
+/// How many requests of each [`Caller`] may block a thread to change the metadata. This bounds the wait of fencing.
 const PERMITS: usize = 8;
 
 /// Clients that change the metadata. Each kind has its own permits, so that auto-creation cannot starve an operator.
@@ -73,8 +73,26 @@ impl MetadataStore {
 
     /// Changes the metadata as the active controller, like [`Topics::change`](super::Topics::change), but returns as soon as
     /// the change is applied. Fencing and ISR changes use this, because publication may wait for a data disk.
+    ///
+    /// The state may include changes that are never committed, so `decide` must keep nothing of it outside its result.
     pub(crate) fn change<T>(&self, decide: impl FnOnce(&Catalog) -> (Vec<Record>, T)) -> Result<T, ChangeError> {
-        let writer = self.join_as_controller()?;
+        self.change_with(self.join(), decide)
+    }
+
+    /// Like [`MetadataStore::change`], on committed state, which `decide` may keep.
+    pub(crate) fn change_committed<T>(
+        &self,
+        decide: impl FnOnce(&Catalog) -> (Vec<Record>, T),
+    ) -> Result<T, ChangeError> {
+        self.change_with(self.lock(), decide)
+    }
+
+    fn change_with<T>(
+        &self,
+        writer: Writer<'_>,
+        decide: impl FnOnce(&Catalog) -> (Vec<Record>, T),
+    ) -> Result<T, ChangeError> {
+        let writer = self.check_active(writer)?;
         let (records, result) = decide(&writer.catalog);
         self.finish(writer, &records)??;
         Ok(result)
@@ -85,7 +103,7 @@ impl MetadataStore {
         self.quorum.active_catalog()
     }
 
-    /// Waits for the command lock, for a caller that commits alone. Its state is the applied one.
+    /// Waits for the command lock, and commits the group that it finds. So the state is the applied one.
     pub(super) fn lock(&self) -> Writer<'_> {
         let mut writer = self.join();
         // The members of the group get the error.
@@ -101,8 +119,7 @@ impl MetadataStore {
         Writer { catalog, group, guard }
     }
 
-    fn join_as_controller(&self) -> Result<Writer<'_>, ChangeError> {
-        let mut writer = self.join();
+    fn check_active<'a>(&self, mut writer: Writer<'a>) -> Result<Writer<'a>, ChangeError> {
         match self.quorum.active_catalog() {
             Ok(catalog) if writer.group.is_none() => writer.catalog = catalog,
             Ok(_) => {}

@@ -28,7 +28,7 @@ pub(super) fn run(
     let mut results = depose_offline_leaders(broker, partitions, named, &settings)?;
     let needed: Vec<Name> = results.iter().filter(|(_, result)| result.is_ok()).map(|(name, _)| name.clone()).collect();
     wait_for_reports(broker, &needed, named, &settings);
-    let elected = broker.topics.change(|catalog| {
+    let elected = broker.topics.store().change_committed(|catalog| {
         let (image, mut elections) = (catalog.image(), log_elections::lock(broker));
         let (mut records, mut elected) = (Vec::new(), Vec::new());
         for name in needed {
@@ -55,6 +55,7 @@ pub(super) fn run(
         }
         (records, elected)
     })?;
+    broker.topics.wait_published_for_request();
     elected.iter().for_each(log_elected);
     Ok(results.into_iter().map(|(name, result)| (name, result.map(drop))).collect())
 }

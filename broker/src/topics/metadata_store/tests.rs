@@ -94,3 +94,13 @@ async fn change_that_is_committed_alone_follows_the_group_before_it() {
     assert_eq!(queued(topics, &[&|| create(topics, "a").is_ok(), &|| configure().is_ok()]), [true; 2]);
     assert_eq!(topics.image().topic("a").unwrap().configs["retention.ms"], "7");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn decision_that_keeps_its_state_sees_no_uncommitted_change() {
+    let test = TestBroker::start(&[]).await;
+    let topics = &test.broker().topics;
+    let is_committed = |catalog: &Catalog| (Vec::new(), catalog.image().version == topics.quorum().version());
+    let (grouped, committed) =
+        (|| topics.store.change(is_committed).unwrap(), || topics.store.change_committed(is_committed).unwrap());
+    assert_eq!(queued(topics, &[&|| create(topics, "a").is_ok(), &grouped, &committed]), [true, false, true]);
+}

@@ -18,7 +18,7 @@ pub struct Leaderless<T> {
 }
 
 impl<T: Default> Leaderless<T> {
-    /// Follows the metadata. An image that is not newer than the last one is ignored.
+    /// Follows the metadata. An image that is not newer than the last one is ignored, so each must be a committed one.
     pub fn follow(&mut self, image: &Image) {
         if image.version <= self.image.version {
             return;
