@@ -3,12 +3,17 @@
 //! Tokio's task machinery is compiled several times for each type of future or closure that is spawned. Boxing the task costs
 //! one allocation, and leaves one copy for each type of result.
 
+use std::cell::Cell;
 use std::sync::LazyLock;
 
 use futures_util::future::BoxFuture;
 use jackdaw_storage::lower_thread_priority;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
+
+thread_local! {
+    static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
+}
 
 /// Like [`tokio::spawn`].
 pub(crate) fn task<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
@@ -25,13 +30,22 @@ pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'sta
 pub(crate) fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     // Only its blocking pool is used, which has no thread while it is idle.
     static POOL: LazyLock<Option<Runtime>> = LazyLock::new(|| {
-        Builder::new_current_thread().thread_name("background").on_thread_start(lower_thread_priority).build().ok()
+        let start = || {
+            IS_BACKGROUND.set(true);
+            lower_thread_priority();
+        };
+        Builder::new_current_thread().thread_name("background").on_thread_start(start).build().ok()
     });
     let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
     match &*POOL {
         Some(pool) => pool.spawn_blocking(work),
         None => tokio::task::spawn_blocking(work),
     }
+}
+
+/// Whether the caller runs on a thread of [`background`].
+pub(crate) fn is_background() -> bool {
+    IS_BACKGROUND.get()
 }
 
 /// A future for the `spawn` method of a runtime or of a set of tasks.

@@ -59,10 +59,11 @@ impl Partition {
         Ok(append(data))
     }
 
-    /// Appends fetched data on a thread that may block. The time that it takes shows whether the directory is slow.
+    /// Appends fetched data on a thread that may block. The time that it takes shows whether the directory is slow, unless the thread
+    /// has a low priority.
     pub(crate) fn append_fetched<T>(&self, append: impl FnOnce() -> T) -> T {
         let flusher = self.flusher();
-        let _appending = flusher.queue().begin_blocking();
+        let _appending = (!crate::spawn::is_background()).then(|| flusher.queue().begin_blocking());
         append()
     }
 

@@ -157,6 +157,9 @@ impl Flusher {
         if ready > 0 && asked.idle > 0 {
             self.wake.notify_one();
         } else if ready > 0 && !asked.stopping && asked.threads.len() < asked.turns.under_way() + ready {
+            if crate::spawn::is_background() {
+                return; // the thread would inherit the low priority; a running one takes the work
+            }
             match self.start_thread() {
                 Ok(thread) => asked.threads.push(thread),
                 Err(error) => {

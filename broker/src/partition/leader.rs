@@ -2,7 +2,7 @@
 //! sync.
 //!
 //! A fetch offset means: the follower has everything below it on its disk. So the high watermark, the least of the
-//! fetch offsets of all in-sync replicas, is where their disks agree.
+//! fetch offsets of all in-sync replicas, is where their disks agree. Only a fetch offset below the high watermark may be unsynced.
 //!
 //! A change of the in-sync replicas counts when the controller has committed it. Until then the leader believes in the
 //! larger of the two sets where that is the safe side: for the high watermark, all of both (the "maximal ISR" of
@@ -47,7 +47,7 @@ pub struct Follower {
     pub id: i32,
     /// The epoch of the broker that fetched last; -1 if it has not fetched from this leadership.
     pub broker_epoch: i64,
-    /// It has everything below on its disk. None before its first fetch.
+    /// Its last fetch offset; none before its first fetch.
     pub end: Option<i64>,
     /// Where its log starts.
     pub log_start: i64,

@@ -415,8 +415,7 @@ impl Partition {
         })
     }
 
-    /// A replica that knows this leader epoch asks for records from `offset` on: it has what is below on its disk. With the
-    /// fetch session that it goes on in.
+    /// A replica that knows this leader epoch requests records from `offset` on, with the fetch session that it continues.
     ///
     /// # Errors
     /// It is no replica, or not of the newest epoch of its broker; or this broker does not lead.
@@ -569,7 +568,7 @@ impl Partition {
     ) -> Result<i64, AppendError> {
         let location = self.location.load();
         let appended = location.log.append_as_follower(epoch, batches, now_ms);
-        // Also after an error, which may leave some batches appended. The fetcher syncs before its next request.
+        // Also after an error, which may leave some batches appended. The fetcher syncs before it acknowledges them.
         self.require_sync_of_markers(batches, location.log.log_end_offset());
         let end = appended?;
         self.traffic.add(Flow::ReplicationBytesIn, batches.iter().map(|batch| batch.bytes().len() as u64).sum());

@@ -59,7 +59,7 @@ impl Assigned {
         Assigned { home: Some((dir, report_move)), traffic, ..Assigned::default() }
     }
 
-    /// Reports the partition's traffic, unless it is in sync and belongs here. It stays assigned until [`Assigned::take`].
+    /// Reports the partition's traffic, unless it has caught up and belongs here. It stays assigned until [`Assigned::take`].
     pub(super) fn report_traffic(&self, key: Key, traffic: Traffic) {
         let may_move = traffic == Traffic::CatchUp || self.traffic == Traffic::CatchUp;
         if let Some((_, report_move)) = self.home.as_ref().filter(|_| may_move) {

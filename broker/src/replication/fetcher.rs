@@ -279,7 +279,8 @@ impl Fetcher {
             |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers)).max(least);
         let params = match round::position(&followed, max_bytes) {
             Position::Synced(params) => params,
-            Position::Unsynced if may_overlap => {
+            // A rewind lowers the high watermark of a mirror within its leader epoch.
+            Position::Unsynced if may_overlap && self.broker.topics.image().mirrors.topic(key.0).is_none() => {
                 self.overlapped.push(followed.partition.clone());
                 round::params(&followed, &followed.partition.log(), max_bytes)
             }
@@ -526,9 +527,8 @@ impl Fetcher {
                 };
                 (key, followed, result)
             };
-            let is_background = fetched.iter().all(|(key, followed, _)| {
-                self.replicas.get(key).is_some_and(|it| it.is_catching_up) && !starts_syncs(&followed.partition)
-            });
+            let is_background =
+                fetched.iter().all(|(key, ..)| self.replicas.get(key).is_some_and(|it| it.is_catching_up));
             let runtime = tokio::runtime::Handle::current();
             let work = move || {
                 // An append may spawn a task, which belongs on the workers.
@@ -634,11 +634,6 @@ fn is_throttled(broker: &Broker, key: &Key, replica: &Replica) -> bool {
     !replica.caught_up
         && partition.with_config(|config| config.follower_replication_throttled_replicas.contains(key.1, node))
         && !broker.topics.image().is_in_sync(node, key.0, key.1)
-}
-
-/// Whether an append may start a sync, and so a thread that would inherit the priority of the caller.
-fn starts_syncs(partition: &Partition) -> bool {
-    partition.with_config(|config| config.flush_messages < i64::MAX || config.flush_ms < i64::MAX)
 }
 
 /// Runs `work` on a thread that may wait for the disk. `None` after a panic, which the panic hook has logged.

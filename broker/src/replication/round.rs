@@ -135,7 +135,7 @@ pub(super) enum Position {
     Unavailable,
 }
 
-/// What to request for a partition. A request claims that the disk has every record below its offset. `max_bytes` gives the
+/// What to request for a partition. A request may acknowledge every record below its offset, so those must be synced. `max_bytes` gives the
 /// fetch size for the largest batch that the topic accepts.
 pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) -> Position {
     let (partition, log) = (&followed.partition, followed.partition.log());

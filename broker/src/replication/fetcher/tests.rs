@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::mirrors::MirrorTopic;
 use jackdaw_broker_core::metadata::record::{Endpoint, PartitionState, Record, Registration};
 use jackdaw_protocol::messages::Encodable;
 use jackdaw_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
@@ -313,9 +314,14 @@ async fn a_fetch_offset_is_sent_only_after_the_records_below_it_are_synced() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replica_below_the_high_watermark_fetches_during_its_sync_within_a_limit() {
-    for (high_watermark, overlapped_bytes, is_requested) in [(2, 0, true), (1, 0, false), (2, OVERLAP_BYTES, false)] {
+    let cases = [(2, 0, false, true), (1, 0, false, false), (2, OVERLAP_BYTES, false, false), (2, 0, true, false)];
+    for (high_watermark, overlapped_bytes, is_mirror, is_requested) in cases {
         let (broker, hang) = TestBroker::with_two_dirs(&[]).await;
         broker.create("t", 1, &[]);
+        if is_mirror {
+            let (id, topic) = (partition_of(&broker, 0).0.0, Some(MirrorTopic::default()));
+            broker.publish(vec![Record::MirrorTopicChanged { id, topic }]).await;
+        }
         let (key, own) = partition_of(&broker, 0);
         let (mut fetcher, mut response) = (fetcher_of(&broker, [(key, own.clone())]), one_record(key.0));
         (fetcher.overlapped_bytes, response.responses[0].partitions[0].high_watermark) =
