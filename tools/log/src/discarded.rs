@@ -25,12 +25,12 @@ use entry::Found;
 ///
 /// With --records, prints the records of the given entries in the form that `jackdaw produce --json` reads, with their
 /// partition, timestamp, key, value and headers. Transaction markers and the records of aborted transactions are never
-/// printed. Nothing is locked or changed, so the broker may be running.
+/// printed. It also reads a partition's directory, as on an old disk that was shut down cleanly. Nothing is locked or changed, so the broker may be running.
 ///
 /// Exit codes: 0 complete; 1 something is corrupt or was left out; 2 a directory or file could not be read.
 #[derive(Debug, Args)]
 pub struct DiscardedArgs {
-    /// Data directories (log.dirs), or single entries
+    /// Data directories (log.dirs), or single entries; with --records, entries or directories of partitions
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
     /// Print the records of the entries, one JSON object per line
@@ -104,9 +104,10 @@ pub fn run(args: &DiscardedArgs) -> ExitCode {
 
 fn print_records(dir: &Path, args: &DiscardedArgs, outcome: &mut Outcome) -> Result<(), CliError> {
     let failed = |error: FileError| CliError::Failed(error.to_string());
-    if !entry::is_entry(dir).map_err(failed)? {
+    if !entry::is_entry(dir).map_err(failed)? && !entry::is_partition(dir).map_err(failed)? {
         return Err(CliError::Failed(format!(
-            "{} is not an entry of discarded records: with --records, give a path that `jackdaw log discarded` lists",
+            "{} is not an entry of discarded records: with --records, give a path that `jackdaw log discarded` lists, or a \
+             partition's directory",
             dir.display()
         )));
     }

@@ -130,3 +130,12 @@ fn a_path_that_is_no_data_directory_or_entry_is_an_error() {
     log(&[Path::new("discarded"), temp.path()]).expect(2);
     records(temp.path(), &[]).expect(2);
 }
+
+#[test]
+fn directory_of_a_partition_is_printed_from_an_offset() {
+    let dir = tempfile::tempdir().unwrap();
+    let partition = dir.path().join("orders-1");
+    let batches = [transactional(1, "kept"), transactional(1, "lost"), marker(1, true)];
+    std::fs::rename(stray(dir.path(), &batches), &partition).unwrap();
+    assert_eq!(values(&records(&partition, &["--from-offset", "1"]).expect(0)), [json!("lost")]);
+}

@@ -1,4 +1,4 @@
-//! One entry of discarded records as it is on the disk, or a stray partition of an earlier release.
+//! One entry of discarded records as it is on the disk, or a partition's directory without a description.
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -28,6 +28,11 @@ pub(super) fn is_entry(path: &Path) -> Result<bool, FileError> {
         || (is_entry_name(&name_of(path)?) && !files::exists(&path.join("meta.properties"))?))
 }
 
+/// Whether `path` is named like the directory of a partition.
+pub(super) fn is_partition(path: &Path) -> Result<bool, FileError> {
+    Ok(partition_dir(&name_of(path)?).is_some() && !files::exists(&path.join("meta.properties"))?)
+}
+
 fn name_of(path: &Path) -> Result<String, FileError> {
     let path = path.canonicalize().map_err(FileError::new("find", path))?;
     Ok(path.file_name().unwrap_or_default().to_string_lossy().into_owned())
@@ -50,6 +55,7 @@ impl Found {
         let (name, description) = (name_of(path)?, path.join(DESCRIPTION));
         let invalid = |reason: String| FileError::new("read", &description)(io::Error::other(reason));
         let stray = name.strip_suffix(STRAY).and_then(|name| partition_dir(name.rsplit_once('.')?.0));
+        let stray = stray.or_else(|| partition_dir(&name));
         // On a full disk, a stray may have been left with an empty description.
         let mut entry = match (files::small(&description)?.filter(|bytes| !bytes.is_empty()), stray) {
             (Some(bytes), _) => Entry::decode(&bytes).map_err(invalid)?,
