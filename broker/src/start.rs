@@ -52,8 +52,8 @@ use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
 use crate::spawn;
 use crate::tasks::{
-    credential_upkeep, discarded, hot_keys, housekeeping, key_refresh, leader_balance, loss_report, producer_expiry,
-    retention, sketches, state_change_log,
+    credential_upkeep, discarded, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention,
+    sketches, state_change_log,
 };
 use crate::tiering::Tiering;
 use crate::tiering::reads::TieredReads;
@@ -399,6 +399,7 @@ impl Running {
         let missing_logs = spawn::in_place(|| log_reports::missing_logs(&broker));
         *broker.lifecycle.missing_logs.lock() = missing_logs;
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
+        broker.lifecycle.suspect_logs.lock().extend(broker.topics.suspect_replicas());
         authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
         broker.set_metadata_state(MetadataState::Current);
         spawn::in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
@@ -456,9 +457,6 @@ impl Running {
             let checked = broker.clone();
             let report = self.liveness.spawn(async move { crash_check::run(&checked).await });
             report.await.map_err(std::io::Error::other)??;
-            // Before the write times, which overwrite the evidence of a rollback.
-            let stored_in = spawn::in_place(|| loss_report::store(&broker));
-            tasks.push(spawn::task(loss_report::expire(broker.clone(), stored_in)));
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
             tasks.push(spawn::task(crash_check::suspensions::run(broker.clone())));
             tasks

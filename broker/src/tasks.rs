@@ -3,7 +3,6 @@
 //! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
 //!   expiration.
 //! - `discarded`: removes the records that logs have set aside. `writeback`: syncs logs in the background.
-//! - `loss_report`: keeps the report of records that startup found missing.
 //! - `disk_round`: keeps a log directory that hangs from stopping these tasks for the others.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
 //! - `hot_keys`: reads the keys of sampled batches, for misuse detection.
@@ -21,7 +20,6 @@ pub(crate) mod hot_keys;
 pub(crate) mod housekeeping;
 pub(crate) mod key_refresh;
 pub(crate) mod leader_balance;
-pub(crate) mod loss_report;
 pub(crate) mod producer_expiry;
 pub(crate) mod retention;
 pub(crate) mod sketches;

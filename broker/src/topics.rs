@@ -8,7 +8,7 @@
 //! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `role_retries`
 //!   (roles of busy logs), `moves`; at startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects`
-//!   (logs that may have lost records).
+//!   (logs that may have lost records) with `loss_report`.
 //!
 //! # Metadata changes
 //!
@@ -41,6 +41,7 @@ mod known_dirs;
 pub(crate) mod log_dirs;
 mod log_queues;
 mod log_worker;
+mod loss_report;
 mod metadata_store;
 mod mirrors;
 mod moves;
@@ -140,7 +141,7 @@ impl Topics {
         }
         self.hosting.publish(&mut found, true);
         self.hosting.note_offline(&found);
-        self.hosting.log_suspects(&found);
+        self.hosting.log_suspects();
         self.hosting.published.wait_for_all_logs(None);
         Ok(())
     }

@@ -127,13 +127,21 @@ groups:
           summary: "{{ $labels.instance }} has discarded committed records"
           description: Acknowledged records may be missing from a partition. The broker keeps them for a limited time.
 
+      - alert: JackdawUnconfirmedRecordsDiscarded
+        expr: sum by (job, instance) (jackdaw_discard_displaced_entries) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has discarded records that may have been committed"
+          description: A leader that lacked them was elected uncleanly, or after a crash. The broker keeps them for a limited time.
+
       - alert: JackdawRecordsMayBeLost
         expr: jackdaw_partitions_with_possible_loss > 0
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} may have lost records of partitions without another replica"
-          description: Startup found their logs missing, incomplete or rolled back, and serves what is left.
+          summary: "{{ $labels.instance }} may have lost records of partitions without an intact replica"
+          description: Startup found their logs missing, incomplete or rolled back. They continue with what is left.
 
       - alert: JackdawCompactionFailed
         expr: jackdaw_cleaner_uncleanable_partitions > 0

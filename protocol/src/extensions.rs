@@ -172,7 +172,7 @@ pub const UNENFORCED_ACLS_TAG: i32 = 2;
 /// Internal. The DescribeNode response: the last write time of a log directory that was rolled back, or 1 if it has none, 8 bytes.
 #[doc(hidden)]
 pub const ROLLED_BACK_TAG: i32 = 4;
-/// Internal. The DescribeNode response: the number of partitions whose only replica may have lost records, 8 bytes.
+/// Internal. The DescribeNode response: the number of partitions that may have lost records, 8 bytes.
 #[doc(hidden)]
 pub const POSSIBLE_LOSSES_TAG: i32 = 5;
 

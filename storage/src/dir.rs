@@ -38,6 +38,7 @@ use crate::disk::{DirLock, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
 use crate::journal::Journal;
 use crate::log::{Log, Outlook, period_at};
+use crate::lost_logs::LostLogs;
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
 use crate::suspects::{
@@ -80,6 +81,7 @@ pub struct LogDir {
     strays: Mutex<BTreeMap<(Uuid, i32), Vec<PathBuf>>>,
     has_warned_of_files: AtomicBool,
     write_time: WriteTime,
+    lost_logs: LostLogs,
     _lock: DirLock,
 }
 
@@ -134,6 +136,8 @@ impl LogDir {
         let interrupted = future::remove_unfinished(&shared)?;
         let stray_paths = load_all(&shared, &options, clean, closed, config_for, progress)?;
         shared.store_suspects()?;
+        let is_found = |topic: &str, partition| shared.logs.lock().contains_key(&(Arc::from(topic), partition));
+        let lost_logs = LostLogs::find(&shared.disk, shared.disk.checkpoint_due.load(Ordering::SeqCst), is_found)?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
@@ -159,6 +163,7 @@ impl LogDir {
             strays: Mutex::default(),
             has_warned_of_files: AtomicBool::new(false),
             write_time,
+            lost_logs,
             _lock: lock,
         };
         stray_paths.into_iter().for_each(|path| dir.note_stray(path));
@@ -223,9 +228,16 @@ impl LogDir {
         self.shared.suspects.contains(topic, partition)
     }
 
-    /// Forgets all suspect logs, once the cluster counts on none of them. Internal to Jackdaw.
+    /// Whether the directory had a log of this name that startup did not find. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
+        self.lost_logs.contains(topic, partition)
+    }
+
+    /// Forgets all suspect and lost logs, once the cluster counts on none of them. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn clear_suspects(&self) -> Result<(), StorageError> {
+        self.lost_logs.clear(&self.shared.disk)?;
         self.shared.suspects.clear(&self.shared.disk)
     }
 

@@ -87,10 +87,10 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, i64)> {
     let until_ms = broker.config().deletion_hold_until_ms();
     let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
     let acls = if broker.authorizer.is_none() { broker.topics.image().access.acls.len() } else { 0 };
-    let report = broker.lifecycle.loss_report.lock();
+    let rolled_back_ms = broker.lifecycle.rolled_back_to_ms.get().map_or(0, |time| (*time).max(1));
     let fields = [
-        (ROLLED_BACK_TAG, report.rolled_back_to_ms.map_or(0, |time| time.max(1))),
-        (POSSIBLE_LOSSES_TAG, clamp(report.partitions.len()).into()),
+        (ROLLED_BACK_TAG, rolled_back_ms),
+        (POSSIBLE_LOSSES_TAG, clamp(broker.topics.loss_report().partitions()).into()),
         (DELETION_HOLD_TAG, if is_held { until_ms } else { 0 }),
         (UNENFORCED_ACLS_TAG, clamp(acls).into()),
     ];

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::disks::{Full, Offline};
@@ -13,7 +13,6 @@ use jackdaw_broker_core::controller::log_election::{LogElections, PartitionId};
 use jackdaw_broker_core::controller::registration::successors::Suspension;
 use jackdaw_broker_core::metadata::write_times::{DirTimes, WriteTimes};
 use parking_lot::{Condvar, Mutex};
-use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 
 /// Why the broker cannot be part of the cluster. It must end.
@@ -39,33 +38,12 @@ pub struct Lifecycle {
     pub(crate) has_lost_records: AtomicBool,
     /// The replicas whose logs were not on this broker's disks at startup, until they rejoin the ISR.
     pub(crate) missing_logs: Mutex<HashSet<PartitionId>>,
+    /// The replicas that this startup has reported as suspect, until they rejoin the ISR or are in the report of possible losses.
+    pub(crate) suspect_logs: Mutex<HashSet<PartitionId>>,
     /// What the controller had recorded for this broker's log directories at its registration.
     pub(crate) recorded_write_times: Mutex<DirTimes>,
-    pub(crate) loss_report: Mutex<LossReport>,
-}
-
-/// The records that this broker's disks may have lost, as `possible-loss.json` stores it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct LossReport {
-    /// The time of the latest finding.
-    pub(crate) time_ms: i64,
-    /// The last write time of a log directory that was rolled back.
-    pub(crate) rolled_back_to_ms: Option<i64>,
-    /// The suspect replicas that have no other replica to copy from, as `TOPIC-PARTITION`.
-    pub(crate) partitions: BTreeSet<String>,
-}
-
-impl LossReport {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.rolled_back_to_ms.is_none() && self.partitions.is_empty()
-    }
-
-    /// Adds the findings of an earlier startup.
-    pub(crate) fn merge(&mut self, earlier: &LossReport) {
-        self.time_ms = self.time_ms.max(earlier.time_ms);
-        self.rolled_back_to_ms = self.rolled_back_to_ms.or(earlier.rolled_back_to_ms);
-        self.partitions.extend(earlier.partitions.iter().cloned());
-    }
+    /// The last write time of a log directory that startup found rolled back.
+    pub(crate) rolled_back_to_ms: OnceLock<i64>,
 }
 
 impl Default for Lifecycle {
@@ -80,8 +58,9 @@ impl Default for Lifecycle {
             suspensions: Mutex::default(),
             has_lost_records: AtomicBool::new(false),
             missing_logs: Mutex::default(),
+            suspect_logs: Mutex::default(),
             recorded_write_times: Mutex::default(),
-            loss_report: Mutex::default(),
+            rolled_back_to_ms: OnceLock::new(),
         }
     }
 }

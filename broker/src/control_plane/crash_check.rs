@@ -1,7 +1,7 @@
 //! After an unclean shutdown, compares the eligible replicas of this broker with the other replicas.
 //!
 //! Startup cannot see every loss: a snapshot of a running broker, or a disk that dropped synced writes, leaves a consistent log. The
-//! controller knows of most such directories (`rollbacks`). For the writes of the last seconds, only other replicas can tell. A
+//! controller knows of most such directories (`rollbacks`). For the writes of the last seconds, only other replicas are evidence. A
 //! replica that ends below another one's high watermark has lost committed records, and is reported as suspect. A high watermark
 //! can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
 //!
@@ -110,6 +110,7 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
     // First, so that no file has a replica that the controller knows as incomplete, or lacks one that it knows as suspended.
     broker.lifecycle.suspensions.lock().extend(unconfirmed.iter().copied());
     stored_suspensions::store(broker);
+    broker.lifecycle.suspect_logs.lock().extend(&incomplete);
     for report in incomplete.chunks(REPORTED_AT_ONCE) {
         register_with(broker, SUSPECTS_TAG, write_partitions(report)).await?;
     }

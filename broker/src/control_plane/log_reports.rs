@@ -9,6 +9,8 @@ use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::{
     Leaderless, LogEnd, PartitionId, ReplicaState, Report, awaits_recovery, encode_reports,
 };
+use jackdaw_broker_core::controller::registration::successors::may_have_more;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::extensions::LOG_REPORTS_TAG;
 use jackdaw_protocol::messages::{AlterPartitionRequest, BrokerId};
 use tokio::sync::Notify;
@@ -112,6 +114,7 @@ impl Reporter {
                 drop(spawn::blocking(move || store_missing_disks(&broker, &[])));
             }
         }
+        check_suspects(&broker, &registry.image);
         if self.sent.is_empty() {
             return false;
         }
@@ -161,6 +164,29 @@ impl Reporter {
             }
         }
         true
+    }
+}
+
+/// Forgets the suspect replicas that have rejoined the ISR, and reports those whose partitions have no replica left that is eligible
+/// or may become so.
+fn check_suspects(broker: &Arc<Broker>, image: &Image) {
+    let (node, mut losses) = (broker.node_id(), Vec::new());
+    // Until then, the ISR may be from before the report.
+    let is_unfenced = image.broker_of_epoch(node, broker.lifecycle.epoch()).is_some() && image.is_active(node);
+    broker.lifecycle.suspect_logs.lock().retain(|(id, index)| {
+        let Some(topic) = image.topic_by_id(*id) else { return false };
+        let Some(partition) = topic.partitions.get(*index as usize) else { return false };
+        let is_awaited = |replica: &i32| may_have_more(partition, *replica);
+        if partition.isr.is_empty() && partition.elr().is_empty() && !partition.replicas.iter().any(is_awaited) {
+            losses.push(format!("{}-{index}", topic.name));
+            return false;
+        }
+        partition.replicas.contains(&node) && !(is_unfenced && partition.isr.contains(&node))
+    });
+    if !losses.is_empty() {
+        // Not awaited, because a disk may hang.
+        let broker = broker.clone();
+        drop(spawn::blocking(move || broker.topics.report_losses(losses)));
     }
 }
 

@@ -1,4 +1,5 @@
-//! Removes discarded records: when they expire or exceed their budget, and when they are deleted from their partition.
+//! Removes discarded records: when they expire or exceed their budget, and when they are deleted from their partition. Also expires
+//! the report of possible losses.
 //!
 //! Deletions are found by comparing each entry with the present state, so those that this broker has missed count too.
 
@@ -24,7 +25,19 @@ const REMOTE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs until its task is dropped. The metadata must have caught up before, because an unknown topic counts as deleted.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    join_all(broker.flushers().iter().map(|flusher| tend(&broker, flusher.dir()))).await;
+    let dirs = join_all(broker.flushers().iter().map(|flusher| tend(&broker, flusher.dir())));
+    tokio::join!(dirs, expire_loss_report(&broker));
+}
+
+async fn expire_loss_report(broker: &Arc<Broker>) {
+    loop {
+        if broker.topics.loss_report().partitions() > 0 {
+            let here = broker.clone();
+            // The panic hook reports a panic.
+            let _ = spawn::blocking(move || here.topics.loss_report().expire(here.clock.now_ms())).await;
+        }
+        broker.pause(INTERVAL).await;
+    }
 }
 
 /// Each log directory has its own loop, so a slow disk delays no other.

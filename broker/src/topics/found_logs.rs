@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
-use jackdaw_broker_core::metadata::names;
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::{losses, names};
 use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{Log, LogDir};
 use uuid::Uuid;
 
 use super::store;
 use crate::partition::Flusher;
+use crate::partition::follower::{EndOfLog as _, truncation_point};
 
 /// A log that was on disk at start.
 struct Found {
@@ -35,7 +36,9 @@ pub(super) struct FoundLogs {
     logs: Vec<Found>,
     /// Missing log directories, as messages name them: partitions that are not found may be there.
     pub(super) absent: Vec<String>,
-    /// Partitions that may be there.
+    /// The broker has returned without a disk that it had registered.
+    pub(super) lacks_disk: bool,
+    /// Partitions that may be in a missing directory.
     pub(super) offline: usize,
     /// Partitions that have a stray to take back. If that failed, they get no empty log.
     pub(super) in_strays: BTreeSet<(Uuid, i32)>,
@@ -133,7 +136,9 @@ impl FoundLogs {
             for Found { dir, log, is_settled } in logs.iter_mut().filter(|found| !found.is_settled) {
                 match &kept {
                     Some(kept) if Arc::ptr_eq(kept, log) => continue,
-                    Some(kept) if is_its(log) && is_covered(log, kept) => remove_copy(log, dirs[*dir].dir()),
+                    Some(kept) if is_its(log) && truncate_diverged(log, kept, image) && is_covered(log, kept) => {
+                        remove_copy(log, dirs[*dir].dir())
+                    }
                     _ => set_aside(log, dirs[*dir].dir()),
                 }
                 *is_settled = true;
@@ -169,7 +174,30 @@ pub(super) fn is_held_without(node: i32, partition: &PartitionImage) -> bool {
     holders.peek().is_some() && !holders.any(|holder| *holder == node)
 }
 
-/// Whether nothing is lost without `log`.
+/// Sets aside the records of `log` that `kept` has replaced in a later leader epoch, as a follower would. A disk that was not mounted
+/// can have the only copy of them. Returns false if that failed.
+fn truncate_diverged(log: &Log, kept: &Log, image: &Image) -> bool {
+    let mut end = log.log_end_offset();
+    if kept.quarantine().is_some() || kept.latest_epoch() <= log.latest_epoch() {
+        return true;
+    }
+    while let Some(epoch) = log.epoch_at(end - 1).filter(|epoch| *epoch >= 0)
+        && let Some(point) = kept.epoch_end(epoch).map(|there| truncation_point(there, log))
+        && point < end
+    {
+        end = point;
+    }
+    if end == log.log_end_offset() {
+        return true;
+    }
+    let last_uncertain = losses::last_uncertain_election(image, kept.topic_id(), log.partition());
+    let is_displaced = end >= log.high_watermark() && last_uncertain.is_some() && log.epoch_at(end) <= last_uncertain;
+    // A quarantined log becomes a stray instead.
+    log.quarantine().is_none()
+        && log.truncate_for(end, if is_displaced { Reason::Displaced } else { Reason::Diverged }).is_ok()
+}
+
+/// Whether nothing is lost without `log`, which does not diverge from `kept`.
 fn is_covered(log: &Log, kept: &Log) -> bool {
     kept.quarantine().is_none() && log.log_end_offset() <= kept.log_end_offset() && log.topic_id() == kept.topic_id()
 }
@@ -178,7 +206,7 @@ fn remove_copy(log: &Arc<Log>, dir: &LogDir) {
     let (topic, partition, path) = (log.topic(), log.partition(), log.path().display());
     match dir.discard(std::slice::from_ref(log), Reason::Duplicate) {
         Ok(_) => {
-            tracing::warn!(topic, partition, %path, "removed a duplicate copy of a partition, left by a move between log directories")
+            tracing::warn!(topic, partition, %path, "removed a duplicate copy of a partition, left by a move between log directories or by a disk that was missing")
         }
         Err(error) => tracing::error!(topic, partition, %path, %error, "cannot remove a duplicate copy of a partition"),
     }

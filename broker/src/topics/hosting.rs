@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use super::changes::Changes;
 use super::log_dirs::FailedDir;
 use super::log_queues::LogQueues;
+use super::loss_report::LossReport;
 use super::moves::Moves;
 use super::published::Published;
 use super::quorum::MetadataQuorum;
@@ -58,8 +59,7 @@ pub(super) struct Hosting {
     pub(super) changes: Changes,
     /// Partitions may be in log directories that are missing.
     pub(super) has_offline: AtomicBool,
-    /// The names of the suspect replicas that were opened because they have no other replica.
-    pub(super) unreplicated_suspects: Mutex<Vec<String>>,
+    pub(super) loss_report: LossReport,
 }
 
 impl Hosting {
@@ -93,7 +93,7 @@ impl Hosting {
             log_workers: Mutex::default(),
             registry: ArcSwap::default(),
             has_offline: AtomicBool::new(false),
-            unreplicated_suspects: Mutex::default(),
+            loss_report: LossReport::default(),
         });
         for (dir, jobs) in receivers.into_iter().enumerate() {
             let (weak, worker) = (Arc::downgrade(&hosting), std::thread::Builder::new().name("log-worker".to_owned()));

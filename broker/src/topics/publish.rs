@@ -47,6 +47,7 @@ impl Hosting {
             // By this very image: the logs of a topic that was deleted just now would block the next one of its name.
             found.set_strays_aside(&image, self.node_id, &self.dirs);
             found.absent = self.absent_dirs(&image);
+            found.lacks_disk = self.dirs.iter().any(|flusher| !flusher.dir().missing_disks().is_empty());
             if found.absent.is_empty() {
                 self.take_strays_back(&image, found);
             }
@@ -88,6 +89,10 @@ impl Hosting {
             at_startup,
         };
         topics.iter().filter_map(|id| image.topic_by_id(*id)).for_each(|topic| opener.settle_topic(topic));
+        if at_startup {
+            // Before the suspects are cleared and empty logs are created, which erases the evidence.
+            self.report_losses(std::mem::take(&mut found.unreplicated));
+        }
         if at_startup || was_withholding {
             update.clear_suspects();
         }
@@ -269,8 +274,9 @@ impl Opener<'_, '_> {
             topic.withheld.insert(index, found);
             return;
         }
-        // A new directory, as after a restore, is expected to be empty.
-        if is_suspect && partition.replicas.len() == 1 && !hosting.dirs.iter().all(|flusher| flusher.dir().is_fresh()) {
+        let has_existed =
+            || found.is_some() || self.found.lacks_disk || hosting.has_lost_log(topic.name(), index as i32);
+        if is_suspect && partition.replicas.len() == 1 && has_existed() {
             self.found.unreplicated.push(format!("{}-{index}", topic.name()));
         }
         match found {

@@ -12,8 +12,8 @@ use jackdaw_storage::Log;
 use uuid::Uuid;
 
 use super::Topics;
-use super::found_logs::FoundLogs;
 use super::hosting::Hosting;
+use super::loss_report::LossReport;
 use crate::partition::Partition;
 
 /// Whether a suspect replica must be withheld. With `may_join_as_before`, the previous epoch of this broker may still be added
@@ -29,9 +29,14 @@ impl Topics {
         self.hosting.registry.load().withholding().len() > 0
     }
 
-    /// The names of the suspect replicas of this startup that have no other replica to copy from.
-    pub(crate) fn take_unreplicated_suspects(&self) -> Vec<String> {
-        std::mem::take(&mut self.hosting.unreplicated_suspects.lock())
+    /// The partitions that may have lost records.
+    pub(crate) fn loss_report(&self) -> &LossReport {
+        &self.hosting.loss_report
+    }
+
+    /// Adds these partitions to that report. Blocks.
+    pub(crate) fn report_losses(&self, partitions: Vec<String>) {
+        self.hosting.report_losses(partitions);
     }
 
     /// The replicas to report at registration: the withheld ones, and the quarantined ones that another eligible replica can
@@ -62,8 +67,17 @@ impl Hosting {
         self.dirs.iter().any(|flusher| flusher.dir().is_suspect(log.topic(), log.partition()))
     }
 
-    /// Logs the suspect replicas of this startup, and notes those without another replica.
-    pub(super) fn log_suspects(&self, found: &FoundLogs) {
+    /// Whether a log that was not found is known to have existed. Otherwise a crash or a restore may have come before its creation.
+    pub(super) fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
+        self.dirs.iter().any(|flusher| flusher.dir().has_lost_log(topic, partition))
+    }
+
+    pub(super) fn report_losses(&self, partitions: Vec<String>) {
+        self.loss_report.add(&self.dirs, partitions, self.clock.now_ms());
+    }
+
+    /// Logs the suspect replicas of this startup.
+    pub(super) fn log_suspects(&self) {
         let registry = self.registry.load();
         for topic in registry.withholding().filter_map(|id| registry.topic_by_id(id)) {
             let (missing, incomplete): (Vec<usize>, Vec<usize>) =
@@ -74,13 +88,6 @@ impl Hosting {
                  the controller has removed it from their ISR and ELR"
             );
         }
-        if let Some(first) = found.unreplicated.first() {
-            tracing::error!(
-                partitions = found.unreplicated.len(), %first,
-                "the logs of partitions without another replica are missing or may have lost records; serving what is left"
-            );
-        }
-        self.unreplicated_suspects.lock().clone_from(&found.unreplicated);
     }
 
     /// Lets the `dir`-th directory forget its suspect logs.

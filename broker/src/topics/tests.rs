@@ -383,3 +383,32 @@ async fn partitions_that_were_added_do_not_fail_for_one_that_failed_before() {
     assert!(broker.broker().topics.find("t", 1).is_err());
     assert!(broker.broker().topics.find("t", 2).is_ok());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn committed_records_that_only_a_remounted_disk_has_are_an_incident() {
+    use jackdaw_storage::discard::{Kept, Reason, Severity};
+    use jackdaw_storage::{Append, LogConfig, Origin};
+    for replaced_by in [1, 5] {
+        let (test, _) = TestBroker::with_two_dirs(&[]).await;
+        test.create("t", 1, &[]);
+        let (topics, one) = (&test.broker().topics, crate::testing::batch(&[1]));
+        let topic_id = topics.topic("t").unwrap().id();
+        let mut found = FoundLogs::default();
+        for (dir, epochs) in [vec![0; 4], [vec![0], vec![1; replaced_by]].concat()].into_iter().enumerate() {
+            let dir = topics.dirs()[dir].dir();
+            let log = dir.logs().pop().unwrap_or_else(|| dir.create("t", topic_id, 0, LogConfig::default()).unwrap());
+            for leader_epoch in epochs {
+                log.append(&[Append { batch: &one, leader_epoch, origin: Origin::Client }], 1, &mut Vec::new());
+            }
+            log.set_high_watermark(log.log_end_offset());
+        }
+        (0..2).for_each(|dir| found.add(dir, topics.dirs()[dir].dir().logs()));
+        found.set_strays_aside(&topics.image(), test.broker().node_id(), topics.dirs());
+        let describe =
+            |it: &Arc<Kept>| (it.entry.first_offset, it.entry.end_offset, it.entry.reason, it.entry.severity);
+        let mut entries: Vec<_> = topics.dirs()[0].dir().discarded().iter().map(describe).collect();
+        entries.sort_by_key(|it| it.0);
+        let expected = [(0, 1, Reason::Duplicate, Severity::Ordinary), (1, 4, Reason::Diverged, Severity::Incident)];
+        assert_eq!(entries, expected, "[DATA_LOSS]");
+    }
+}

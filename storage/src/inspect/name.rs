@@ -9,6 +9,7 @@ use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
 use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
 use crate::local_start::LOCAL_START;
 use crate::log_start::LOG_START_FILE;
+use crate::lost_logs::LOST_LOGS;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
 use crate::segment::recovery_snapshot::RECOVERY_SNAPSHOT;
@@ -180,7 +181,8 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         MISSING_DISK => Some("records that empty logs may replace those of a missing disk"),
         SUSPENDED_REPLICAS => Some("lists the replicas that wait after a crash for another one"),
         PREVIOUS_EPOCH | LAST_WRITE_TIME => Some("lets the controller detect an old copy of this directory"),
-        POSSIBLE_LOSS => Some("lists the records that this broker may have lost"),
+        POSSIBLE_LOSS => Some("lists the partitions that may have lost records"),
+        LOST_LOGS => Some("lists the logs that startup did not find"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }
 }

@@ -47,10 +47,10 @@ pub struct NodeStats {
     /// The number of the cluster's ACLs, if it has any and this broker has no authorizer.
     #[serde(skip)]
     pub(crate) unenforced_acls: Option<i64>,
-    /// The last write time of a log directory that startup found rolled back; 1 if it has none.
+    /// The last write time of a log directory that this startup found rolled back; 1 if it has none.
     #[serde(skip)]
     pub(crate) rolled_back_to_ms: Option<i64>,
-    /// The number of partitions whose only replica may have lost records, if there are any.
+    /// The number of partitions in its report of possible losses, if there are any.
     #[serde(skip)]
     pub(crate) possible_losses: Option<i64>,
 }

@@ -82,10 +82,14 @@ fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
     scrape.gauge_rows("jackdaw_discard_open_incidents", help, &rows, |entries| {
         entries.iter().filter(|kept| kept.entry.severity == Severity::Incident).count()
     });
+    let help = "Entries of records that may have been committed, discarded after an unclean election or a crash";
+    scrape.gauge_rows("jackdaw_discard_displaced_entries", help, &rows, |entries| {
+        entries.iter().filter(|kept| kept.entry.reason == Reason::Displaced).count()
+    });
     let help = "Times that a replica discarded records below its high watermark";
     scrape.counter("jackdaw_discard_incidents_total", help, dirs().map(|dir| dir.discard_incidents()).sum::<u64>());
-    let help = "Partitions whose only replica may have lost records";
-    scrape.gauge("jackdaw_partitions_with_possible_loss", help, broker.lifecycle.loss_report.lock().partitions.len());
+    let help = "Partitions whose replica was suspect while no other one was eligible";
+    scrape.gauge("jackdaw_partitions_with_possible_loss", help, broker.topics.loss_report().partitions());
 }
 
 fn collect_corruption(scrape: &mut Scrape, states: &[DirState]) {

@@ -198,3 +198,15 @@ fn only_copy_with_a_later_leader_epoch_keeps_its_partition_offline_until_it_is_m
     node.topics.make_missing_logs();
     assert_eq!(node.log_end(), Some(0));
 }
+
+#[test]
+fn lost_log_is_reported_before_the_registration_and_one_that_was_never_created_is_not() {
+    let interrupt_a_startup = |root: &Path| {
+        delete_directory(root);
+        open_dir(root).close().unwrap();
+    };
+    let node = Node::start(interrupt_a_startup, changed(&[1], &[1], 1));
+    assert!(node.topics.loss_report().partitions() == 1 && node.has("possible-loss.json"));
+    let node = Node::start(|_| {}, Record::PartitionsAdded { id: ID, assignments: vec![vec![1]] });
+    assert!(node.topics.partition("t", 1).is_some() && !node.has("possible-loss.json"));
+}

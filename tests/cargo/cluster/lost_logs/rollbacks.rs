@@ -10,7 +10,7 @@ use super::snapshots::{
 use super::{WRITE_TIME, leader};
 
 const ROLLED_BACK: &str = "this log directory was rolled back";
-const LOST: &str = "[unreplicated-records-lost]";
+const LOST: &str = "[records-may-be-lost]";
 
 fn write_time(cluster: &Cluster, id: i32) -> Option<i64> {
     fs::read_to_string(cluster.data_dir(id).join(WRITE_TIME)).ok()?.trim().parse().ok()
@@ -119,11 +119,26 @@ fn only_broker_of_a_dedicated_controller_reports_its_rollback() {
 }
 
 #[test]
-fn only_replica_reports_its_missing_directory() {
-    let mut cluster = cluster_of(&[2]);
-    crash(&mut cluster, 2);
-    fs::remove_dir_all(cluster.data_dir(2).join("orders-0")).unwrap();
-    start(&mut cluster, 2);
+fn only_replica_reports_its_missing_directory_or_disk() {
+    for lost in ["orders-0", ""] {
+        let mut cluster = cluster_of(&[2]);
+        stop(&mut cluster, 2);
+        fs::remove_dir_all(cluster.data_dir(2).join(lost)).unwrap();
+        start(&mut cluster, 2);
+        assert_loss_is_reported_until_its_file_is_deleted(&mut cluster);
+    }
+}
+
+#[test]
+fn last_eligible_replica_reports_a_directory_that_is_missing_everywhere() {
+    let mut cluster = cluster_of(&[2, 3]);
+    for id in [3, 2] {
+        stop(&mut cluster, id);
+        fs::remove_dir_all(cluster.data_dir(id).join("orders-0")).unwrap();
+    }
+    [3, 2].into_iter().for_each(|id| start(&mut cluster, id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    cluster.wait_for("the report", |cluster| cluster.data_dir(2).join("possible-loss.json").exists().then_some(()));
     assert_loss_is_reported_until_its_file_is_deleted(&mut cluster);
 }
 
@@ -137,7 +152,8 @@ fn assert_loss_is_reported_until_its_file_is_deleted(cluster: &mut Cluster) {
     let file = cluster.data_dir(2).join("possible-loss.json");
     assert!(fs::read_to_string(&file).unwrap().contains("\"orders-0\""));
     fs::remove_file(file).unwrap();
-    cluster.wait_for("the end of the finding", |cluster| (!report(cluster).contains("possible-loss")).then_some(()));
+    let has_ended = |cluster: &Cluster| !report(cluster).contains("broker 2 may have lost");
+    cluster.wait_for("the end of the finding", |cluster| has_ended(cluster).then_some(()));
 }
 
 #[test]

@@ -33,14 +33,17 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
 
 fn possible_loss(id: i32, partitions: i64) -> Finding {
     let counted = if partitions == 1 { "1 partition".to_owned() } else { format!("{partitions} partitions") };
-    let summary = format!("broker {id} may have lost records of {counted} without another replica");
-    Finding::new(Severity::Critical, "unreplicated-records-lost", summary)
+    let summary = format!("broker {id} may have lost records of {counted} without an intact replica");
+    Finding::new(Severity::Critical, "records-may-be-lost", summary)
         .with_evidence(
             "startup found their logs missing, incomplete or rolled back; the file possible-loss.json in one of the broker's log \
              directories lists them",
         )
-        .with_consequence("The broker serves what is left, and new records reuse the offsets of lost ones.")
-        .with_fix("Restore the records from another disk or a backup, or produce them again. Then delete that file.")
+        .with_consequence("The partitions continue with what is left, and new records reuse the offsets of lost ones.")
+        .with_fix(
+            "If another disk or a backup has a partition's directory, print its records with `jackdaw log discarded --records DIR \
+             --from-offset OFFSET`, and pass them to `jackdaw produce --json`. Then delete that file.",
+        )
 }
 
 fn rollback(id: i32, time_ms: i64) -> Finding {
@@ -55,9 +58,9 @@ fn rollback(id: i32, time_ms: i64) -> Finding {
         .with_evidence(evidence)
         .with_consequence("A partition without an intact replica on another broker has lost the records since then.")
         .with_fix(
-            "Those writes are on the disk that the broker used before: the original if this is a snapshot, or the snapshot if you \
-             have returned to the original. For such partitions, print that disk's newer records with `jackdaw log dump --records` \
-             and produce them again. Then delete the file possible-loss.json in the broker's log directory.",
+            "Nothing, unless the finding records-may-be-lost appears too. The missing writes are on the disk that the broker used \
+             before: the original if this is a snapshot, or the snapshot if you have returned to the original. A restart ends this \
+             finding.",
         )
 }
 
