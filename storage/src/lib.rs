@@ -20,7 +20,7 @@
 //!   are read. `walk`: reads batches with `pread`.
 //! - `segment_list`: pure. The segments that a log must have; `log/listed` writes it, and `recovery/lost` checks it.
 //! - `suspects`: the logs that may have lost records, kept across restarts. `dir/strays` takes stray partitions back.
-//!   `write_time` lets the cluster detect a directory that was rolled back, and `lost_logs` distinguishes a lost log from a new one.
+//!   `write_time` lets the cluster detect a directory that was rolled back, and `dir/lost_logs` distinguishes a lost log from a new one.
 //! - [`inspect`]: parses Jackdaw's and Kafka's files for tools. It changes nothing and opens nothing.
 //! - `disk`: the only interface to the file system, with the fail-stop latch, the budgets, delayed deletion and the handling
 //!   of a full disk. Tests replace the [`FileSystem`] trait below it to inject failures.
@@ -150,7 +150,6 @@ mod journal;
 mod local_start;
 mod log;
 mod log_start;
-mod lost_logs;
 mod names;
 mod producers;
 mod recovery;

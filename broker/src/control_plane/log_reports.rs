@@ -178,7 +178,8 @@ fn check_suspects(broker: &Arc<Broker>, image: &Image) {
         let Some(partition) = topic.partitions.get(*index as usize) else { return false };
         let is_awaited = |replica: &i32| may_have_more(partition, *replica);
         if partition.isr.is_empty() && partition.elr().is_empty() && !partition.replicas.iter().any(is_awaited) {
-            losses.push(format!("{}-{index}", topic.name));
+            let end = broker.topics.partition_by_id(*id, *index).map_or(0, |it| it.log().log_end_offset());
+            losses.push((format!("{}-{index}", topic.name), end));
             return false;
         }
         partition.replicas.contains(&node) && !(is_unfenced && partition.isr.contains(&node))

@@ -11,6 +11,7 @@ use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{Log, LogDir};
 use uuid::Uuid;
 
+use super::loss_report::PossibleLoss;
 use super::store;
 use crate::partition::Flusher;
 use crate::partition::follower::{EndOfLog as _, truncation_point};
@@ -38,12 +39,14 @@ pub(super) struct FoundLogs {
     pub(super) absent: Vec<String>,
     /// The broker has returned without a disk that it had registered.
     pub(super) lacks_disk: bool,
+    /// It has none of those disks, so even the logs that were found lack what it wrote last.
+    pub(super) has_other_disks: bool,
     /// Partitions that may be in a missing directory.
     pub(super) offline: usize,
     /// Partitions that have a stray to take back. If that failed, they get no empty log.
     pub(super) in_strays: BTreeSet<(Uuid, i32)>,
-    /// The names of the suspect logs without another replica.
-    pub(super) unreplicated: Vec<String>,
+    /// The suspect logs without another replica.
+    pub(super) unreplicated: Vec<PossibleLoss>,
 }
 
 impl FoundLogs {

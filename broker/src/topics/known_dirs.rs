@@ -28,6 +28,12 @@ impl Hosting {
         absent
     }
 
+    /// Whether the broker has registered directories, and has none of them now.
+    pub(super) fn has_no_registered_dir(&self, image: &Image) -> bool {
+        let (here, known) = (self.dirs_here(), image.brokers.get(&self.node_id).map(|it| &it.registration.dirs));
+        known.is_some_and(|dirs| !dirs.is_empty() && !dirs.iter().any(|id| here.contains_key(id)))
+    }
+
     /// The directories that are here, and those that are not for as long as something may be in them: what the metadata
     /// shall remember of this broker, by the registration that follows.
     pub(super) fn dirs_to_remember(&self) -> BTreeMap<String, String> {

@@ -3,7 +3,7 @@
 //! Only the startup that follows a loss can detect it, so the report is stored in a log directory before the evidence is
 //! overwritten. It ends when an operator deletes the file, or after a week.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -17,13 +17,16 @@ const RETENTION_MS: i64 = 7 * 24 * 3_600_000;
 /// Stands for the partitions of a file that cannot be read.
 const UNKNOWN_PARTITION: &str = "(unknown: an earlier report was unreadable)";
 
+/// A partition as `TOPIC-PARTITION`, and the end offset of what is left.
+pub(crate) type PossibleLoss = (String, i64);
+
 /// The content of `possible-loss.json`.
 #[derive(Default, Serialize, Deserialize)]
 struct Content {
     /// The time of the latest finding.
     time_ms: i64,
-    /// As `TOPIC-PARTITION`.
-    partitions: BTreeSet<String>,
+    /// By `TOPIC-PARTITION`, the lowest end offset that a finding has left.
+    end_offsets: BTreeMap<String, i64>,
 }
 
 #[derive(Default)]
@@ -48,23 +51,23 @@ impl LossReport {
     }
 
     /// Merges the stored reports of all directories with these new partitions, and stores the result in one directory. Blocks.
-    pub(crate) fn add(&self, dirs: &[Arc<Flusher>], partitions: Vec<String>, now_ms: i64) {
+    pub(crate) fn add(&self, dirs: &[Arc<Flusher>], partitions: Vec<PossibleLoss>, now_ms: i64) {
         let State { content, home } = &mut *self.state.lock();
-        if let Some(first) = partitions.first() {
+        if let Some((first, _)) = partitions.first() {
             tracing::error!(
                 partitions = partitions.len(), %first,
                 "the logs of partitions without an intact replica are missing or may have lost records; serving what is left"
             );
             content.time_ms = now_ms;
         }
-        content.partitions.extend(partitions);
+        content.extend(partitions);
         let available = || dirs.iter().filter(|it| it.is_available()).map(|it| it.dir());
         let stored: Vec<_> = available().filter(|dir| content.merge_stored(dir, now_ms)).collect();
-        self.partitions.store(content.partitions.len(), Ordering::Relaxed);
-        if content.partitions.is_empty() {
+        self.partitions.store(content.end_offsets.len(), Ordering::Relaxed);
+        if content.end_offsets.is_empty() {
             return;
         }
-        let bytes = serde_json::to_vec_pretty(content).expect("a report has a number and strings");
+        let bytes = serde_json::to_vec_pretty(content).expect("a report has numbers and strings");
         // A directory that has the file comes first, so that it stays where an operator has seen it.
         *home =
             stored.iter().copied().chain(available()).find(|dir| dir.write_loss_report(Some(&bytes)).is_ok()).cloned();
@@ -96,13 +99,20 @@ impl LossReport {
 }
 
 impl Content {
+    fn extend(&mut self, losses: impl IntoIterator<Item = PossibleLoss>) {
+        for (partition, end) in losses {
+            self.end_offsets.entry(partition).and_modify(|it| *it = end.min(*it)).or_insert(end);
+        }
+    }
+
     /// Adds the report in `dir`, and returns whether there is one.
     fn merge_stored(&mut self, dir: &LogDir, now_ms: i64) -> bool {
         let Some(bytes) = dir.read_loss_report().transpose() else { return false };
         let parsed = bytes.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        let stored = parsed.unwrap_or(Content { time_ms: now_ms, partitions: [UNKNOWN_PARTITION.to_owned()].into() });
+        let stored =
+            parsed.unwrap_or(Content { time_ms: now_ms, end_offsets: [(UNKNOWN_PARTITION.to_owned(), 0)].into() });
         self.time_ms = self.time_ms.max(stored.time_ms);
-        self.partitions.extend(stored.partitions);
+        self.extend(stored.end_offsets);
         true
     }
 }

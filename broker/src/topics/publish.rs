@@ -48,6 +48,7 @@ impl Hosting {
             found.set_strays_aside(&image, self.node_id, &self.dirs);
             found.absent = self.absent_dirs(&image);
             found.lacks_disk = self.dirs.iter().any(|flusher| !flusher.dir().missing_disks().is_empty());
+            found.has_other_disks = self.has_no_registered_dir(&image);
             if found.absent.is_empty() {
                 self.take_strays_back(&image, found);
             }
@@ -276,8 +277,9 @@ impl Opener<'_, '_> {
         }
         let has_existed =
             || found.is_some() || self.found.lacks_disk || hosting.has_lost_log(topic.name(), index as i32);
-        if is_suspect && partition.replicas.len() == 1 && has_existed() {
-            self.found.unreplicated.push(format!("{}-{index}", topic.name()));
+        if partition.replicas.len() == 1 && (self.found.has_other_disks || (is_suspect && has_existed())) {
+            let end = found.as_ref().map_or(0, |(_, log)| log.log_end_offset());
+            self.found.unreplicated.push((format!("{}-{index}", topic.name()), end));
         }
         match found {
             Some((dir, log)) => self.open(topic, index, dir, log),

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::Topics;
 use super::hosting::Hosting;
-use super::loss_report::LossReport;
+use super::loss_report::{LossReport, PossibleLoss};
 use crate::partition::Partition;
 
 /// Whether a suspect replica must be withheld. With `may_join_as_before`, the previous epoch of this broker may still be added
@@ -35,7 +35,7 @@ impl Topics {
     }
 
     /// Adds these partitions to that report. Blocks.
-    pub(crate) fn report_losses(&self, partitions: Vec<String>) {
+    pub(crate) fn report_losses(&self, partitions: Vec<PossibleLoss>) {
         self.hosting.report_losses(partitions);
     }
 
@@ -72,7 +72,7 @@ impl Hosting {
         self.dirs.iter().any(|flusher| flusher.dir().has_lost_log(topic, partition))
     }
 
-    pub(super) fn report_losses(&self, partitions: Vec<String>) {
+    pub(super) fn report_losses(&self, partitions: Vec<PossibleLoss>) {
         self.loss_report.add(&self.dirs, partitions, self.clock.now_ms());
     }
 

@@ -5,11 +5,10 @@ use crate::checkpoint::{
     RECOVERY_POINT, REMOVAL_OFFSETS,
 };
 use crate::closed::CLOSED_INDEX;
-use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, UNFINISHED_IMPORT};
+use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, LOST_LOGS, UNFINISHED_IMPORT};
 use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
 use crate::local_start::LOCAL_START;
 use crate::log_start::LOG_START_FILE;
-use crate::lost_logs::LOST_LOGS;
 use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
 use crate::segment::recovery_snapshot::RECOVERY_SNAPSHOT;

@@ -111,6 +111,12 @@ fn print_records(dir: &Path, args: &DiscardedArgs, outcome: &mut Outcome) -> Res
             dir.display()
         )));
     }
+    if entry::is_partition(dir).map_err(failed)? && entry::has_journal(dir).map_err(failed)? {
+        outcome.incomplete(
+            dir,
+            "its broker is running or has crashed; after a power failure, the newest records are only in the journal",
+        );
+    }
     let found = Found::read(dir).map_err(failed)?;
     outcome.check_files(&found);
     let selection = records::Selection { from_offset: args.from_offset.unwrap_or(0), open: args.open_transactions };
@@ -121,6 +127,10 @@ fn find(dir: &Path, found: &mut Vec<Found>, outcome: &mut Outcome) -> Result<(),
     if entry::is_entry(dir)? {
         found.push(Found::read(dir)?);
         return Ok(());
+    }
+    if entry::is_partition(dir)? {
+        let reason = "it is the directory of a partition: add --records to print its records";
+        return Err(FileError::new("list", dir)(std::io::Error::other(reason)));
     }
     let names = files::list(dir)?;
     if !names.iter().any(|it| it.name == "meta.properties") {

@@ -138,4 +138,6 @@ fn directory_of_a_partition_is_printed_from_an_offset() {
     let batches = [transactional(1, "kept"), transactional(1, "lost"), marker(1, true)];
     std::fs::rename(stray(dir.path(), &batches), &partition).unwrap();
     assert_eq!(values(&records(&partition, &["--from-offset", "1"]).expect(0)), [json!("lost")]);
+    std::fs::write(dir.path().join("journal-a"), "").unwrap();
+    assert!(records(&partition, &[]).expect(1).err.contains("only in the journal"));
 }

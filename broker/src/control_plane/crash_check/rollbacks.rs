@@ -26,7 +26,7 @@ pub(super) fn find(broker: &Broker) -> BTreeSet<PartitionId> {
             let Some(topic) = image.topic(log.topic()) else { continue };
             let id = (topic.id, log.partition());
             if super::partition_image(&image, id).is_some_and(|partition| partition.replicas.len() == 1) {
-                unreplicated.push(format!("{}-{}", topic.name, id.1));
+                unreplicated.push((format!("{}-{}", topic.name, id.1), log.log_end_offset()));
             }
             replicas.insert(id);
         }

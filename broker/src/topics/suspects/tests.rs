@@ -210,3 +210,9 @@ fn lost_log_is_reported_before_the_registration_and_one_that_was_never_created_i
     let node = Node::start(|_| {}, Record::PartitionsAdded { id: ID, assignments: vec![vec![1]] });
     assert!(node.topics.partition("t", 1).is_some() && !node.has("possible-loss.json"));
 }
+
+#[test]
+fn log_that_was_deleted_just_before_a_crash_is_not_reported_for_its_successor() {
+    let delete = |root: &Path| std::fs::rename(root.join("t-0"), root.join("t-0.0123-delete")).unwrap();
+    assert!(!Node::start(delete, changed(&[1], &[1], 1)).has("possible-loss.json"));
+}

@@ -130,6 +130,17 @@ fn only_replica_reports_its_missing_directory_or_disk() {
 }
 
 #[test]
+fn original_disk_reports_the_records_that_were_written_to_an_empty_mount_point() {
+    let mut cluster = cluster_of(&[2]);
+    stop(&mut cluster, 2);
+    fs::rename(cluster.data_dir(2), cluster.data_dir(2).with_extension("snapshot")).unwrap();
+    start(&mut cluster, 2);
+    stop(&mut cluster, 2);
+    start_on_old_snapshot(&mut cluster, 2);
+    assert_loss_is_reported_until_its_file_is_deleted(&mut cluster);
+}
+
+#[test]
 fn last_eligible_replica_reports_a_directory_that_is_missing_everywhere() {
     let mut cluster = cluster_of(&[2, 3]);
     for id in [3, 2] {

@@ -42,7 +42,8 @@ fn possible_loss(id: i32, partitions: i64) -> Finding {
         .with_consequence("The partitions continue with what is left, and new records reuse the offsets of lost ones.")
         .with_fix(
             "If another disk or a backup has a partition's directory, print its records with `jackdaw log discarded --records DIR \
-             --from-offset OFFSET`, and pass them to `jackdaw produce --json`. Then delete that file.",
+             --from-offset OFFSET`, where OFFSET is the partition's end offset in that file, and pass them to `jackdaw produce \
+             --json`. Then delete the file.",
         )
 }
 

@@ -33,6 +33,11 @@ pub(super) fn is_partition(path: &Path) -> Result<bool, FileError> {
     Ok(partition_dir(&name_of(path)?).is_some() && !files::exists(&path.join("meta.properties"))?)
 }
 
+/// Whether the data directory of this partition has a journal, which a clean shutdown removes.
+pub(super) fn has_journal(partition: &Path) -> Result<bool, FileError> {
+    Ok(files::list(&partition.join(".."))?.iter().any(|file| FileKind::of(&file.name) == FileKind::Journal))
+}
+
 fn name_of(path: &Path) -> Result<String, FileError> {
     let path = path.canonicalize().map_err(FileError::new("find", path))?;
     Ok(path.file_name().unwrap_or_default().to_string_lossy().into_owned())

@@ -2,12 +2,13 @@
 //!
 //! A log that the metadata assigns to the broker is missing either because it was lost, or because it was never created. Only the
 //! checkpoint shows which, and startup rewrites it. So the names are stored in [`LOST_LOGS`] first, until the broker has hosted its
-//! logs. They include logs that were deleted or moved just before a crash.
+//! logs. They include logs that were moved just before a crash.
 
 use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
 
+use super::startup::partition_of;
 use crate::checkpoint::{RECOVERY_POINT, decode_offset_lines, encode_offsets};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
@@ -33,7 +34,18 @@ impl LostLogs {
         let mut lost: BTreeSet<_> = named_in(LOST_LOGS)?.collect();
         let stored = lost.len();
         if is_checkpoint_due {
-            lost.extend(named_in(RECOVERY_POINT)?.filter(|(topic, partition)| !is_found(topic, *partition)));
+            let mut missing: BTreeSet<_> =
+                named_in(RECOVERY_POINT)?.filter(|(topic, partition)| !is_found(topic, *partition)).collect();
+            if !missing.is_empty() {
+                // A log that was deleted since the checkpoint may have a successor of its name in the metadata.
+                for name in disk.directories()? {
+                    let deleted = name.strip_suffix("-delete").and_then(|it| partition_of(it.rsplit_once('.')?.0));
+                    if let Some((topic, partition)) = deleted {
+                        missing.remove(&(topic.to_owned(), partition));
+                    }
+                }
+            }
+            lost.append(&mut missing);
         }
         let bytes = || encode_offsets(lost.iter().map(|(topic, partition)| (topic.as_str(), *partition, 0)));
         if lost.len() > stored && unless_full(disk.replace_file(&disk.root().join(LOST_LOGS), &bytes()))? {
