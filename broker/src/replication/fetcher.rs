@@ -51,8 +51,9 @@ const DISK_PATIENCE: Duration = Duration::from_millis(250);
 const JOB_POLL: Duration = Duration::from_millis(5);
 /// A partition with this many bytes in a response may have been limited by its fetch size.
 const BULK_BYTES: usize = 512 << 10;
-/// After a fetcher has appended so many bytes without waiting for their syncs, it waits once. So a slow disk slows a catch-up down.
-const OVERLAP_BYTES: usize = 32 << 20;
+/// After a fetcher has appended so many bytes without waiting for their syncs, it waits once. The syncs of producers wait for
+/// those of a catch-up, so these must stay small.
+const OVERLAP_BYTES: usize = 1 << 20;
 /// The truncations that one fetcher runs at once.
 const TRUNCATIONS_MAX: usize = 4;
 
