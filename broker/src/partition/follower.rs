@@ -4,6 +4,9 @@
 //! behind, and what lies above it may be acknowledged (KIP-101). The leader's high watermark is taken over only from an
 //! answer that found no divergence (KAFKA-14704).
 
+use jackdaw_storage::Log;
+use jackdaw_storage::discard::Reason;
+
 #[doc(hidden)]
 pub use crate::compat::partition_follower::*;
 
@@ -90,6 +93,14 @@ pub fn truncation_point((epoch, leader_end): (i32, i64), log: &impl EndOfLog) ->
         None => leader_end,
     }
     .min(log.end())
+}
+
+/// Why the diverged tail from `offset` is discarded. It is displaced if it was written before an uncertain election, which followed
+/// the leader epoch `last_uncertain`. Below the high watermark, it is an incident in any case.
+pub(crate) fn divergence_reason(log: &Log, offset: i64, last_uncertain: Option<i32>) -> Reason {
+    let is_displaced =
+        offset >= log.high_watermark() && last_uncertain.is_some() && log.epoch_at(offset) <= last_uncertain;
+    if is_displaced { Reason::Displaced } else { Reason::Diverged }
 }
 
 /// The high watermark of a follower whose log now ends at `end`.

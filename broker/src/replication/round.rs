@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use crate::control_plane::lifecycle::reason;
 use crate::partition::Partition;
-use crate::partition::follower::{Answer, NextStep, Refusal, judge};
+use crate::partition::follower::{Answer, NextStep, Refusal, divergence_reason, judge};
 use crate::partition::resume::{Resume, Source};
 
 /// A response with at most this many bytes of records is appended without a change of threads.
@@ -116,12 +116,10 @@ pub(super) struct Truncation {
 }
 
 impl Truncation {
-    /// Marks the tail as displaced if it was written before an uncertain election, which followed the leader epoch `last_uncertain`.
-    /// Below the high watermark, it is an incident in any case.
+    /// Gives a diverged tail its [`divergence_reason`].
     pub(super) fn after_elections(self, log: &Log, last_uncertain: Option<i32>) -> Truncation {
-        let is_tail = self.reason == Reason::Diverged && !self.starts_over && self.offset >= log.high_watermark();
-        let is_displaced = is_tail && last_uncertain.is_some() && log.epoch_at(self.offset) <= last_uncertain;
-        if is_displaced { Truncation { reason: Reason::Displaced, ..self } } else { self }
+        let is_tail = self.reason == Reason::Diverged && !self.starts_over;
+        if is_tail { Truncation { reason: divergence_reason(log, self.offset, last_uncertain), ..self } } else { self }
     }
 }
 

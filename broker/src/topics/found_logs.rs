@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::loss_report::PossibleLoss;
 use super::store;
 use crate::partition::Flusher;
-use crate::partition::follower::{EndOfLog as _, truncation_point};
+use crate::partition::follower::{EndOfLog as _, divergence_reason, truncation_point};
 
 /// A log that was on disk at start.
 struct Found {
@@ -194,10 +194,8 @@ fn truncate_diverged(log: &Log, kept: &Log, image: &Image) -> bool {
         return true;
     }
     let last_uncertain = losses::last_uncertain_election(image, kept.topic_id(), log.partition());
-    let is_displaced = end >= log.high_watermark() && last_uncertain.is_some() && log.epoch_at(end) <= last_uncertain;
     // A quarantined log becomes a stray instead.
-    log.quarantine().is_none()
-        && log.truncate_for(end, if is_displaced { Reason::Displaced } else { Reason::Diverged }).is_ok()
+    log.quarantine().is_none() && log.truncate_for(end, divergence_reason(log, end, last_uncertain)).is_ok()
 }
 
 /// Whether nothing is lost without `log`, which does not diverge from `kept`.
