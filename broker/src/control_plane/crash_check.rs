@@ -6,8 +6,8 @@
 //! can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
 //!
 //! A replica outside the ISR and the ELR proves less than an eligible one: it may have stopped when the snapshot was taken. While an
-//! eligible replica is down, its evidence therefore counts only after `crash.leader.election.wait.ms`, and never if it or another
-//! replica has shown that this broker lost committed records.
+//! eligible replica is down, its evidence therefore counts only after `crash.leader.election.wait.ms`, and only if all may have lost
+//! power together. It never counts if a replica has shown that this broker lost committed records.
 //!
 //! The check runs after the listeners are open and before the broker is unfenced, so brokers that start together can respond to
 //! each other. A broker that is down delays startup only briefly; the partitions that need it wait longer (`suspensions`).
@@ -30,6 +30,7 @@ use jackdaw_broker_core::controller::registration::successors::{Successor, Suspe
 use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
 use jackdaw_broker_core::metadata::election::{least, rules};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::losses;
 use jackdaw_broker_core::metadata::record::ElectionDefaults;
 use jackdaw_protocol::extensions::{
     COMMITTED_ENDS_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, read_longs, read_partitions, write_longs, write_partition_values,
@@ -169,7 +170,10 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: boo
     let verdict_of = |&id: &PartitionId| {
         let others = compared.remove(&id).unwrap_or_default();
         let located = locate(broker, &image, id).filter(|_| longer_logs::is_comparable(broker, id));
-        let judged = located.map(|(it, rules)| verdict(it, rules, broker.node_id(), &others, trusts_ineligible));
+        let judged = located.map(|(it, rules)| {
+            let stands_in = |other: &Comparison| trusts_ineligible && may_have_lost_power_too(&image, it, other);
+            verdict(it, rules, broker.node_id(), &others, stands_in)
+        });
         let best = others.iter().max_by_key(|it| (it.last_epoch, it.end)).map(|it| it.replica);
         match judged {
             // The controller elects no log by itself after the last eligible replica is suspended.
@@ -183,14 +187,23 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: boo
     partitions.iter().filter_map(verdict_of).collect()
 }
 
-/// Judges the replica of `node` by the `others` that have responded. With `trusts_ineligible`, any of them can stand in for an
-/// eligible replica that is down.
+/// Whether `other` may have left the ISR in a power failure of all replicas, after which nothing was committed. Otherwise the
+/// partition has continued without it, and only an eligible replica knows how far.
+fn may_have_lost_power_too(image: &Image, partition: &PartitionImage, other: &Comparison) -> bool {
+    let has_shut_down = |replica: &i32| {
+        image.brokers.get(replica).is_some_and(|it| it.in_controlled_shutdown) && !losses::has_crashed(image, *replica)
+    };
+    losses::has_crashed(image, other.replica.broker) && !other.lacks_disk && !partition.elr().iter().any(has_shut_down)
+}
+
+/// Judges the replica of `node` by the `others` that have responded. `stands_in` selects those that are not eligible, but count
+/// in place of an eligible replica that is down.
 fn verdict(
     partition: &PartitionImage,
     rules: ElectionDefaults,
     node: i32,
     others: &[Comparison],
-    trusts_ineligible: bool,
+    stands_in: impl Fn(&Comparison) -> bool,
 ) -> Verdict {
     let is_suspended = !is_counted_on(partition, node);
     let response_of = |replica: i32| others.iter().find(|it| it.replica.broker == replica);
@@ -207,7 +220,7 @@ fn verdict(
     };
     let awaits_one = !rules.unclean && awaited_by(partition, node).any(is_absent);
     let was_eligible = |it: &Comparison| it.is_suspended || is_counted_on(partition, it.replica.broker);
-    let is_evidence = |it: &&Comparison| !awaits_one || trusts_ineligible || was_eligible(it);
+    let is_evidence = |it: &&Comparison| !awaits_one || was_eligible(it) || stands_in(it);
     // A committed tail would be on a second replica. An empty log may have replaced that one.
     let is_tail_uncommitted = rules.min_insync_replicas > 1
         && others.len() + 1 == partition.replicas.len()

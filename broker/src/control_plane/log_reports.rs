@@ -10,7 +10,8 @@ use jackdaw_broker_core::controller::log_election::{
     Leaderless, LogEnd, PartitionId, ReplicaState, Report, awaits_recovery, encode_reports,
 };
 use jackdaw_broker_core::controller::registration::successors::may_have_more;
-use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_protocol::extensions::LOG_REPORTS_TAG;
 use jackdaw_protocol::messages::{AlterPartitionRequest, BrokerId};
 use tokio::sync::Notify;
@@ -50,8 +51,12 @@ pub(crate) fn missing_logs(broker: &Broker) -> HashSet<PartitionId> {
     for log in broker.flushers().iter().flat_map(|flusher| flusher.dir().logs()) {
         // A log from before topic ids has none.
         let topic = catalog.image().topic(log.topic()).filter(|it| it.id == log.topic_id() || log.topic_id().is_nil());
-        // An earlier startup may have created an empty log in place of a missing one.
-        if let Some(topic) = topic.filter(|_| !lacked_disk || log.log_end_offset() > 0) {
+        // An earlier startup may have created a log in place of a missing one, and copied a part of it.
+        let is_complete = |topic: &&Arc<TopicImage>| {
+            let partition = usize::try_from(log.partition()).ok().and_then(|index| topic.partitions.get(index));
+            log.log_end_offset() > 0 && partition.is_some_and(|it| is_counted_on(it, node))
+        };
+        if let Some(topic) = topic.filter(|topic| !lacked_disk || is_complete(topic)) {
             missing.remove(&(topic.id, log.partition()));
         }
     }

@@ -163,7 +163,10 @@ fn hide_rollback(disk: &Path, snapshot: &Path) {
 }
 
 fn forget_high_watermarks(root: &Path) {
-    fs::remove_file(root.join(".kafka_cleanshutdown")).unwrap();
+    let mark = root.join(".kafka_cleanshutdown");
+    if mark.exists() {
+        fs::remove_file(mark).unwrap();
+    }
     fs::write(root.join("replication-offset-checkpoint"), "0\n0\n").unwrap();
 }
 

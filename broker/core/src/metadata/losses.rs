@@ -51,6 +51,11 @@ pub fn last_uncertain_election(image: &Image, topic: Uuid, partition: i32) -> Op
     find(&image.uncertain_elections, topic, partition).map(|it| it.last_after)
 }
 
+/// Whether `broker` has registered after a crash, and has not shut down cleanly with all its replicas in the ISR since.
+pub fn has_crashed(image: &Image, broker: i32) -> bool {
+    image.crashed_brokers.contains(&broker)
+}
+
 fn find(all: &AllLosses, topic: Uuid, partition: i32) -> Option<Losses> {
     let runs = all.get(&topic)?;
     runs[..runs.partition_point(|(first, _)| *first <= partition)].last()?.1

@@ -53,8 +53,8 @@ fn log_suspension(broker: &Broker, partitions: &[PartitionId]) {
         awaited_brokers = ?awaited,
         wait_ms = wait(broker).as_millis(),
         "no other replica confirms these logs after an unclean shutdown, and an eligible replica is down or lacks its disk; \
-         they do not lead until it returns, or until another replica confirms them after crash.leader.election.wait.ms. To stop \
-         waiting, run `jackdaw topic elect --unclean`"
+         they do not lead until it returns. If all replicas have crashed, a third one can confirm them after \
+         crash.leader.election.wait.ms. To stop waiting, run `jackdaw topic elect --unclean`"
     );
 }
 

@@ -64,10 +64,9 @@ fn stale_replica_does_not_confirm_a_snapshot_after_the_wait() {
     let mut cluster = cluster_of(&[2, 3, 4]);
     end_wait(&cluster);
     snapshot_and_rejoin(&mut cluster, 2, &[2, 3, 4]);
-    stop(&mut cluster, 4);
+    crash(&mut cluster, 4);
     produce_and_record(&cluster, &[2]);
-    stop(&mut cluster, 3);
-    crash(&mut cluster, 2);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 4);
     start_on_old_snapshot(&mut cluster, 2);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
@@ -153,6 +152,21 @@ fn last_eligible_replica_reports_a_directory_that_is_missing_everywhere() {
     assert_loss_is_reported_until_its_file_is_deleted(&mut cluster);
 }
 
+/// Both files are as commit `9047c645` stores them.
+#[test]
+fn losses_that_an_earlier_release_has_stored_are_reported() {
+    let mut cluster = cluster_of(&[2]);
+    stop(&mut cluster, 2);
+    let dir = cluster.data_dir(2).to_owned();
+    super::delete_partition(&dir);
+    fs::write(dir.join("lost-logs"), "0\n1\norders 0 0\n").unwrap();
+    let stored = r#"{ "time_ms": 4102444800000, "end_offsets": { "payments-3": 17 } }"#;
+    fs::write(dir.join("possible-loss.json"), stored).unwrap();
+    start(&mut cluster, 2);
+    let report: serde_json::Value = serde_json::from_slice(&fs::read(dir.join("possible-loss.json")).unwrap()).unwrap();
+    assert_eq!(report["end_offsets"], serde_json::json!({ "orders-0": 0, "payments-3": 17 }));
+}
+
 fn assert_loss_is_reported_until_its_file_is_deleted(cluster: &mut Cluster) {
     let report = |cluster: &Cluster| cluster.try_jackdaw(&["doctor"]).unwrap_or_else(|findings| findings);
     assert!(report(cluster).contains(LOST), "{}", report(cluster));
@@ -170,7 +184,6 @@ fn assert_loss_is_reported_until_its_file_is_deleted(cluster: &mut Cluster) {
 #[test]
 fn doctor_reports_the_records_that_a_snapshot_of_the_last_seconds_has_displaced() {
     let mut cluster = roll_back_with_a_stale_replica(0);
-    super::forget_high_watermarks(cluster.data_dir(3));
     end_wait(&cluster);
     cluster.wait_isr("orders", 0, &[2, 4]);
     start(&mut cluster, 3);

@@ -55,7 +55,7 @@ fn wait_active(cluster: &Cluster, id: i32, is_active: bool) {
     });
 }
 
-/// Lets every replica confirm a crashed one from now on.
+/// Lets a crashed replica that is not eligible confirm another one from now on.
 pub(super) fn end_wait(cluster: &Cluster) {
     cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=0"]);
 }
@@ -88,6 +88,17 @@ pub(super) fn crash(cluster: &mut Cluster, id: i32) {
     wait_active(cluster, id, false);
 }
 
+/// Stops the broker with current checkpoints, so that its next startup is that after a crash.
+fn crash_after_a_checkpoint(cluster: &mut Cluster, id: i32) {
+    stop(cluster, id);
+    fs::remove_file(cluster.data_dir(id).join(".kafka_cleanshutdown")).unwrap();
+}
+
+fn crash_before_a_checkpoint(cluster: &mut Cluster, id: i32) {
+    crash(cluster, id);
+    forget_high_watermarks(cluster.data_dir(id));
+}
+
 /// Stops the broker, and copies its disk without the mark of the clean shutdown.
 pub(super) fn take_snapshot(cluster: &mut Cluster, id: i32) {
     stop(cluster, id);
@@ -115,7 +126,7 @@ pub(super) fn assert_records(cluster: &Cluster, isr: &[i32], rounds: usize) {
 fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_runs() {
     let mut cluster = cluster_of(&[2, 3, 4]);
     end_wait(&cluster);
-    stop(&mut cluster, 4);
+    crash(&mut cluster, 4);
     produce(&cluster);
     take_snapshot(&mut cluster, 2);
     start(&mut cluster, 2);
@@ -129,17 +140,24 @@ fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_runs() {
     assert_records(&cluster, &[2, 3, 4], 3);
 }
 
-/// Broker 4 stops `later_rounds` after a snapshot of broker 2, and only broker 3 has the last round. Returns while 3 is down.
+/// Broker 4 crashes `later_rounds` after a snapshot of broker 2, and only broker 3 has the last round. Returns while 3 is down.
 pub(super) fn roll_back_with_a_stale_replica(later_rounds: usize) -> Cluster {
-    let mut cluster = cluster_of(&[2, 3, 4]);
+    roll_back(cluster_of(&[2, 3, 4]), later_rounds, [crash_before_a_checkpoint; 2])
+}
+
+/// The same, with a choice of how brokers 4 and 3 end.
+fn roll_back(
+    mut cluster: Cluster,
+    later_rounds: usize,
+    [end_stale, end_eligible]: [fn(&mut Cluster, i32); 2],
+) -> Cluster {
     take_snapshot(&mut cluster, 2);
     start(&mut cluster, 2);
     cluster.wait_isr("orders", 0, &[2, 3, 4]);
     (0..later_rounds).for_each(|_| produce(&cluster));
-    stop(&mut cluster, 4);
-    forget_high_watermarks(cluster.data_dir(4));
+    end_stale(&mut cluster, 4);
     produce(&cluster);
-    stop(&mut cluster, 3);
+    end_eligible(&mut cluster, 3);
     crash(&mut cluster, 2);
     start(&mut cluster, 4);
     start_on_snapshot(&mut cluster, 2);
@@ -161,6 +179,26 @@ fn stale_replica_that_continues_a_snapshot_waits_for_the_eligible_one() {
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the stale replica leads");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 3);
+}
+
+fn assert_wait_has_no_limit(ends: [fn(&mut Cluster, i32); 2]) {
+    let cluster = cluster_of(&[2, 3, 4]);
+    end_wait(&cluster);
+    let mut cluster = roll_back(cluster, 0, ends);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    wait_until_awaited(&cluster, 3);
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], 2);
+}
+
+#[test]
+fn snapshot_waits_without_limit_for_an_eligible_replica_that_has_shut_down() {
+    assert_wait_has_no_limit([crash, stop]);
+}
+
+#[test]
+fn stale_replica_that_has_not_crashed_never_confirms_a_snapshot() {
+    assert_wait_has_no_limit([stop, crash]);
 }
 
 /// Only brokers 2 and 3 had the last round, and 2 has an earlier snapshot. Both are down; 3 has left the ELR to wait for 2.
@@ -249,10 +287,9 @@ fn broker_that_lost_records_of_one_partition_waits_without_limit_for_the_others(
     cluster.wait_isr("orders", 0, &[2, 3, 4]);
     cluster.wait_isr("payments", 0, &[2, 3, 4]);
     cluster.produce("payments", 0, &Producer::new(&cluster).batch(0, 1));
-    stop(&mut cluster, 4);
+    crash_after_a_checkpoint(&mut cluster, 4);
     produce(&cluster);
-    stop(&mut cluster, 3);
-    crash(&mut cluster, 2);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 4);
     start_on_snapshot(&mut cluster, 2);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
@@ -303,6 +340,32 @@ fn snapshot_waits_for_the_replica_whose_disk_is_not_mounted() {
     start(&mut cluster, 3);
     // As operators do in an outage.
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
+    start_on_snapshot(&mut cluster, 2);
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    stop(&mut cluster, 3);
+    fs::remove_dir_all(&disk).unwrap();
+    fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3], 2);
+}
+
+#[test]
+fn snapshot_waits_for_the_unmounted_disk_of_a_replica_that_has_restarted_with_a_partial_copy() {
+    let mut cluster = cluster_of(&[2, 3]);
+    end_wait(&cluster);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    crash(&mut cluster, 2);
+    let (disk, snapshot) = (cluster.data_dir(3).to_owned(), cluster.data_dir(2).with_extension("snapshot"));
+    fs::rename(&disk, disk.with_extension("unmounted")).unwrap();
+    start(&mut cluster, 3);
+    crash(&mut cluster, 3);
+    // The first round, as if broker 3 had fetched it.
+    assert!(Command::new("cp").arg("-a").arg(snapshot.join("orders-0")).arg(&disk).status().unwrap().success());
+    start(&mut cluster, 3);
     start_on_snapshot(&mut cluster, 2);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
     stop(&mut cluster, 3);

@@ -128,8 +128,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Medium,
         ClusterWide,
         "Jackdaw only. After an unclean shutdown, how long a broker's partitions wait for an eligible replica that is down. \
-         Afterwards, any replica can confirm their logs. If this broker's disk was rolled back, records that only the absent \
-         replica has are then lost.",
+         Afterwards, if all replicas have crashed, any of them can confirm their logs. If this broker's disk was rolled back, \
+         records that only the absent replica has are then set aside.",
     ),
     row(
         "recovery.leader.election.wait.ms",
