@@ -179,7 +179,9 @@ struct Loader<'a> {
 impl Loader<'_> {
     fn load_segments(&mut self, listing: &Listing) -> Result<(), OpenError> {
         let bases: Vec<i64> = listing.logs.keys().copied().collect();
-        let Some(last) = bases.len().checked_sub(1) else { return self.start_at(self.request.log_start.unwrap_or(0)) };
+        let Some(last) = bases.len().checked_sub(1) else {
+            return Ok(self.start_at(self.request.log_start.unwrap_or(0))?);
+        };
         // One that ends at the recovery point itself may have been sealed after that flush: its batches are on the disk,
         // its index files perhaps not. One that ends at the log start was deleted, and a crash brought its name back:
         // nothing may follow from its content.
@@ -250,7 +252,7 @@ impl Loader<'_> {
         Segment::active(disk, path, base, self.request.config.segment_bytes, end, Default::default())
     }
 
-    fn start_at(&mut self, base: i64) -> Result<(), OpenError> {
+    fn start_at(&mut self, base: i64) -> Result<(), StorageError> {
         let segment = self.segment_at(base, End { offset: base, size: 0 });
         segment.adopt_file(self.request.disk.open_data(&segment.path("log"), true)?);
         self.segments = vec![Arc::new(segment)];
@@ -315,13 +317,20 @@ impl Loader<'_> {
             // Only an interrupted restart at the tiered end leaves records at or above the log start offset here.
             let segments = std::mem::take(&mut self.segments);
             let kept = segments.iter().filter(|segment| segment.end().offset > log_start);
-            let parts = kept.map(|it| whole_part(&self.request.path, it.base(), u64::from(it.end().size))).collect();
+            let parts: Vec<_> =
+                kept.map(|it| whole_part(&self.request.path, it.base(), u64::from(it.end().size))).collect();
+            self.replay.producers = Producers::default();
+            remove_snapshots_above(self.request.disk, &self.request.path, -1)?;
+            // A crash must not leave the directory without a segment: unless it has a remote part, the log would lose its start.
+            if parts.is_empty() && unless_full(self.start_at(start))? {
+                self.request.disk.sync_dir(&self.request.path)?;
+            }
             discard_parts(&self.request, Reason::Tiered, log_start, parts, |permit| {
                 segments.iter().try_for_each(|segment| permit.remove_segment(segment, 0))
             })?;
-            self.replay.producers = Producers::default();
-            remove_snapshots_above(self.request.disk, &self.request.path, -1)?;
-            self.start_at(start)?;
+            if self.segments.is_empty() {
+                self.start_at(start)?;
+            }
         }
         if let Some(state) = without_records {
             restore_snapshot(&self.request, &state)?;

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use jackdaw_storage::{Log, LogConfig, Operation};
+use jackdaw_storage::{Log, LogConfig, LogDir, LogDirOptions, Operation};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -72,6 +72,39 @@ fn deleted_segments_free_the_space_for_the_start() {
     log.sync_log_start().unwrap();
     drop(dir);
     assert_eq!(only_log(&open(temp.path(), &config)).log_start_offset(), SECOND + 1);
+}
+
+#[test]
+fn start_beyond_the_recovered_end_survives_a_power_failure_during_recovery() {
+    for operations in 0..40 {
+        let temp = fast_temp();
+        let dir = open(temp.path(), &tiny());
+        let log = create(&dir, &tiny());
+        (0..3).for_each(|_| drop(append(&log, &batch(&["synced"])).unwrap()));
+        log.flush().unwrap();
+        dir.checkpoint().unwrap();
+        let segment = partition_path(temp.path()).join(format!("{:020}.log", 0));
+        let synced = std::fs::read(&segment).unwrap();
+        (0..3).for_each(|_| drop(append(&log, &batch(&["unsynced"])).unwrap()));
+        log.set_high_watermark(6);
+        log.delete_records_before(5).unwrap();
+        drop((log, dir));
+        std::fs::write(&segment, synced).unwrap();
+
+        let disk = Arc::new(Faulty::new(temp.path()));
+        disk.cut_power_after(operations);
+        let mut options = LogDirOptions::new(1);
+        options.faults = Some(disk.clone());
+        drop(LogDir::open(temp.path(), options, &|_| tiny(), &|_| {}));
+        for seed in 0..8 {
+            let after = fast_temp();
+            disk.materialize(after.path(), &mut StdRng::seed_from_u64(seed));
+            let dir = open(after.path(), &tiny());
+            let log = only_log(&dir);
+            assert!(log.quarantine().is_none(), "after {operations} operations: {:?}", log.quarantine());
+            assert_eq!((log.log_start_offset(), log.log_end_offset()), (5, 5), "after {operations} operations");
+        }
+    }
 }
 
 #[test]
