@@ -43,5 +43,6 @@ pub(crate) mod lifecycle;
 pub(crate) mod log_elections;
 pub(crate) mod log_reports;
 pub(crate) mod members;
+pub(crate) mod missing_disks;
 pub(crate) mod producer_ids;
 pub(crate) mod write_times;

@@ -30,7 +30,9 @@ use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{crash_check, growth, join, lifecycle, log_elections, log_reports, members, write_times};
+use crate::control_plane::{
+    crash_check, growth, join, lifecycle, log_elections, log_reports, members, missing_disks, write_times,
+};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::health::Phase;
@@ -396,8 +398,7 @@ impl Running {
         let levels = features::check_this_build(broker.topics.quorum().catalog().image());
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
-        let missing_logs = spawn::in_place(|| log_reports::missing_logs(&broker));
-        *broker.lifecycle.missing_logs.lock() = missing_logs;
+        spawn::in_place(|| missing_disks::find(&broker));
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
         broker.lifecycle.suspect_logs.lock().extend(broker.topics.suspect_replicas());
         authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;

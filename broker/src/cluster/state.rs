@@ -36,14 +36,29 @@ pub struct Lifecycle {
     pub(crate) suspensions: Mutex<BTreeMap<PartitionId, Suspension>>,
     /// Another replica has shown that one of this broker's logs lost committed records in a crash, so others may have too.
     pub(crate) has_lost_records: AtomicBool,
-    /// The replicas whose logs were not on this broker's disks at startup, until they rejoin the ISR.
-    pub(crate) missing_logs: Mutex<HashSet<PartitionId>>,
+    pub(crate) missing_logs: MissingLogs,
     /// The replicas that this startup has reported as suspect, until they rejoin the ISR or are in the report of possible losses.
     pub(crate) suspect_logs: Mutex<HashSet<PartitionId>>,
     /// What the controller had recorded for this broker's log directories at its registration.
     pub(crate) recorded_write_times: Mutex<DirTimes>,
     /// The last write time of a log directory that startup found rolled back.
     pub(crate) rolled_back_to_ms: OnceLock<i64>,
+}
+
+/// The replicas whose logs were not on this broker's disks at startup, until they rejoin the ISR.
+#[derive(Default)]
+pub(crate) struct MissingLogs {
+    /// With each, whether it was the only eligible replica. No log replaces such a one without an operator.
+    pub(crate) partitions: Mutex<HashMap<PartitionId, bool>>,
+    /// The ids of the missing directories. Held across IO.
+    pub(crate) disks: Mutex<Vec<String>>,
+    pub(crate) is_store_due: AtomicBool,
+}
+
+impl MissingLogs {
+    pub(crate) fn contains(&self, id: PartitionId) -> bool {
+        self.partitions.lock().contains_key(&id)
+    }
 }
 
 impl Default for Lifecycle {
@@ -57,7 +72,7 @@ impl Default for Lifecycle {
             turn: AtomicUsize::new(0),
             suspensions: Mutex::default(),
             has_lost_records: AtomicBool::new(false),
-            missing_logs: Mutex::default(),
+            missing_logs: MissingLogs::default(),
             suspect_logs: Mutex::default(),
             recorded_write_times: Mutex::default(),
             rolled_back_to_ms: OnceLock::new(),

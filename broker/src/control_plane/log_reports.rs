@@ -1,22 +1,19 @@
 //! Reports this broker's logs of partitions without a leader to the active controller, which compares them
 //! (`controller::log_election`). While every partition has a leader, it sends nothing.
 
-use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jackdaw_broker_core::controller::log_election::{
-    Leaderless, LogEnd, PartitionId, ReplicaState, Report, awaits_recovery, encode_reports,
-};
+use jackdaw_broker_core::controller::log_election::{Leaderless, LogEnd, ReplicaState, Report, encode_reports};
 use jackdaw_broker_core::controller::registration::successors::may_have_more;
-use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
-use jackdaw_broker_core::metadata::image::{Image, TopicImage};
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::extensions::LOG_REPORTS_TAG;
 use jackdaw_protocol::messages::{AlterPartitionRequest, BrokerId};
 use tokio::sync::Notify;
 
 use super::call::call_controller;
+use super::missing_disks;
 use crate::broker::Broker;
 use crate::spawn;
 use crate::topics::{FindError, Topic};
@@ -28,53 +25,6 @@ const PAUSE: Duration = Duration::from_millis(20);
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// ISR changes share the connection, so one request stays small.
 const REPORTS_PER_REQUEST: usize = 2_000;
-
-/// The partitions whose logs are not on this broker's disks, if it has returned without a disk, or if they await their election
-/// after a recovery of the quorum. Must be called before the logs are hosted, which recreates those empty.
-pub(crate) fn missing_logs(broker: &Broker) -> HashSet<PartitionId> {
-    let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
-    let is_present = |id: &String| broker.flushers().iter().any(|it| it.dir().directory_id().to_string() == *id);
-    let registered = catalog.image().brokers.get(&node).map_or(&[][..], |it| &it.registration.dirs);
-    let stored: Vec<String> = broker.flushers().iter().flat_map(|it| it.dir().missing_disks()).collect();
-    let absent: BTreeSet<&String> = registered.iter().chain(&stored).filter(|id| !is_present(id)).collect();
-    let lacked_disk = !stored.iter().all(is_present);
-    let mut missing = HashSet::new();
-    for topic in catalog.image().topics() {
-        let awaiting = (0..)
-            .zip(&topic.partitions)
-            .filter(|(_, it)| (!absent.is_empty() || awaits_recovery(it)) && it.replicas.contains(&node));
-        missing.extend(awaiting.map(|(index, _)| (topic.id, index)));
-    }
-    if missing.is_empty() && stored.is_empty() {
-        return missing;
-    }
-    for log in broker.flushers().iter().flat_map(|flusher| flusher.dir().logs()) {
-        // A log from before topic ids has none.
-        let topic = catalog.image().topic(log.topic()).filter(|it| it.id == log.topic_id() || log.topic_id().is_nil());
-        // An earlier startup may have created a log in place of a missing one, and copied a part of it.
-        let is_complete = |topic: &&Arc<TopicImage>| {
-            let partition = usize::try_from(log.partition()).ok().and_then(|index| topic.partitions.get(index));
-            log.log_end_offset() > 0 && partition.is_some_and(|it| is_counted_on(it, node))
-        };
-        if let Some(topic) = topic.filter(|topic| !lacked_disk || is_complete(topic)) {
-            missing.remove(&(topic.id, log.partition()));
-        }
-    }
-    if !absent.is_empty() || !stored.is_empty() {
-        let ids: Vec<String> = absent.into_iter().filter(|_| !missing.is_empty()).cloned().collect();
-        store_missing_disks(broker, &ids);
-    }
-    missing
-}
-
-/// The registration replaces the broker's disks in the metadata, so the next startup needs a local record of a missing one.
-fn store_missing_disks(broker: &Broker, ids: &[String]) {
-    for dir in broker.flushers().iter().map(|flusher| flusher.dir()) {
-        if let Err(error) = dir.set_missing_disks(ids) {
-            tracing::warn!(dir = %dir.path().display(), %error, "cannot record whether a disk is missing");
-        }
-    }
-}
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -106,19 +56,7 @@ impl Reporter {
         let (registry, broker) = (self.broker.topics.registry(), self.broker.clone());
         self.sent.follow(&registry.image);
         let (node, epoch) = (broker.node_id(), broker.lifecycle.epoch());
-        let missing = &broker.lifecycle.missing_logs;
-        if !missing.lock().is_empty() && registry.image.broker_of_epoch(node, epoch).is_some() {
-            // A replica that has rejoined the ISR lacks nothing, even if it is empty.
-            missing.lock().retain(|(id, index)| {
-                let partition = registry.image.topic_by_id(*id).and_then(|it| it.partitions.get(*index as usize));
-                partition.is_some_and(|it| it.replicas.contains(&node) && !it.isr.contains(&node))
-            });
-            if missing.lock().is_empty() {
-                // Not awaited, because a disk may hang.
-                let broker = broker.clone();
-                drop(spawn::blocking(move || store_missing_disks(&broker, &[])));
-            }
-        }
+        missing_disks::forget_rejoined(&broker, &registry.image);
         check_suspects(&broker, &registry.image);
         if self.sent.is_empty() {
             return false;
@@ -130,7 +68,7 @@ impl Reporter {
                 let partition = topic.image.partitions.get(id.1 as usize);
                 let Some(partition) = partition.filter(|it| it.replicas.contains(&node)) else { continue };
                 has_replica = true;
-                let was_missing = missing.lock().contains(&id);
+                let was_missing = broker.lifecycle.missing_logs.contains(id);
                 if let Some(state) = state_of(topic, id.1, was_missing).filter(|it| Some(*it) != *sent) {
                     reports.push(Report { partition: id, leader_epoch: partition.leader_epoch, state });
                 }

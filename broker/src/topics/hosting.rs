@@ -3,8 +3,9 @@
 //! The publisher thread (`publish`) applies settings and roles, and publishes the image. It leaves the creation and
 //! deletion of logs to one thread for each log directory (`log_worker`). Both change the registry through an `Update`.
 
+use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use parking_lot::Mutex;
+use uuid::Uuid;
 
 use super::changes::Changes;
 use super::log_dirs::FailedDir;
@@ -60,6 +62,8 @@ pub(super) struct Hosting {
     /// Partitions may be in log directories that are missing.
     pub(super) has_offline: AtomicBool,
     pub(super) loss_report: LossReport,
+    /// The logs on a disk that has returned, which others may have replaced meanwhile.
+    pub(super) outdated: OnceLock<HashSet<(Uuid, i32)>>,
 }
 
 impl Hosting {
@@ -94,6 +98,7 @@ impl Hosting {
             registry: ArcSwap::default(),
             has_offline: AtomicBool::new(false),
             loss_report: LossReport::default(),
+            outdated: OnceLock::new(),
         });
         for (dir, jobs) in receivers.into_iter().enumerate() {
             let (weak, worker) = (Arc::downgrade(&hosting), std::thread::Builder::new().name("log-worker".to_owned()));

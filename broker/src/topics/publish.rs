@@ -264,7 +264,7 @@ impl Opener<'_, '_> {
             None => {}
         }
         let partition = &topic.image.partitions[index];
-        let is_suspect = self.at_startup && found.as_ref().is_none_or(|(_, log)| hosting.is_suspect(log));
+        let is_suspect = self.at_startup && found.as_ref().is_none_or(|(_, log)| hosting.is_suspect(topic.id(), log));
         if is_suspect && must_withhold(hosting.node_id, partition, self.may_join_as_before) {
             if let Some((_, log)) = &found {
                 // Now, because this may write a file, and a later publication must not wait for a disk.

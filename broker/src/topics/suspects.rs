@@ -4,6 +4,7 @@
 //! nor follow. The broker reports it when it registers, and the controller removes it from the ISR and the ELR. A controller of an
 //! earlier release ignores the report; heartbeats then name the replica as offline, and it moves the leadership away.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
@@ -27,6 +28,11 @@ impl Topics {
     /// Whether any suspect replica waits for its removal from the ISR and the ELR.
     pub(crate) fn has_withheld_replicas(&self) -> bool {
         self.hosting.registry.load().withholding().len() > 0
+    }
+
+    /// Makes the logs of these partitions suspect. Must precede their hosting.
+    pub(crate) fn mark_outdated(&self, partitions: HashSet<(Uuid, i32)>) {
+        self.hosting.outdated.get_or_init(|| partitions);
     }
 
     /// The partitions that may have lost records.
@@ -62,9 +68,10 @@ impl Topics {
 }
 
 impl Hosting {
-    /// Whether a log directory has found the log of this name suspect.
-    pub(super) fn is_suspect(&self, log: &Log) -> bool {
+    /// Whether a log directory has found the log of this name suspect, or it is outdated.
+    pub(super) fn is_suspect(&self, topic_id: Uuid, log: &Log) -> bool {
         self.dirs.iter().any(|flusher| flusher.dir().is_suspect(log.topic(), log.partition()))
+            || self.outdated.get().is_some_and(|outdated| outdated.contains(&(topic_id, log.partition())))
     }
 
     /// Whether a log that was not found is known to have existed. Otherwise a crash or a restore may have come before its creation.

@@ -114,7 +114,8 @@ fn print_records(dir: &Path, args: &DiscardedArgs, outcome: &mut Outcome) -> Res
     if entry::is_partition(dir).map_err(failed)? && entry::has_journal(dir).map_err(failed)? {
         outcome.incomplete(
             dir,
-            "its broker is running or has crashed; after a power failure, the newest records are only in the journal",
+            "its broker is running or has crashed; after a power failure, the newest records are only in the journal. \
+             To include them, start the broker on this directory and shut it down cleanly",
         );
     }
     let found = Found::read(dir).map_err(failed)?;

@@ -25,7 +25,7 @@ fn empty_cluster_of(replicas: &[i32]) -> Cluster {
     cluster
 }
 
-fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
+pub(super) fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
     let mut create = requests::create_request(name, -1, &[]);
     create.topics[0].replication_factor = -1;
     let ids = replicas.iter().copied().map(BrokerId).collect();
@@ -67,7 +67,7 @@ fn wait_until_awaited(cluster: &Cluster, id: i32) {
     });
 }
 
-fn elect_uncleanly(cluster: &Cluster) {
+pub(super) fn elect_uncleanly(cluster: &Cluster) {
     cluster.wait_for("the election", |cluster| {
         cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--yes"]).ok()
     });

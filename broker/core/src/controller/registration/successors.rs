@@ -139,10 +139,7 @@ pub fn suspensions(image: &Image, broker: i32, partitions: &[(Uuid, i32)], defau
             .partitions
             .get(index)
             .filter(|it| it.elr().contains(&broker) && awaited_by(it, broker).next().is_some())?;
-        let mut state = without(image, topic, index, broker, true, defaults)?;
-        if state.isr.is_empty() && state.elr.is_empty() {
-            state.last_known_elr.retain(|replica| *replica != broker);
-        }
+        let state = without(image, topic, index, broker, true, defaults)?;
         Some(Record::PartitionChanged { id, partition, state })
     };
     let distinct: BTreeSet<_> = partitions.iter().take(REPORTED_AT_ONCE).collect();

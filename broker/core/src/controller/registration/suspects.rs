@@ -154,7 +154,8 @@ pub(super) fn without(
     if state.isr.is_empty() && state.elr.is_empty() {
         // Any replica may have the best log. With all of them listed, the controller elects it once all have reported.
         state.last_known_elr = state.replicas.clone();
-        state.last_known_elr.retain(|replica| !partition.last_known_elr().contains(replica));
+        let is_without_disk = |id: &i32| partition.last_known_elr().contains(id) || (lacks_disk && *id == broker);
+        state.last_known_elr.retain(|replica| !is_without_disk(replica));
         state.recovering = false;
     } else {
         state.last_known_elr.retain(|replica| *replica != broker);

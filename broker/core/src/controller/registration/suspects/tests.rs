@@ -146,6 +146,7 @@ fn broker_without_its_disk_prevents_an_automatic_election_in_any_order() {
         vec![unmounted, other],
         vec![other, unmounted],
         vec![half_mounted, other],
+        vec![other, (1, &BOTH[..1], true)],
         vec![suspect, unmounted, other],
         vec![suspect, other, unmounted],
     ];
