@@ -171,7 +171,18 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         if args.unclean { args.replica.map_or(Election::Unclean, Election::Replica) } else { Election::Preferred };
     let changed = moves::elect(client, election, Some(&due), report.tally()).await?;
     changed.iter().try_for_each(|partition| report.entry(entry(partition, "elected")))?;
-    report.say(format!("elected leaders of {} of {} partitions", changed.len(), due.len()))
+    report.say(format!("elected leaders of {} of {} partitions", changed.len(), due.len()))?;
+    if args.unclean && changed.len() < due.len() {
+        let (topics, elected) = (client.topics().await?, BTreeSet::from_iter(&changed));
+        let leader = |(topic, index): &(String, i32)| Some(topics.get(topic)?.partitions.get(index)?.leader);
+        let is_offline = |it: &&(String, i32)| !elected.contains(it) && leader(it).is_some_and(|leader| leader < 0);
+        if let Some((topic, index)) = due.iter().find(is_offline) {
+            return Err(CliError::Failed(format!(
+                "{topic}-{index} still has no leader, because its log is offline: restore its log directory, or delete the topic"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Announces that groups may skip records, if `due` has partitions that store their positions. It uses standard error, so
