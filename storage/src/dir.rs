@@ -12,6 +12,7 @@ mod in_flight;
 mod journal;
 mod known_times;
 mod lost_logs;
+mod moved_logs;
 mod recovery_point;
 mod retention_schedule;
 mod shared;
@@ -57,6 +58,8 @@ pub(crate) use known_times::KNOWN_TIMES;
 use known_times::read_known_times;
 pub(crate) use lost_logs::LOST_LOGS;
 use lost_logs::LostLogs;
+pub(crate) use moved_logs::MOVED_LOGS;
+use moved_logs::MovedLogs;
 use retention_schedule::Agenda;
 pub(crate) use shared::Shared;
 pub use startup::{LoadedLog, RecoveryProgress};
@@ -84,6 +87,7 @@ pub struct LogDir {
     has_warned_of_files: AtomicBool,
     write_time: WriteTime,
     lost_logs: LostLogs,
+    moved_logs: MovedLogs,
     _lock: DirLock,
 }
 
@@ -140,6 +144,7 @@ impl LogDir {
         shared.store_suspects()?;
         let is_found = |topic: &str, partition| shared.logs.lock().contains_key(&(Arc::from(topic), partition));
         let lost_logs = LostLogs::find(&shared.disk, shared.disk.checkpoint_due.load(Ordering::SeqCst), is_found)?;
+        let moved_logs = MovedLogs::read(&shared.disk)?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
@@ -166,6 +171,7 @@ impl LogDir {
             has_warned_of_files: AtomicBool::new(false),
             write_time,
             lost_logs,
+            moved_logs,
             _lock: lock,
         };
         stray_paths.into_iter().for_each(|path| dir.note_stray(path));
@@ -236,10 +242,23 @@ impl LogDir {
         self.lost_logs.contains(topic, partition)
     }
 
-    /// Forgets all suspect and lost logs, once the cluster counts on none of them. Internal to Jackdaw.
+    /// Whether a copy in another directory may have replaced the log of this name before the startup. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn was_moved(&self, topic: &str, partition: i32) -> bool {
+        self.moved_logs.was_found(topic, partition)
+    }
+
+    /// Records durably that a copy is about to replace this log, or that the log is in use again or removed. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn set_moved(&self, log: &Log, is_moved: bool) -> Result<(), StorageError> {
+        self.moved_logs.set(&self.shared.disk, log.topic(), log.partition(), is_moved)
+    }
+
+    /// Forgets all suspect, lost and moved logs, once the cluster counts on none of them. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn clear_suspects(&self) -> Result<(), StorageError> {
         self.lost_logs.clear(&self.shared.disk)?;
+        self.moved_logs.clear_found(&self.shared.disk)?;
         self.shared.suspects.clear(&self.shared.disk)
     }
 

@@ -321,7 +321,7 @@ impl Loader<'_> {
                 kept.map(|it| whole_part(&self.request.path, it.base(), u64::from(it.end().size))).collect();
             self.replay.producers = Producers::default();
             remove_snapshots_above(self.request.disk, &self.request.path, -1)?;
-            // A crash must not leave the directory without a segment: unless it has a remote part, the log would lose its start.
+            // The new segment comes first if there is space: without any, a crash would lose the start of a log that is not tiered.
             if parts.is_empty() && unless_full(self.start_at(start))? {
                 self.request.disk.sync_dir(&self.request.path)?;
             }

@@ -45,11 +45,14 @@ pub struct Lifecycle {
     pub(crate) rolled_back_to_ms: OnceLock<i64>,
 }
 
+/// While a replica stays eligible, no other log replaces its missing one. It then has the ids of the directories that vanished with
+/// that log, separated by commas.
+pub(crate) type MissingPartitions = HashMap<PartitionId, Option<Arc<str>>>;
+
 /// The replicas whose logs were not on this broker's disks at startup, until they rejoin the ISR.
 #[derive(Default)]
 pub(crate) struct MissingLogs {
-    /// With each, whether it was the only eligible replica. No log replaces such a one without an operator.
-    pub(crate) partitions: Mutex<HashMap<PartitionId, bool>>,
+    pub(crate) partitions: Mutex<MissingPartitions>,
     /// The ids of the missing directories. Held across IO.
     pub(crate) disks: Mutex<Vec<String>>,
     pub(crate) is_store_due: AtomicBool,

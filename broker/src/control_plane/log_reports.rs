@@ -56,7 +56,7 @@ impl Reporter {
         let (registry, broker) = (self.broker.topics.registry(), self.broker.clone());
         self.sent.follow(&registry.image);
         let (node, epoch) = (broker.node_id(), broker.lifecycle.epoch());
-        missing_disks::forget_rejoined(&broker, &registry.image);
+        missing_disks::update(&broker, &registry.image);
         check_suspects(&broker, &registry.image);
         if self.sent.is_empty() {
             return false;

@@ -4,38 +4,40 @@
 //! on, the log on that disk is outdated. The registration replaces the broker's disks in the metadata, so the file `missing-disk` in
 //! each log directory keeps both facts for the next startup.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use jackdaw_broker_core::controller::log_election::{PartitionId, awaits_recovery};
-use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::record::Registration;
 use jackdaw_storage::{Log, LogDir};
 
+use super::write_times::has_failed;
 use crate::broker::Broker;
+use crate::cluster::state::MissingPartitions;
 use crate::spawn;
 
-/// Marks a line of the file whose replica was the only eligible one.
-const IRREPLACEABLE: &str = "irreplaceable";
-
-/// As in [`MissingLogs`](crate::cluster::state::MissingLogs).
-type Partitions = HashMap<PartitionId, bool>;
-
-/// The files of all directories: a line for each missing directory id, and one for each partition. On a full disk, and from an
-/// earlier release, a file has no partitions.
+/// The content of the file: a line for each missing directory id, and one with the topic id, the index and the value of each
+/// partition. On a full disk, and from an earlier release, it has no partitions.
 #[derive(Default)]
 struct Stored {
     disks: BTreeSet<String>,
-    partitions: Partitions,
+    partitions: MissingPartitions,
 }
 
 impl Stored {
-    fn read(broker: &Broker) -> Stored {
+    /// Merges the files of these directories.
+    fn read<'a>(dirs: impl Iterator<Item = &'a LogDir>) -> Stored {
         let mut stored = Stored::default();
-        for line in dirs(broker).flat_map(LogDir::missing_disks) {
+        for line in dirs.flat_map(LogDir::missing_disks) {
             let mut words = line.split(' ');
             match words.next().and_then(|id| id.parse().ok()).zip(words.next().and_then(|index| index.parse().ok())) {
-                Some(id) => *stored.partitions.entry(id).or_insert(true) &= words.next() == Some(IRREPLACEABLE),
+                Some(id) => {
+                    let eligible_on = words.next().map(Arc::from);
+                    let merged = stored.partitions.entry(id).or_insert_with(|| eligible_on.clone());
+                    merged.take_if(|merged| Some(&*merged) != eligible_on.as_ref());
+                }
                 None => drop(stored.disks.insert(line)),
             }
         }
@@ -60,32 +62,41 @@ fn logs_of<'a>(image: &'a Image, dir: &LogDir) -> impl Iterator<Item = (Partitio
     })
 }
 
+fn is_eligible(partition: &PartitionImage, node: i32) -> bool {
+    partition.isr.contains(&node) || partition.elr().contains(&node)
+}
+
 /// Finds the logs that are not on this broker's disks, if it has returned without a disk, or if they await their election after a
 /// recovery of the quorum. Must be called before the logs are hosted, which recreates those empty. Blocks.
 pub(crate) fn find(broker: &Broker) {
-    let (catalog, node, stored) = (broker.topics.quorum().catalog(), broker.node_id(), Stored::read(broker));
+    let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
     let image = catalog.image();
+    let known = image.brokers.get(&node).map(|it| &it.registration);
+    let registered = known.map_or(&[][..], |it| &it.dirs);
     let is_absent = |id: &&String| !dirs(broker).any(|dir| id_of(dir) == **id);
-    let registered = image.brokers.get(&node).map_or(&[][..], |it| &it.registration.dirs);
+    let newly_absent: Vec<&str> = registered.iter().filter(is_absent).map(String::as_str).collect();
+    let kept_dir = newly_absent.len() < registered.len();
+    // A directory that has been away has an outdated file.
+    let stored = Stored::read(dirs(broker).filter(|dir| !kept_dir || registered.contains(&id_of(dir))));
     let absent: BTreeSet<&String> = registered.iter().chain(&stored.disks).filter(is_absent).collect();
-    let lacked_disk = stored.disks.iter().any(|id| is_absent(&id));
     // Without any of its registered directories, the controller removes every replica itself.
-    if (1..registered.len()).contains(&registered.iter().filter(is_absent).count()) {
-        broker.topics.mark_outdated(outdated_logs(broker, image, &stored));
+    if let Some(known) = known.filter(|_| kept_dir && !absent.is_empty()) {
+        broker.topics.mark_outdated(outdated_logs(broker, image, known, &stored));
     }
-    let mut missing = Partitions::new();
+    let just_lost = Some(Arc::<str>::from(newly_absent.join(","))).filter(|ids| !ids.is_empty());
+    let mut missing = MissingPartitions::new();
     for topic in image.topics() {
         for (index, partition) in (0..).zip(&topic.partitions) {
             if (!absent.is_empty() || awaits_recovery(partition)) && partition.replicas.contains(&node) {
-                let is_only_eligible = partition.isr.iter().chain(partition.elr()).eq([&node]);
-                let id = (topic.id, index);
-                missing.insert(id, is_only_eligible && stored.partitions.get(&id).copied().unwrap_or(!lacked_disk));
+                let eligible_on = stored.partitions.get(&(topic.id, index)).unwrap_or(&just_lost).clone();
+                missing.insert((topic.id, index), eligible_on.filter(|_| is_eligible(partition, node)));
             }
         }
     }
     if missing.is_empty() && stored.disks.is_empty() {
         return;
     }
+    let lacked_disk = stored.disks.iter().any(|id| is_absent(&id));
     for (id, log) in dirs(broker).flat_map(|dir| logs_of(image, dir)) {
         // An earlier startup may have created this log in place of the missing one.
         let is_replacement =
@@ -102,40 +113,44 @@ pub(crate) fn find(broker: &Broker) {
     }
 }
 
-/// The logs that only a directory has which was not in use in the last broker epoch. Another log may have replaced them on a disk
-/// that is absent now, as when a disk is mounted over the directory that stood in for it.
-fn outdated_logs(broker: &Broker, image: &Image, stored: &Stored) -> HashSet<PartitionId> {
-    let Some(known) = image.brokers.get(&broker.node_id()).map(|it| &it.registration) else { return HashSet::new() };
-    // A copy of a directory under a new id has the epoch of its clean shutdown.
-    let was_used = |dir: &&LogDir| known.dirs.contains(&id_of(dir)) || dir.previous_broker_epoch() == known.epoch;
-    let (used, returned): (Vec<_>, Vec<_>) = dirs(broker).partition(was_used);
-    let mut outdated = HashSet::new();
-    for dir in returned {
-        let was_missed = stored.disks.contains(&id_of(dir));
-        let is_irreplaceable = |id: &PartitionId| was_missed && stored.partitions.get(id) == Some(&true);
-        outdated.extend(logs_of(image, dir).map(|(id, _)| id).filter(|id| !is_irreplaceable(id)));
+/// The logs that others may have replaced on a disk that is absent now: those that were being moved, and those of a directory that
+/// was away or failed in the last broker epoch, as when a disk is mounted over the directory that stood in for it.
+fn outdated_logs(broker: &Broker, image: &Image, known: &Registration, stored: &Stored) -> HashSet<PartitionId> {
+    let (mut outdated, mut current) = (HashSet::new(), HashSet::new());
+    for dir in dirs(broker) {
+        let dir_id = id_of(dir);
+        // A copy of a directory under a new id has the epoch of its clean shutdown.
+        let is_known = known.dirs.contains(&dir_id) || dir.previous_broker_epoch() == known.epoch;
+        let was_used = is_known && !has_failed(image, broker.node_id(), dir);
+        for (id, log) in logs_of(image, dir) {
+            let is_still_eligible = matches!(stored.partitions.get(&id), Some(Some(ids)) if ids.contains(&dir_id));
+            let is_current = (was_used || is_still_eligible) && !dir.was_moved(log.topic(), log.partition());
+            if is_current { &mut current } else { &mut outdated }.insert(id);
+        }
     }
-    for (id, _) in used.into_iter().flat_map(|dir| logs_of(image, dir)) {
-        outdated.remove(&id);
-    }
-    outdated
+    &outdated - &current
 }
 
-/// Forgets the replicas that have rejoined the ISR: they lack nothing, even if they are empty.
-pub(super) fn forget_rejoined(broker: &Arc<Broker>, image: &Image) {
+/// Notes the replicas that have lost their eligibility, and forgets those that have rejoined the ISR: they lack nothing, even if
+/// they are empty.
+pub(super) fn update(broker: &Arc<Broker>, image: &Image) {
     let (state, node) = (&broker.lifecycle.missing_logs, broker.node_id());
     let mut partitions = state.partitions.lock();
     if partitions.is_empty() || image.broker_of_epoch(node, broker.lifecycle.epoch()).is_none() {
         return;
     }
-    let count = partitions.len();
-    partitions.retain(|&(id, index), _| {
+    let mut has_changed = false;
+    partitions.retain(|&(id, index), eligible_on| {
         let partition = image.topic_by_id(id).and_then(|it| it.partitions.get(index as usize));
-        // The last eligible replica is elected without its log, until a heartbeat reports it as offline.
+        // The last eligible replica stays in the ISR without its log.
         let is_open = || broker.topics.partition_by_id(id, index).is_some();
-        partition.is_some_and(|it| it.replicas.contains(&node) && !(it.isr.contains(&node) && is_open()))
+        let is_missing =
+            partition.is_some_and(|it| it.replicas.contains(&node) && !(it.isr.contains(&node) && is_open()));
+        let is_ineligible = !partition.is_some_and(|it| is_eligible(it, node));
+        has_changed |= !is_missing || eligible_on.take_if(|_| is_ineligible).is_some();
+        is_missing
     });
-    if partitions.len() < count && !state.is_store_due.swap(true, Ordering::AcqRel) {
+    if has_changed && !state.is_store_due.swap(true, Ordering::AcqRel) {
         // Not awaited, because a disk may hang.
         let broker = broker.clone();
         drop(spawn::blocking(move || store(&broker)));
@@ -146,11 +161,11 @@ fn store(broker: &Broker) {
     let state = &broker.lifecycle.missing_logs;
     let disks = state.disks.lock();
     state.is_store_due.store(false, Ordering::Release);
-    let partitions = if disks.is_empty() { Partitions::new() } else { state.partitions.lock().clone() };
+    let partitions = if disks.is_empty() { MissingPartitions::new() } else { state.partitions.lock().clone() };
     let mut lines = if partitions.is_empty() { Vec::new() } else { disks.clone() };
-    lines.extend(partitions.into_iter().map(|((id, index), is_irreplaceable)| match is_irreplaceable {
-        true => format!("{id} {index} {IRREPLACEABLE}"),
-        false => format!("{id} {index}"),
+    lines.extend(partitions.into_iter().map(|((id, index), eligible_on)| match eligible_on {
+        Some(ids) => format!("{id} {index} {ids}"),
+        None => format!("{id} {index}"),
     }));
     for dir in dirs(broker) {
         if let Err(error) = dir.set_missing_disks(&lines) {

@@ -3,11 +3,15 @@
 //! While a directory is written to, the broker stores the time in it once per heartbeat interval, and then reports that time. The
 //! active controller commits the reports, and returns them with each registration. A directory with an earlier time than the
 //! recorded one was rolled back. Only the writes of the last two intervals before a crash can be undone unnoticed.
+//!
+//! A failed directory cannot store anything, nor lose the logs that are moved off it. The broker reports it with a time that is
+//! [`FAILED_MS`] later than its own, by which the next startup knows of the failure.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::write_times::{self, DirTimes};
 use jackdaw_storage::LogDir;
 
@@ -17,6 +21,9 @@ use crate::spawn;
 
 /// The largest tagged field that is parsed. It has room for a thousand directories.
 const MAX_BYTES: usize = 64 << 10;
+
+/// Less than any heartbeat interval.
+const FAILED_MS: i64 = 1;
 
 fn encode(times: &DirTimes) -> Option<Bytes> {
     serde_json::to_vec(times).ok().filter(|_| !times.is_empty()).map(Bytes::from)
@@ -32,8 +39,19 @@ fn interval(broker: &Broker) -> Duration {
 
 /// The tagged field of this broker's heartbeat; none if no directory has a time.
 pub(super) fn report(broker: &Broker) -> Option<Bytes> {
-    let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| dir.write_time() > 0);
-    encode(&dirs.map(|dir| (dir.directory_id().to_string(), dir.write_time())).collect())
+    let time_of = |dir: &LogDir| dir.write_time() + if dir.is_online() { 0 } else { FAILED_MS };
+    let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| time_of(dir) > 0);
+    encode(&dirs.map(|dir| (dir.directory_id().to_string(), time_of(dir))).collect())
+}
+
+/// Whether `recorded_ms` is the report of a failure of `dir`, and no write that it has lost.
+pub(super) fn is_failure(dir: &LogDir, recorded_ms: i64) -> bool {
+    recorded_ms == dir.write_time() + FAILED_MS
+}
+
+/// Whether `dir` of broker `node` has failed, and has not been in use since.
+pub(super) fn has_failed(image: &Image, node: i32, dir: &LogDir) -> bool {
+    write_times::of(image, node).get(&dir.directory_id().to_string()).is_some_and(|time| is_failure(dir, *time))
 }
 
 /// Notes the times in the response to this broker's registration.
@@ -50,16 +68,19 @@ pub(super) fn missed_write_time(broker: &Broker, dir: &LogDir) -> Option<i64> {
 /// Stores the write times of one directory, until its task is dropped. Must start after the crash check, because it overwrites the
 /// evidence of a rollback.
 pub(crate) async fn store(broker: Arc<Broker>, flusher: Arc<Flusher>) {
+    let mut was_offline = false;
     loop {
+        was_offline |= !flusher.dir().is_online();
         let missed = missed_write_time(&broker, flusher.dir());
         // The snapshot of a single node has the controller's record too.
         let is_single = || broker.topics.quorum().is_alone() && broker.topics.image().brokers.len() < 2;
         let is_due = flusher.dir().is_write_time_due() && !is_single();
-        if (is_due || missed.is_some()) && flusher.is_available() {
+        if (is_due || was_offline || missed.is_some()) && flusher.is_available() {
             let (dir, time_ms) =
                 (flusher.dir().clone(), broker.clock.now_ms().max(missed.unwrap_or(0).saturating_add(1)));
             // A full or failed directory reports itself, and a panic is reported by the panic hook.
             if let Ok(Ok(())) = spawn::blocking(move || dir.store_write_time(time_ms)).await {
+                was_offline = false;
                 broker.lifecycle.hurry();
             }
         }

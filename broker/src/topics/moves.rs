@@ -323,7 +323,11 @@ impl Hosting {
         let (partition, to) = (&running.partition, &self.dirs[running.dir]);
         let (from, old) = (partition.flusher(), partition.log().clone());
         let from_dir = self.dir_of(partition);
-        future.take_over(|log| partition.move_to(log.clone(), to.clone()))?;
+        // A directory that fails here is reported to the controller instead.
+        let _ = from.dir().set_moved(&old, true);
+        future
+            .take_over(|log| partition.move_to(log.clone(), to.clone()))
+            .inspect_err(|_| drop(from.dir().set_moved(&old, false)))?;
         partition.resume_syncs();
         {
             let mut queues = self.queues.lock();
@@ -399,7 +403,7 @@ impl Hosting {
         for left in due {
             let dir = left.flusher.dir();
             let removed = dir.discard(std::slice::from_ref(&left.log), Reason::Moved).and_then(|_| dir.checkpoint());
-            if let Err(error) = removed {
+            if let Err(error) = removed.and_then(|()| dir.set_moved(&left.log, false)) {
                 let (topic, partition) = (left.log.topic(), left.log.partition());
                 let dir = dir.path().display();
                 tracing::warn!(topic, partition, %dir, %error, "cannot delete the old files of a moved partition; they remain until the next startup");

@@ -5,7 +5,7 @@ use crate::checkpoint::{
     RECOVERY_POINT, REMOVAL_OFFSETS,
 };
 use crate::closed::CLOSED_INDEX;
-use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, LOST_LOGS, UNFINISHED_IMPORT};
+use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, LOST_LOGS, MOVED_LOGS, UNFINISHED_IMPORT};
 use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
 use crate::local_start::LOCAL_START;
 use crate::log_start::LOG_START_FILE;
@@ -182,6 +182,7 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         PREVIOUS_EPOCH | LAST_WRITE_TIME => Some("lets the controller detect an old copy of this directory"),
         POSSIBLE_LOSS => Some("lists the partitions that may have lost records"),
         LOST_LOGS => Some("lists the logs that startup did not find"),
+        MOVED_LOGS => Some("lists the logs that were moved to another directory, and are not removed yet"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }
 }

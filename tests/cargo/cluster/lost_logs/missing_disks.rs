@@ -2,13 +2,16 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use jackdaw_test_support::Cluster;
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::{Cluster, ClusterOptions};
 
 use super::leader;
 use super::snapshots::{
     assert_records, cluster_of, crash, create_topic, elect_uncleanly, end_wait, produce, start, stop,
 };
+use crate::Producer;
 
 /// Gives broker 2 a second disk, which takes all its new logs. Returns that disk.
 fn add_disk(cluster: &mut Cluster, isr: &[i32]) -> PathBuf {
@@ -21,24 +24,23 @@ fn add_disk(cluster: &mut Cluster, isr: &[i32]) -> PathBuf {
     second
 }
 
-/// `orders` has `min.insync.replicas=1`, and is on the returned disk of broker 2.
+/// `orders` has `min.insync.replicas=1`, and is on the second disk of broker 2.
 fn cluster_with_orders_on_a_second_disk(replicas: &[i32]) -> (Cluster, PathBuf) {
     let mut cluster = cluster_of(replicas);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
     let disk = add_disk(&mut cluster, replicas);
-    cluster.jackdaw(&[
-        "log-dir",
-        "move",
-        "orders",
-        "--partition",
-        "0",
-        "--yes",
-        "--broker",
-        "2",
-        "--to",
-        disk.to_str().unwrap(),
-    ]);
+    move_orders(&cluster, &disk);
     (cluster, disk)
+}
+
+fn move_orders(cluster: &Cluster, disk: &Path) {
+    let to = disk.to_str().unwrap();
+    cluster.jackdaw(&["log-dir", "move", "orders", "--partition", "0", "--broker", "2", "--to", to, "--yes"]);
+}
+
+fn assert_no_loss(cluster: &Cluster, disk: &Path) {
+    assert_records(cluster, &[2], 1);
+    assert!(![cluster.data_dir(2), disk].iter().any(|dir| dir.join("possible-loss.json").exists()));
 }
 
 fn restart_without(cluster: &mut Cluster, disk: &Path) {
@@ -55,20 +57,115 @@ fn restart_with(cluster: &mut Cluster, disk: &Path) {
     start(cluster, 2);
 }
 
-#[test]
-fn log_that_was_replaced_while_its_disk_was_not_mounted_does_not_lead() {
-    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
-    restart_without(&mut cluster, &disk);
-    cluster.wait_isr("orders", 0, &[2, 3]);
-    assert!(disk.join("orders-0").exists());
-    produce(&cluster);
-    stop(&mut cluster, 3);
-    restart_with(&mut cluster, &disk);
+/// Only broker 3 has the last round, and it is down.
+fn assert_outdated_log_does_not_lead(mut cluster: Cluster) {
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the outdated log leads");
     start(&mut cluster, 3);
-    // The directory that stood in for the disk may have still more, so no election follows by itself.
+    // The absent directory may have still more, so no election follows by itself.
     elect_uncleanly(&cluster);
     assert_records(&cluster, &[2, 3], 2);
+}
+
+#[test]
+fn log_that_was_replaced_while_its_disk_was_not_mounted_does_not_lead() {
+    for restarts_without_either in [false, true] {
+        let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
+        restart_without(&mut cluster, &disk);
+        cluster.wait_isr("orders", 0, &[2, 3]);
+        assert!(disk.join("orders-0").exists());
+        produce(&cluster);
+        stop(&mut cluster, 3);
+        if restarts_without_either {
+            stop(&mut cluster, 2);
+            let first = cluster.data_dir(2).display().to_string();
+            cluster.configure(2, "log.dirs", &first);
+            start(&mut cluster, 2);
+            cluster.configure(2, "log.dirs", format!("{first},{}", disk.display()));
+        }
+        restart_with(&mut cluster, &disk);
+        assert_outdated_log_does_not_lead(cluster);
+    }
+}
+
+#[test]
+fn copy_that_a_move_has_left_on_a_failed_disk_does_not_lead() {
+    let mut cluster = cluster_of(&[2, 3]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
+    create_topic(&cluster, "vanishing", &[2]);
+    let disk = add_disk(&mut cluster, &[2, 3]);
+    stop(&mut cluster, 3);
+    cluster.produce("vanishing", 0, &Batch::of(["record"]));
+    fs::remove_dir_all(cluster.data_dir(2).join("vanishing-0")).unwrap();
+    cluster.wait_for("the failure of the disk", |cluster| {
+        cluster.try_produce("vanishing", 0, -1, &Batch::of(["record"]));
+        let (Ok(output) | Err(output)) = cluster.try_jackdaw(&["log-dir", "list"]);
+        output.contains("offline").then_some(())
+    });
+    move_orders(&cluster, &disk);
+    start(&mut cluster, 3);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    restart_without(&mut cluster, &disk);
+    assert_outdated_log_does_not_lead(cluster);
+}
+
+#[test]
+fn copy_that_a_crash_has_left_of_a_moved_log_does_not_lead() {
+    let mut cluster = cluster_of(&[2, 3]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
+    let disk = add_disk(&mut cluster, &[2, 3]);
+    let (old, saved) = (cluster.data_dir(2).join("orders-0"), disk.with_extension("saved"));
+    assert!(Command::new("cp").arg("-a").arg(&old).arg(&saved).status().unwrap().success());
+    let list = cluster.data_dir(2).join("moved-logs");
+    // The list exists for a second, until the old copy is removed.
+    let listed = std::thread::scope(|scope| {
+        scope.spawn(|| move_orders(&cluster, &disk));
+        cluster.wait_for("the list", |_| fs::read(&list).ok())
+    });
+    cluster.wait_for("the removal", |_| (!list.exists()).then_some(()));
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    stop(&mut cluster, 2);
+    fs::rename(saved, old).unwrap();
+    fs::write(list, listed).unwrap();
+    fs::remove_dir_all(&disk).unwrap();
+    start(&mut cluster, 2);
+    assert_outdated_log_does_not_lead(cluster);
+}
+
+#[test]
+fn election_fails_while_the_only_log_is_on_a_missing_disk() {
+    let mut cluster = ClusterOptions::nodes(1).start();
+    let (first, disk) = (cluster.data_dir(1).to_owned(), cluster.data_dir(1).with_extension("second"));
+    cluster.configure(1, "log.dirs", format!("{},{}", first.display(), disk.display()));
+    cluster.configure(1, "cordoned.log.dirs", first.display().to_string());
+    cluster.restart(1);
+    create_topic(&cluster, "orders", &[1]);
+    cluster.produce("orders", 0, &Batch::of(["record"]));
+    cluster.stop(1);
+    fs::remove_dir_all(disk).unwrap();
+    start(&mut cluster, 1);
+    let error = cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--yes"]).unwrap_err();
+    assert!(error.contains("orders-0 still has no leader"), "{error}");
+}
+
+#[test]
+fn second_absence_of_a_disk_reports_no_loss() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    let swap = |cluster: &mut Cluster, away: &str, back: &str| {
+        stop(cluster, 2);
+        fs::rename(&disk, disk.with_extension(away)).unwrap();
+        fs::rename(disk.with_extension(back), &disk).unwrap();
+        start(cluster, 2);
+    };
+    restart_without(&mut cluster, &disk);
+    swap(&mut cluster, "hidden", "unmounted");
+    create_topic(&cluster, "payments", &[2]);
+    cluster.produce("payments", 0, &Producer::new(&cluster).batch(0, 1));
+    swap(&mut cluster, "unmounted", "hidden");
+    swap(&mut cluster, "hidden", "unmounted");
+    assert_no_loss(&cluster, &disk);
 }
 
 #[test]
@@ -80,8 +177,7 @@ fn only_eligible_replica_leads_once_its_disk_is_mounted() {
         stop(&mut cluster, 2);
         start(&mut cluster, 2);
         restart_with(&mut cluster, &disk);
-        assert_records(&cluster, &[2], 1);
-        assert!(![cluster.data_dir(2), &disk].iter().any(|dir| dir.join("possible-loss.json").exists()));
+        assert_no_loss(&cluster, &disk);
     }
 }
 
