@@ -80,16 +80,18 @@ pub(crate) fn find(broker: &Broker) {
     let stored = Stored::read(dirs(broker).filter(|dir| !kept_dir || registered.contains(&id_of(dir))));
     let absent: BTreeSet<&String> = registered.iter().chain(&stored.disks).filter(is_absent).collect();
     // Without any of its registered directories, the controller removes every replica itself.
-    if let Some(known) = known.filter(|_| kept_dir && !absent.is_empty()) {
-        broker.topics.mark_outdated(outdated_logs(broker, image, known, &stored));
-    }
+    let outdated = known.filter(|_| kept_dir && !absent.is_empty()).map(|it| outdated_logs(broker, image, it, &stored));
+    let outdated = outdated.unwrap_or_default();
+    let any_absent = Some(Arc::<str>::from(Vec::from_iter(absent.iter().map(|id| id.as_str())).join(",")));
     let just_lost = Some(Arc::<str>::from(newly_absent.join(","))).filter(|ids| !ids.is_empty());
     let mut missing = MissingPartitions::new();
     for topic in image.topics() {
         for (index, partition) in (0..).zip(&topic.partitions) {
             if (!absent.is_empty() || awaits_recovery(partition)) && partition.replicas.contains(&node) {
-                let eligible_on = stored.partitions.get(&(topic.id, index)).unwrap_or(&just_lost).clone();
-                missing.insert((topic.id, index), eligible_on.filter(|_| is_eligible(partition, node)));
+                let id = (topic.id, index);
+                let eligible_on =
+                    if outdated.contains(&id) { &any_absent } else { stored.partitions.get(&id).unwrap_or(&just_lost) };
+                missing.insert(id, eligible_on.clone().filter(|_| is_eligible(partition, node)));
             }
         }
     }
@@ -101,10 +103,12 @@ pub(crate) fn find(broker: &Broker) {
         // An earlier startup may have created this log in place of the missing one.
         let is_replacement =
             if stored.partitions.is_empty() { log.log_end_offset() == 0 } else { stored.partitions.contains_key(&id) };
-        if !(lacked_disk && is_replacement) {
+        let is_awaited = outdated.contains(&id) && missing.get(&id).is_some_and(Option::is_some);
+        if !(is_awaited || (lacked_disk && is_replacement)) {
             missing.remove(&id);
         }
     }
+    broker.topics.mark_outdated(outdated);
     let state = &broker.lifecycle.missing_logs;
     *state.partitions.lock() = missing;
     if !absent.is_empty() || !stored.disks.is_empty() {
@@ -123,8 +127,9 @@ fn outdated_logs(broker: &Broker, image: &Image, known: &Registration, stored: &
         let is_known = known.dirs.contains(&dir_id) || dir.previous_broker_epoch() == known.epoch;
         let was_used = is_known && !has_failed(image, broker.node_id(), dir);
         for (id, log) in logs_of(image, dir) {
-            let is_still_eligible = matches!(stored.partitions.get(&id), Some(Some(ids)) if ids.contains(&dir_id));
-            let is_current = (was_used || is_still_eligible) && !dir.was_moved(log.topic(), log.partition());
+            let eligible_on = stored.partitions.get(&id).and_then(Option::as_ref);
+            let is_current = eligible_on.map_or(was_used, |ids| ids.contains(&dir_id))
+                && !dir.was_moved(log.topic(), log.partition());
             if is_current { &mut current } else { &mut outdated }.insert(id);
         }
     }

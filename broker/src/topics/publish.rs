@@ -17,7 +17,6 @@ use super::dynamic::layers;
 use super::found_logs::{FoundLogs, is_held_without};
 use super::hosting::Hosting;
 use super::registry::Topic;
-use super::suspects::must_withhold;
 use super::update::Update;
 use crate::partition::Partition;
 
@@ -223,7 +222,7 @@ impl Opener<'_, '_> {
                 self.update.delete_log(open);
             }
         } else if topic.withheld.contains_key(&index) {
-            if !must_withhold(hosting.node_id, partition, self.may_join_as_before) {
+            if !hosting.must_withhold(&topic.image, index, self.may_join_as_before) {
                 match topic.withheld.remove(&index).flatten() {
                     withheld if !is_ours(partition) => self.update.delete_withheld(topic, withheld),
                     Some((dir, log)) => self.open(topic, index, dir, log),
@@ -265,7 +264,7 @@ impl Opener<'_, '_> {
         }
         let partition = &topic.image.partitions[index];
         let is_suspect = self.at_startup && found.as_ref().is_none_or(|(_, log)| hosting.is_suspect(topic.id(), log));
-        if is_suspect && must_withhold(hosting.node_id, partition, self.may_join_as_before) {
+        if is_suspect && hosting.must_withhold(&topic.image, index, self.may_join_as_before) {
             if let Some((_, log)) = &found {
                 // Now, because this may write a file, and a later publication must not wait for a disk.
                 log.learn_topic_id(topic.id());

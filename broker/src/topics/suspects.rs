@@ -3,12 +3,15 @@
 //! Such a replica is *withheld* while the cluster counts on it: its log is neither opened nor created, so it can neither lead
 //! nor follow. The broker reports it when it registers, and the controller removes it from the ISR and the ELR. A controller of an
 //! earlier release ignores the report; heartbeats then name the replica as offline, and it moves the leadership away.
+//!
+//! An *outdated* log has a newer one on a disk that is absent. If it is the only eligible replica, it is withheld but not reported,
+//! so the partition waits for that disk.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
-use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_broker_core::metadata::image::TopicImage;
 use jackdaw_storage::Log;
 use uuid::Uuid;
 
@@ -16,13 +19,6 @@ use super::Topics;
 use super::hosting::Hosting;
 use super::loss_report::{LossReport, PossibleLoss};
 use crate::partition::Partition;
-
-/// Whether a suspect replica must be withheld. With `may_join_as_before`, the previous epoch of this broker may still be added
-/// to the ISR.
-pub(super) fn must_withhold(node: i32, partition: &PartitionImage, may_join_as_before: bool) -> bool {
-    let is_replicated = partition.replicas.len() > 1 && partition.replicas.contains(&node);
-    is_counted_on(partition, node) || (is_replicated && may_join_as_before)
-}
 
 impl Topics {
     /// Whether any suspect replica waits for its removal from the ISR and the ELR.
@@ -51,7 +47,8 @@ impl Topics {
         let (registry, node) = (self.registry(), self.hosting.node_id);
         let mut suspects = Vec::new();
         for topic in registry.withholding().filter_map(|id| registry.topic_by_id(id)) {
-            suspects.extend(topic.withheld.keys().map(|index| (topic.id(), *index as i32)));
+            let reported = topic.withheld.keys().filter(|index| !self.hosting.awaits_disk(&topic.image, **index));
+            suspects.extend(reported.map(|index| (topic.id(), *index as i32)));
         }
         if self.dirs().iter().any(|flusher| flusher.dir().has_quarantined_logs()) {
             for topic in registry.topics() {
@@ -68,10 +65,28 @@ impl Topics {
 }
 
 impl Hosting {
+    /// Whether a suspect replica must be withheld. With `may_join_as_before`, the previous epoch of this broker may still be added
+    /// to the ISR.
+    pub(super) fn must_withhold(&self, topic: &TopicImage, index: usize, may_join_as_before: bool) -> bool {
+        let (node, partition) = (self.node_id, &topic.partitions[index]);
+        let is_replicated = partition.replicas.len() > 1 && partition.replicas.contains(&node);
+        is_counted_on(partition, node) || (is_replicated && may_join_as_before) || self.awaits_disk(topic, index)
+    }
+
+    fn is_outdated(&self, id: (Uuid, i32)) -> bool {
+        self.outdated.get().is_some_and(|outdated| outdated.contains(&id))
+    }
+
+    /// Whether this broker has the only eligible replica, and only an outdated log of it.
+    fn awaits_disk(&self, topic: &TopicImage, index: usize) -> bool {
+        let partition = &topic.partitions[index];
+        self.is_outdated((topic.id, index as i32)) && partition.isr.iter().chain(partition.elr()).eq([&self.node_id])
+    }
+
     /// Whether a log directory has found the log of this name suspect, or it is outdated.
     pub(super) fn is_suspect(&self, topic_id: Uuid, log: &Log) -> bool {
         self.dirs.iter().any(|flusher| flusher.dir().is_suspect(log.topic(), log.partition()))
-            || self.outdated.get().is_some_and(|outdated| outdated.contains(&(topic_id, log.partition())))
+            || self.is_outdated((topic_id, log.partition()))
     }
 
     /// Whether a log that was not found is known to have existed. Otherwise a crash or a restore may have come before its creation.
@@ -89,6 +104,19 @@ impl Hosting {
         for topic in registry.withholding().filter_map(|id| registry.topic_by_id(id)) {
             let (missing, incomplete): (Vec<usize>, Vec<usize>) =
                 topic.withheld.keys().partition(|index| topic.withheld[*index].is_none());
+            let (outdated, incomplete): (Vec<usize>, Vec<usize>) =
+                incomplete.into_iter().partition(|index| self.awaits_disk(&topic.image, *index));
+            if !outdated.is_empty() {
+                tracing::error!(
+                    topic = %topic.name(), partitions = ?outdated,
+                    "these partitions are offline, because an absent log directory may have newer logs; mount or repair it and \
+                     restart the broker. If it is lost, delete the file missing-disk in each log directory and restart, to \
+                     serve the older logs"
+                );
+            }
+            if missing.is_empty() && incomplete.is_empty() {
+                continue;
+            }
             tracing::warn!(
                 topic = %topic.name(), ?missing, ?incomplete,
                 "the logs of these partitions are missing or may have lost records; they stay offline on this broker until \

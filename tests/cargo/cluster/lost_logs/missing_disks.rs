@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::messages::DescribeTopicPartitionsRequest;
 use jackdaw_test_support::{Cluster, ClusterOptions};
 
-use super::leader;
 use super::snapshots::{
     assert_records, cluster_of, crash, create_topic, elect_uncleanly, end_wait, produce, start, stop,
 };
@@ -57,11 +57,30 @@ fn restart_with(cluster: &mut Cluster, disk: &Path) {
     start(cluster, 2);
 }
 
+fn eligible_replicas(cluster: &Cluster) -> Vec<i32> {
+    let topics = cluster.client(1).call(0, &DescribeTopicPartitionsRequest::default()).topics;
+    let orders = topics.iter().find(|it| it.name.as_ref().is_some_and(|name| name.as_str() == "orders")).unwrap();
+    let partition = &orders.partitions[0];
+    partition.isr_nodes.iter().chain(partition.eligible_leader_replicas.iter().flatten()).map(|id| id.0).collect()
+}
+
+/// By the metadata of broker 2: the controller lets the last eligible replica lead without its log.
+fn assert_offline(cluster: &Cluster) {
+    let metadata = cluster.wait_for("the unfenced broker", |cluster| {
+        cluster.metadata_of(2, Some("orders")).filter(|it| it.brokers.iter().any(|broker| broker.node_id.0 == 2))
+    });
+    assert_eq!(metadata.topics[0].partitions[0].leader_id.0, -1, "[DATA_LOSS] the outdated log leads");
+}
+
 /// Only broker 3 has the last round, and it is down.
 fn assert_outdated_log_does_not_lead(mut cluster: Cluster) {
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the outdated log leads");
+    assert_offline(&cluster);
+    stop(&mut cluster, 2);
+    start(&mut cluster, 2);
+    assert_offline(&cluster);
     start(&mut cluster, 3);
-    // The absent directory may have still more, so no election follows by itself.
+    // The absent directory may have still more, so it stays eligible.
+    assert_eq!(eligible_replicas(&cluster), [2], "[DATA_LOSS]");
     elect_uncleanly(&cluster);
     assert_records(&cluster, &[2, 3], 2);
 }
@@ -87,13 +106,13 @@ fn log_that_was_replaced_while_its_disk_was_not_mounted_does_not_lead() {
     }
 }
 
-#[test]
-fn copy_that_a_move_has_left_on_a_failed_disk_does_not_lead() {
-    let mut cluster = cluster_of(&[2, 3]);
+/// Moves `orders` off the failed first disk of broker 2, produces a round, and restarts the broker without the second disk.
+fn move_off_a_failed_disk(replicas: &[i32]) -> (Cluster, PathBuf) {
+    let mut cluster = cluster_of(replicas);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
     create_topic(&cluster, "vanishing", &[2]);
-    let disk = add_disk(&mut cluster, &[2, 3]);
-    stop(&mut cluster, 3);
+    let disk = add_disk(&mut cluster, replicas);
+    replicas[1..].iter().for_each(|id| stop(&mut cluster, *id));
     cluster.produce("vanishing", 0, &Batch::of(["record"]));
     fs::remove_dir_all(cluster.data_dir(2).join("vanishing-0")).unwrap();
     cluster.wait_for("the failure of the disk", |cluster| {
@@ -102,12 +121,34 @@ fn copy_that_a_move_has_left_on_a_failed_disk_does_not_lead() {
         output.contains("offline").then_some(())
     });
     move_orders(&cluster, &disk);
-    start(&mut cluster, 3);
-    cluster.wait_isr("orders", 0, &[2, 3]);
+    replicas[1..].iter().for_each(|id| start(&mut cluster, *id));
+    cluster.wait_isr("orders", 0, replicas);
     produce(&cluster);
-    stop(&mut cluster, 3);
+    replicas[1..].iter().for_each(|id| stop(&mut cluster, *id));
     restart_without(&mut cluster, &disk);
-    assert_outdated_log_does_not_lead(cluster);
+    (cluster, disk)
+}
+
+#[test]
+fn copy_that_a_move_has_left_on_a_failed_disk_does_not_lead() {
+    assert_outdated_log_does_not_lead(move_off_a_failed_disk(&[2, 3]).0);
+}
+
+#[test]
+fn only_replica_with_an_outdated_copy_waits_for_its_disk() {
+    let (mut cluster, disk) = move_off_a_failed_disk(&[2]);
+    assert_offline(&cluster);
+    restart_with(&mut cluster, &disk);
+    assert_records(&cluster, &[2], 2);
+}
+
+#[test]
+fn only_replica_serves_its_outdated_copy_once_an_operator_gives_up_the_disk() {
+    let (mut cluster, disk) = move_off_a_failed_disk(&[2]);
+    stop(&mut cluster, 2);
+    [cluster.data_dir(2), &disk].iter().for_each(|dir| fs::remove_file(dir.join("missing-disk")).unwrap());
+    start(&mut cluster, 2);
+    assert_records(&cluster, &[2], 1);
 }
 
 #[test]
