@@ -104,7 +104,7 @@ soak_tier() {
   { build_tests && build_release; } || give_up
   wait "$installing"
   say "the soak tier, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
-  lanes soak_compute_lane soak_cluster_lane soak_exactly_once_lane soak_chaos_lane
+  lanes soak_compute_lane soak_cluster_lane soak_chaos_lane
   lanes soak_client_lane soak_example_lane # afterwards, because the other lanes leave no CPU for their timeouts
   on_release operator {0..180..20}+20
   within $((12 * 3600)) suites kafka-all # alone, because many of its tests have short timeouts
@@ -116,6 +116,10 @@ soak_compute_lane() {
   within "$build_limit" judge cargo test-sim run_tests sim nothing_acknowledged_is_lost
   within "$build_limit" judge profiles profiles gently tests/packages/run profiles
 }
-soak_cluster_lane() { within "$build_limit" judge cargo test-pipes run_tests pipes pipe::; on_release benchmarks; }
-soak_exactly_once_lane() { succeeded test-sim; scenarios exactly-once; } # its clients' deadline needs free cores
+soak_cluster_lane() {
+  within "$build_limit" judge cargo test-pipes run_tests pipes pipe::
+  on_release benchmarks
+  succeeded test-sim
+  scenarios exactly-once # last, because its clients' deadline needs free cores
+}
 soak_chaos_lane() { on_release large_chaos; on_release seeded_chaos; on_release tiered_chaos; } # the large run ends before exactly-once begins
