@@ -15,7 +15,7 @@ use jackdaw_storage::{Log, LogDir};
 
 use super::write_times::has_failed;
 use crate::broker::Broker;
-use crate::cluster::state::MissingPartitions;
+use crate::cluster::state::{MissingPartitions, Refused};
 use crate::spawn;
 
 /// The content of the file: a line for each missing directory id, and one with the topic id, the index and the value of each
@@ -68,7 +68,10 @@ fn is_eligible(partition: &PartitionImage, node: i32) -> bool {
 
 /// Finds the logs that are not on this broker's disks, if it has returned without a disk, or if they await their election after a
 /// recovery of the quorum. Must be called before the logs are hosted, which recreates those empty. Blocks.
-pub(crate) fn find(broker: &Broker) {
+///
+/// # Errors
+/// No directory can record that a log is outdated, so the next startup would let it lead.
+pub(crate) fn find(broker: &Broker) -> Result<(), Refused> {
     let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
     let image = catalog.image();
     let known = image.brokers.get(&node).map(|it| &it.registration);
@@ -82,21 +85,23 @@ pub(crate) fn find(broker: &Broker) {
     // Without any of its registered directories, the controller removes every replica itself.
     let outdated = known.filter(|_| kept_dir && !absent.is_empty()).map(|it| outdated_logs(broker, image, it, &stored));
     let outdated = outdated.unwrap_or_default();
-    let any_absent = Some(Arc::<str>::from(Vec::from_iter(absent.iter().map(|id| id.as_str())).join(",")));
+    let any_absent = Arc::<str>::from(Vec::from_iter(absent.iter().map(|id| id.as_str())).join(","));
     let just_lost = Some(Arc::<str>::from(newly_absent.join(","))).filter(|ids| !ids.is_empty());
     let mut missing = MissingPartitions::new();
     for topic in image.topics() {
         for (index, partition) in (0..).zip(&topic.partitions) {
             if (!absent.is_empty() || awaits_recovery(partition)) && partition.replicas.contains(&node) {
                 let id = (topic.id, index);
-                let eligible_on =
-                    if outdated.contains(&id) { &any_absent } else { stored.partitions.get(&id).unwrap_or(&just_lost) };
-                missing.insert(id, eligible_on.clone().filter(|_| is_eligible(partition, node)));
+                let mut eligible_on = stored.partitions.get(&id).unwrap_or(&just_lost).as_ref();
+                if outdated.contains(&id) {
+                    eligible_on = eligible_on.or(just_lost.as_ref()).or(Some(&any_absent));
+                }
+                missing.insert(id, eligible_on.cloned().filter(|_| is_eligible(partition, node)));
             }
         }
     }
     if missing.is_empty() && stored.disks.is_empty() {
-        return;
+        return Ok(());
     }
     let lacked_disk = stored.disks.iter().any(|id| is_absent(&id));
     for (id, log) in dirs(broker).flat_map(|dir| logs_of(image, dir)) {
@@ -108,6 +113,7 @@ pub(crate) fn find(broker: &Broker) {
             missing.remove(&id);
         }
     }
+    let awaits_disk = outdated.iter().any(|id| missing.get(id).is_some_and(Option::is_some));
     broker.topics.mark_outdated(outdated);
     let state = &broker.lifecycle.missing_logs;
     *state.partitions.lock() = missing;
@@ -115,21 +121,33 @@ pub(crate) fn find(broker: &Broker) {
         *state.disks.lock() = absent.into_iter().cloned().collect();
         store(broker);
     }
+    if awaits_disk && Stored::read(dirs(broker)).partitions.is_empty() {
+        let reason = "a log directory is absent, and the file missing-disk cannot be written in any other one: mount that \
+                      directory, or free some disk space";
+        return Err(Refused { reason: reason.to_owned() });
+    }
+    Ok(())
 }
 
 /// The logs that others may have replaced on a disk that is absent now: those that were being moved, and those of a directory that
 /// was away or failed in the last broker epoch, as when a disk is mounted over the directory that stood in for it.
 fn outdated_logs(broker: &Broker, image: &Image, known: &Registration, stored: &Stored) -> HashSet<PartitionId> {
     let (mut outdated, mut current) = (HashSet::new(), HashSet::new());
+    // Then every log that the file does not list is still here.
+    let has_same_dirs =
+        !stored.partitions.is_empty() && known.dirs.iter().all(|id| dirs(broker).any(|dir| id_of(dir) == *id));
     for dir in dirs(broker) {
-        let dir_id = id_of(dir);
+        let (dir_id, has_failed) = (id_of(dir), has_failed(image, broker.node_id(), dir));
         // A copy of a directory under a new id has the epoch of its clean shutdown.
-        let is_known = known.dirs.contains(&dir_id) || dir.previous_broker_epoch() == known.epoch;
-        let was_used = is_known && !has_failed(image, broker.node_id(), dir);
+        let was_used = !has_failed && (known.dirs.contains(&dir_id) || dir.previous_broker_epoch() == known.epoch);
         for (id, log) in logs_of(image, dir) {
-            let eligible_on = stored.partitions.get(&id).and_then(Option::as_ref);
-            let is_current = eligible_on.map_or(was_used, |ids| ids.contains(&dir_id))
-                && !dir.was_moved(log.topic(), log.partition());
+            let was_moved = dir.was_moved(log.topic(), log.partition());
+            let is_current = match stored.partitions.get(&id) {
+                // Among several directories that vanished together, it may have been moved to another one.
+                Some(Some(ids)) => **ids == dir_id || (ids.contains(&dir_id) && !has_failed && !was_moved),
+                None if has_same_dirs => true,
+                _ => was_used && !was_moved,
+            };
             if is_current { &mut current } else { &mut outdated }.insert(id);
         }
     }

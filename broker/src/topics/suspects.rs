@@ -108,10 +108,10 @@ impl Hosting {
                 incomplete.into_iter().partition(|index| self.awaits_disk(&topic.image, *index));
             if !outdated.is_empty() {
                 tracing::error!(
-                    topic = %topic.name(), partitions = ?outdated,
+                    topic = %topic.name(), partitions = ?outdated, absent = %self.absent_dirs(&registry.image).join(", "),
                     "these partitions are offline, because an absent log directory may have newer logs; mount or repair it and \
-                     restart the broker. If it is lost, delete the file missing-disk in each log directory and restart, to \
-                     serve the older logs"
+                     restart the broker. If it is lost, elect another replica with `jackdaw topic elect --unclean`. Without \
+                     one, delete the file missing-disk in each log directory and restart: all such older logs then lead"
                 );
             }
             if missing.is_empty() && incomplete.is_empty() {

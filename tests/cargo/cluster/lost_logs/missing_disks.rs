@@ -57,6 +57,14 @@ fn restart_with(cluster: &mut Cluster, disk: &Path) {
     start(cluster, 2);
 }
 
+/// Restarts broker 2 with the directory that has the extension `back` at the mount point `disk`.
+fn swap(cluster: &mut Cluster, disk: &Path, away: &str, back: &str) {
+    stop(cluster, 2);
+    fs::rename(disk, disk.with_extension(away)).unwrap();
+    fs::rename(disk.with_extension(back), disk).unwrap();
+    start(cluster, 2);
+}
+
 fn eligible_replicas(cluster: &Cluster) -> Vec<i32> {
     let topics = cluster.client(1).call(0, &DescribeTopicPartitionsRequest::default()).topics;
     let orders = topics.iter().find(|it| it.name.as_ref().is_some_and(|name| name.as_str() == "orders")).unwrap();
@@ -104,6 +112,24 @@ fn log_that_was_replaced_while_its_disk_was_not_mounted_does_not_lead() {
         restart_with(&mut cluster, &disk);
         assert_outdated_log_does_not_lead(cluster);
     }
+}
+
+#[test]
+fn outdated_log_stays_outdated_after_another_one_was_mounted() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
+    fs::create_dir(disk.with_extension("second-stand-in")).unwrap();
+    restart_without(&mut cluster, &disk);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    swap(&mut cluster, &disk, "first-stand-in", "second-stand-in");
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    swap(&mut cluster, &disk, "second-stand-in", "unmounted");
+    swap(&mut cluster, &disk, "unmounted", "first-stand-in");
+    swap(&mut cluster, &disk, "first-stand-in", "unmounted");
+    assert_offline(&cluster);
+    swap(&mut cluster, &disk, "unmounted", "second-stand-in");
+    assert_records(&cluster, &[2], 2);
 }
 
 /// Moves `orders` off the failed first disk of broker 2, produces a round, and restarts the broker without the second disk.
@@ -194,18 +220,12 @@ fn election_fails_while_the_only_log_is_on_a_missing_disk() {
 #[test]
 fn second_absence_of_a_disk_reports_no_loss() {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
-    let swap = |cluster: &mut Cluster, away: &str, back: &str| {
-        stop(cluster, 2);
-        fs::rename(&disk, disk.with_extension(away)).unwrap();
-        fs::rename(disk.with_extension(back), &disk).unwrap();
-        start(cluster, 2);
-    };
     restart_without(&mut cluster, &disk);
-    swap(&mut cluster, "hidden", "unmounted");
+    swap(&mut cluster, &disk, "hidden", "unmounted");
     create_topic(&cluster, "payments", &[2]);
     cluster.produce("payments", 0, &Producer::new(&cluster).batch(0, 1));
-    swap(&mut cluster, "unmounted", "hidden");
-    swap(&mut cluster, "hidden", "unmounted");
+    swap(&mut cluster, &disk, "unmounted", "hidden");
+    swap(&mut cluster, &disk, "hidden", "unmounted");
     assert_no_loss(&cluster, &disk);
 }
 

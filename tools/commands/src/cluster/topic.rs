@@ -178,7 +178,7 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         let is_offline = |it: &&(String, i32)| !elected.contains(it) && leader(it).is_some_and(|leader| leader < 0);
         if let Some((topic, index)) = due.iter().find(is_offline) {
             return Err(CliError::Failed(format!(
-                "{topic}-{index} still has no leader, because its log is offline: restore its log directory, or delete the topic"
+                "{topic}-{index} still has no leader, because its log is offline: restore its log directory. The broker's log names it, and any alternative"
             )));
         }
     }
