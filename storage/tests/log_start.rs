@@ -80,12 +80,12 @@ fn start_beyond_the_recovered_end_survives_a_power_failure_during_recovery() {
         let temp = fast_temp();
         let dir = open(temp.path(), &tiny());
         let log = create(&dir, &tiny());
-        (0..3).for_each(|_| drop(append(&log, &batch(&["synced"])).unwrap()));
+        append(&log, &batch(&["synced"; 3])).unwrap();
         log.flush().unwrap();
         dir.checkpoint().unwrap();
         let segment = partition_path(temp.path()).join(format!("{:020}.log", 0));
         let synced = std::fs::read(&segment).unwrap();
-        (0..3).for_each(|_| drop(append(&log, &batch(&["unsynced"])).unwrap()));
+        append(&log, &batch(&["unsynced"; 3])).unwrap();
         log.set_high_watermark(6);
         log.delete_records_before(5).unwrap();
         drop((log, dir));
