@@ -33,6 +33,7 @@ mod changes;
 mod command_group;
 mod command_lock;
 mod commands;
+pub(crate) mod dir_failures;
 mod dynamic;
 mod error;
 mod found_logs;

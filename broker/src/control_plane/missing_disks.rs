@@ -13,10 +13,10 @@ use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::Registration;
 use jackdaw_storage::{Log, LogDir};
 
-use super::write_times::has_failed;
 use crate::broker::Broker;
 use crate::cluster::state::{MissingPartitions, Refused};
 use crate::spawn;
+use crate::topics::dir_failures::has_failed;
 
 /// The content of the file: a line for each missing directory id, and one with the topic id, the index and the value of each
 /// partition. On a full disk, and from an earlier release, it has no partitions.

@@ -3,27 +3,22 @@
 //! While a directory is written to, the broker stores the time in it once per heartbeat interval, and then reports that time. The
 //! active controller commits the reports, and returns them with each registration. A directory with an earlier time than the
 //! recorded one was rolled back. Only the writes of the last two intervals before a crash can be undone unnoticed.
-//!
-//! A failed directory cannot store anything, nor lose the logs that are moved off it. The broker reports it with a time that is
-//! [`FAILED_MS`] later than its own, by which the next startup knows of the failure.
+//! The reports also carry the [failures of directories](crate::topics::dir_failures).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::write_times::{self, DirTimes};
 use jackdaw_storage::LogDir;
 
 use crate::broker::Broker;
 use crate::partition::Flusher;
 use crate::spawn;
+use crate::topics::dir_failures::reported_time;
 
 /// The largest tagged field that is parsed. It has room for a thousand directories.
 const MAX_BYTES: usize = 64 << 10;
-
-/// Less than any heartbeat interval.
-const FAILED_MS: i64 = 1;
 
 fn encode(times: &DirTimes) -> Option<Bytes> {
     serde_json::to_vec(times).ok().filter(|_| !times.is_empty()).map(Bytes::from)
@@ -39,19 +34,8 @@ fn interval(broker: &Broker) -> Duration {
 
 /// The tagged field of this broker's heartbeat; none if no directory has a time.
 pub(super) fn report(broker: &Broker) -> Option<Bytes> {
-    let time_of = |dir: &LogDir| dir.write_time() + if dir.is_online() { 0 } else { FAILED_MS };
-    let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| time_of(dir) > 0);
-    encode(&dirs.map(|dir| (dir.directory_id().to_string(), time_of(dir))).collect())
-}
-
-/// Whether `recorded_ms` is the report of a failure of `dir`, and no write that it has lost.
-pub(super) fn is_failure(dir: &LogDir, recorded_ms: i64) -> bool {
-    recorded_ms == dir.write_time() + FAILED_MS
-}
-
-/// Whether `dir` of broker `node` has failed, and has not been in use since.
-pub(super) fn has_failed(image: &Image, node: i32, dir: &LogDir) -> bool {
-    write_times::of(image, node).get(&dir.directory_id().to_string()).is_some_and(|time| is_failure(dir, *time))
+    let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| reported_time(dir) > 0);
+    encode(&dirs.map(|dir| (dir.directory_id().to_string(), reported_time(dir))).collect())
 }
 
 /// Notes the times in the response to this broker's registration.

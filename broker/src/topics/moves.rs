@@ -17,9 +17,13 @@ use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{FutureLog, Log, StorageError};
 use parking_lot::{Condvar, Mutex};
 
+use super::dir_failures::has_failed;
 use super::hosting::Hosting;
 use super::registry::FindError;
 use crate::partition::{Flusher, Partition};
+
+/// The time between two checks of whether the controller has recorded the failure of a move's source.
+const RECORD_PAUSE: Duration = Duration::from_millis(50);
 
 /// The longest `TOPIC-PARTITION` that fits into a file name with the suffix of a copy: a dot, an id and `-future`.
 const MAX_MOVABLE_NAME: usize = 255 - (1 + 32 + "-future".len());
@@ -298,7 +302,7 @@ impl Hosting {
                 return 0;
             }
         };
-        let _switching = self.moves.switching.lock();
+        let switching = self.moves.switching.lock();
         // A partition leaves the registry before its log is deleted.
         let hosted = self.find(running.partition.topic(), running.partition.index());
         if !hosted.is_ok_and(|hosted| running.is_of(&hosted)) {
@@ -307,6 +311,11 @@ impl Hosting {
         }
         if running.future.lock().is_none() {
             return copied; // given up meanwhile
+        }
+        if !self.record_move(&running.partition) {
+            drop(switching);
+            self.moves.wake.wait_for(&mut self.moves.state.lock(), RECORD_PAUSE);
+            return copied;
         }
         let taken = self.take_over(running, &future);
         match taken {
@@ -319,12 +328,23 @@ impl Hosting {
         copied
     }
 
+    /// Lets the next startup know that the partition's present log may be outdated. Returns false if its directory has failed, and
+    /// the controller has not recorded that yet.
+    fn record_move(&self, partition: &Partition) -> bool {
+        let (flusher, log) = (partition.flusher(), partition.log());
+        let dir = flusher.dir();
+        match dir.set_moved(&log, true).inspect_err(|_| drop(dir.set_moved(&log, false))) {
+            Ok(()) => true,
+            // It has no space even for an empty file, and only this move can free some.
+            Err(error) if error.is_full_disk() => true,
+            Err(_) => has_failed(self.quorum.catalog().image(), self.node_id, dir),
+        }
+    }
+
     fn take_over(&self, running: &Move, future: &FutureLog) -> Result<(), StorageError> {
         let (partition, to) = (&running.partition, &self.dirs[running.dir]);
         let (from, old) = (partition.flusher(), partition.log().clone());
         let from_dir = self.dir_of(partition);
-        // A directory that fails here is reported to the controller instead.
-        let _ = from.dir().set_moved(&old, true);
         future
             .take_over(|log| partition.move_to(log.clone(), to.clone()))
             .inspect_err(|_| drop(from.dir().set_moved(&old, false)))?;

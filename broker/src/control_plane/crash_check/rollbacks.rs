@@ -6,8 +6,9 @@ use std::sync::atomic::Ordering;
 use jackdaw_broker_core::controller::log_election::PartitionId;
 
 use crate::broker::Broker;
-use crate::control_plane::write_times::{is_failure, missed_write_time};
+use crate::control_plane::write_times::missed_write_time;
 use crate::spawn;
+use crate::topics::dir_failures::is_failure;
 
 /// Those replicas. Ends their suspensions, because no other replica may confirm them.
 pub(super) fn find(broker: &Broker) -> BTreeSet<PartitionId> {
