@@ -148,6 +148,44 @@ fn a_power_cut_at_any_moment_of_a_move_loses_nothing_that_was_promised() {
     assert!(seeds == 1 || moved > seeds / 10 && moved < seeds * 9 / 10, "{moved} of {seeds} moves were done");
 }
 
+/// Retention passes the copy, and the power fails before the target's checkpoint has the new start.
+#[test]
+fn copy_that_retention_has_passed_has_no_gap_after_a_power_cut() {
+    let mut operations = 0;
+    loop {
+        let temp = fast_temp();
+        ["from", "to"].iter().for_each(|name| std::fs::create_dir(temp.path().join(name)).unwrap());
+        let disk = Arc::new(Faulty::new(temp.path()));
+        let two = open_two(temp.path(), Some(&disk));
+        let (log, mut promised) =
+            (create(&two.from, &LogConfig { retention_bytes: 2000, ..tiny() }), Promised::default());
+        while log.segment_count() < 5 {
+            promised.values.push("v".repeat(100));
+            assert!(put(&log, &"v".repeat(100)));
+        }
+        let future = two.to.begin_move(&log).unwrap();
+        future.copy(1).unwrap();
+        log.set_high_watermark(log.flush().unwrap());
+        log.retain(NOW, Hold::NONE).unwrap();
+        promised.start = log.log_start_offset();
+        assert!(promised.start > 1);
+        while future.copy(1000).unwrap() > 0 {}
+        future.sync().unwrap();
+        disk.cut_power_after(operations);
+        if future.take_over(|_| {}).is_ok() {
+            break;
+        }
+        let after = fast_temp();
+        disk.materialize(after.path(), &mut StdRng::seed_from_u64(0));
+        let two = open_two(after.path(), None);
+        for copy in two.to.logs() {
+            copy.set_high_watermark(copy.log_end_offset());
+            promised.check(&copy);
+        }
+        operations += 1;
+    }
+}
+
 /// Moves it in one go.
 fn move_now(future: &FutureLog) -> Arc<Log> {
     while future.copy(1000).unwrap() > 0 {}

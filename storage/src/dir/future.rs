@@ -146,6 +146,9 @@ impl FutureLog {
         catch_up(&self.log, source)?;
         self.log.flush()?;
         self.log.copy_local_start(source)?;
+        // Once it is renamed, a crash can make it the log, which lacks what the source deleted before it was copied.
+        self.log.adopt_start(source);
+        self.log.sync_log_start()?;
         check_free(&self.to, source)?;
         if self.to.checkpointing.lock().contains(&(Arc::clone(source.topic_arc()), source.partition())) {
             // The entries of a former log of this name would be taken for the new one's.
