@@ -76,7 +76,8 @@ class Workload(Checks):
             asked = [ConsumerGroupTopicPartitions(self.group)]
             committed = admin.list_consumer_group_offsets(asked)[self.group].result().topic_partitions
             found = {at.partition: at.offset for at in committed}
-            expect(found == dict(enumerate(self.sent)), f"{found}, not {self.sent}")
+            last = [member.commits[-3:] for member in members]
+            expect(found == dict(enumerate(self.sent)), f"{found}, not {self.sent}; last commits: {last}")
 
     def produce(self):
         producer = Producer({**self.settings, "enable.idempotence": True, "linger.ms": 2})
@@ -105,6 +106,7 @@ class Member(threading.Thread):
     def __init__(self, workload):
         super().__init__(daemon=True)
         self.workload, self.assigned, self.changes = workload, set(), 0
+        self.commits = []  # librdkafka retries a failed commit with its old offsets, possibly after newer ones
         self.start()
 
     def moved(self, assigned):
@@ -116,7 +118,8 @@ class Member(threading.Thread):
 
         return told
 
-    def committed(self, error, _):
+    def committed(self, error, partitions):
+        self.commits.append((error and error.name(), [at.offset for at in partitions]))
         # What is worth another try is tried with the next commit, also when the coordinator was not found yet.
         # With KIP-848, a commit also times out if it delays a heartbeat by one interval, as it does while a killed broker is in the ISR.
         if error and error.code() == KafkaError._TIMED_OUT and self.workload.protocol == "consumer" and self.workload.crashing:
