@@ -41,6 +41,15 @@ pub struct Status {
     pub best: Option<i32>,
 }
 
+impl Status {
+    /// Whether an unclean election may find a leader: the `named` replica, or else any. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn has_candidate(&self, named: Option<i32>) -> bool {
+        let is_candidate = |it: &Replica| !matches!(&*it.state, "absent" | "offline");
+        self.replicas.iter().filter(|it| named.is_none_or(|named| named == it.broker)).any(is_candidate)
+    }
+}
+
 /// What the controller knows about the log of one replica.
 #[derive(Deserialize, Serialize)]
 pub struct Replica {

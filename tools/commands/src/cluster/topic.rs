@@ -7,7 +7,7 @@ use jackdaw_admin::elections::{self, Overview, Status};
 use jackdaw_client::{Client, Topic, pattern};
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::moves::Election;
 use super::plan::{self, Move, Part};
@@ -140,7 +140,6 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         };
         return report.say(format!("{why}: there is nothing to elect"));
     }
-    let entry = |(topic, index): &(String, i32), result| json!({"topic": topic, "partition": index, "result": result});
     if let Some(overview) = &overview {
         show_logs(overview, &due, args.replica, report)?;
     }
@@ -148,17 +147,7 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         warn_of_lost_resets(&due);
     }
     if args.dry_run {
-        let listed = overview.iter().flat_map(|overview| &overview.listed);
-        let listed: BTreeMap<_, _> = listed.map(|it| ((it.topic.clone(), it.partition), it)).collect();
-        for partition in &due {
-            let mut entry = entry(partition, "would elect");
-            if let Some(status) = listed.get(partition) {
-                entry["replicas"] = json!(status.replicas);
-                entry["best"] = json!(status.best);
-            }
-            report.entry(entry)?;
-        }
-        return report.say(format!("would elect leaders of {} partitions", due.len()));
+        return preview(&topics, &client.nodes().await?, overview.as_ref(), &due, args.replica, report);
     }
     let question = format!(
         "Run an unclean leader election for {} partitions? Records that the new leaders lack are lost [y/N] ",
@@ -183,6 +172,47 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         }
     }
     Ok(())
+}
+
+fn entry((topic, index): &(String, i32), result: &str) -> Value {
+    json!({"topic": topic, "partition": index, "result": result})
+}
+
+/// Reports which of the `due` partitions an election would give a leader.
+fn preview(
+    topics: &BTreeMap<String, Topic>,
+    active_brokers: &[i32],
+    overview: Option<&Overview>,
+    due: &[(String, i32)],
+    named: Option<i32>,
+    report: &mut Report,
+) -> Result<(), CliError> {
+    let listed = overview.iter().flat_map(|overview| &overview.listed);
+    let listed: BTreeMap<_, _> = listed.map(|it| ((it.topic.clone(), it.partition), it)).collect();
+    let mut staying_offline = 0;
+    for partition @ (topic, index) in due {
+        let has_candidate = match listed.get(partition) {
+            Some(status) => status.has_candidate(named),
+            // A replica in the ISR would lead already if its log were available.
+            None if overview.is_some() => {
+                let state = &topics[topic].partitions[index];
+                let mut active = state.replicas.iter().filter(|id| active_brokers.contains(id));
+                active.any(|id| !state.in_sync.contains(id) && named.is_none_or(|named| named == *id))
+            }
+            None => true,
+        };
+        staying_offline += usize::from(!has_candidate);
+        let mut entry = entry(partition, if has_candidate { "would elect" } else { "would stay offline" });
+        if let Some(status) = listed.get(partition) {
+            entry["replicas"] = json!(status.replicas);
+            entry["best"] = json!(status.best);
+        }
+        report.entry(entry)?;
+    }
+    if staying_offline > 0 {
+        report.say(format!("{staying_offline} partitions would stay offline: the log to elect is not available"))?;
+    }
+    report.say(format!("would elect leaders of {} partitions", due.len() - staying_offline))
 }
 
 /// Announces that groups may skip records, if `due` has partitions that store their positions. It uses standard error, so
@@ -216,9 +246,10 @@ async fn keep_offline(
 /// Shows the log of each replica, and which of them an unclean election of the `due` partitions would choose.
 fn show_logs(overview: &Overview, due: &[(String, i32)], named: Option<i32>, report: &Report) -> Result<(), CliError> {
     let mut rows = Vec::new();
-    for Status { topic, partition, replicas, best, .. } in overview.listed.iter().take(LISTED) {
+    for status @ Status { topic, partition, replicas, best, .. } in overview.listed.iter().take(LISTED) {
+        let elected = named.or(*best).filter(|_| status.has_candidate(named));
         for replica in replicas {
-            let leader = if named.or(*best) == Some(replica.broker) { "yes" } else { "no" };
+            let leader = if elected == Some(replica.broker) { "yes" } else { "no" };
             let row = [topic, &partition.to_string(), &replica.broker.to_string(), leader, &replica.description];
             rows.push(row.map(str::to_owned).to_vec());
         }
