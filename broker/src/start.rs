@@ -398,6 +398,7 @@ impl Running {
         let levels = features::check_this_build(broker.topics.quorum().catalog().image());
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
+        spawn::in_place(|| lifecycle::store_incarnation(&broker));
         spawn::in_place(|| missing_disks::find(&broker))?;
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
         broker.lifecycle.suspect_logs.lock().extend(broker.topics.suspect_replicas());

@@ -46,6 +46,11 @@ pub(crate) fn encode_clean_shutdown(broker_epoch: i64) -> Vec<u8> {
     format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}").into_bytes()
 }
 
+/// The same mark in [`PREVIOUS_EPOCH`], with the incarnation id of the startup that has followed.
+pub(crate) fn encode_startup(broker_epoch: i64, incarnation: Uuid) -> Vec<u8> {
+    format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch},\"incarnationId\":\"{incarnation}\"}}").into_bytes()
+}
+
 /// The broker epoch in the mark of a clean stop, -1 if it has none: Kafka before 3.8, and our first releases, left none.
 pub(crate) fn decode_clean_shutdown(bytes: &[u8]) -> i64 {
     let text = std::str::from_utf8(bytes).unwrap_or_default();

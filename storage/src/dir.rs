@@ -32,7 +32,7 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::checkpoint::{
-    CLEAN_SHUTDOWN, META_PROPERTIES, Meta, PREVIOUS_EPOCH, decode_clean_shutdown, encode_clean_shutdown,
+    CLEAN_SHUTDOWN, META_PROPERTIES, Meta, PREVIOUS_EPOCH, decode_clean_shutdown, encode_clean_shutdown, encode_startup,
 };
 use crate::config::{LogConfig, LogDirOptions};
 use crate::discard::Reason;
@@ -74,7 +74,7 @@ pub struct LogDir {
     meta: Meta,
     is_fresh: bool,
     /// Of the broker that stopped cleanly before, -1 if none did.
-    previous_epoch: i64,
+    previous_epoch: AtomicI64,
     /// Of the broker that has it open.
     broker_epoch: AtomicI64,
     threads: usize,
@@ -161,7 +161,7 @@ impl LogDir {
             shared,
             meta,
             is_fresh,
-            previous_epoch,
+            previous_epoch: AtomicI64::new(previous_epoch),
             broker_epoch,
             threads,
             closed,
@@ -466,7 +466,7 @@ impl LogDir {
         let root = self.shared.disk.root();
         // A start that the cluster refused ends the life before as cleanly as that had ended itself.
         let epoch = Some(self.broker_epoch.load(Ordering::Relaxed)).filter(|epoch| *epoch >= 0);
-        let mark = encode_clean_shutdown(epoch.unwrap_or(self.previous_epoch));
+        let mark = encode_clean_shutdown(epoch.unwrap_or(self.previous_broker_epoch()));
         self.shared.disk.replace_file(&root.join(CLEAN_SHUTDOWN), &mark)?;
         disk.remove_file(&root.join(PREVIOUS_EPOCH))?;
         write_closed_index(&self.shared, &logs, self.threads)?;
@@ -497,7 +497,24 @@ impl LogDir {
 
     /// The epoch of the broker that stopped cleanly here before; -1 if none did, or it had none.
     pub fn previous_broker_epoch(&self) -> i64 {
-        self.previous_epoch
+        self.previous_epoch.load(Ordering::Relaxed)
+    }
+
+    /// Stores the id with which this process is about to register. If the `registered` one is that of an earlier startup here, which
+    /// ended before it knew its broker epoch, that counts as a crash, and not as an old copy of the directory. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn set_incarnation(&self, incarnation: Uuid, registered: Option<Uuid>) -> Result<(), StorageError> {
+        let (disk, path, epoch) = (&self.shared.disk, self.path().join(PREVIOUS_EPOCH), self.previous_broker_epoch());
+        if epoch < 0 {
+            return Ok(());
+        }
+        if disk.read_file(&path)?.is_some_and(|mark| registered.is_some_and(|id| mark == encode_startup(epoch, id))) {
+            self.previous_epoch.store(-1, Ordering::Relaxed);
+            disk.remove_file(&path)?;
+        } else {
+            unless_full(disk.replace_file(&path, &encode_startup(epoch, incarnation)))?;
+        }
+        disk.sync_dir(self.path())
     }
 
     /// What a clean stop leaves for the next start as the broker's epoch. The first call waits for the disk: from then on,
@@ -505,7 +522,7 @@ impl LogDir {
     pub fn set_broker_epoch(&self, epoch: i64) {
         let (disk, is_first) = (&self.shared.disk, self.broker_epoch.swap(epoch, Ordering::Relaxed) < 0);
         if is_first
-            && self.previous_epoch >= 0
+            && self.previous_broker_epoch() >= 0
             && let Err(error) =
                 disk.remove_file(&disk.root().join(PREVIOUS_EPOCH)).and_then(|()| disk.sync_dir(disk.root()))
         {

@@ -179,3 +179,19 @@ fn previous_broker_epoch_survives_crashes_until_the_broker_has_registered() {
     open(temp.path(), &tiny()).set_broker_epoch(8);
     assert_eq!(open(temp.path(), &tiny()).previous_broker_epoch(), -1);
 }
+
+#[test]
+fn previous_broker_epoch_ends_with_a_registration_whose_response_was_never_received() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    dir.set_broker_epoch(7);
+    dir.close().unwrap();
+    drop(dir);
+    let start = |incarnation, registered| {
+        let dir = open(temp.path(), &tiny());
+        dir.set_incarnation(uuid::Uuid::from_u128(incarnation), Some(uuid::Uuid::from_u128(registered))).unwrap();
+        dir.previous_broker_epoch()
+    };
+    assert_eq!([start(2, 1), start(3, 1)], [7, 7], "[DATA_LOSS]");
+    assert_eq!([start(4, 3), start(5, 1)], [-1, -1]);
+}

@@ -150,6 +150,18 @@ fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
+/// Lets the next startup recognize this one's registration, if it ends before the response. Must precede every use of the previous
+/// broker epoch. Blocks.
+pub(crate) fn store_incarnation(broker: &Broker) {
+    let catalog = broker.topics.quorum().catalog();
+    let registered = catalog.image().brokers.get(&broker.node_id()).map(|it| it.registration.incarnation);
+    for dir in broker.flushers().iter().map(|flusher| flusher.dir()) {
+        if let Err(error) = dir.set_incarnation(broker.topics.view().incarnation(), registered) {
+            tracing::warn!(dir = %dir.path().display(), %error, "cannot store the incarnation id");
+        }
+    }
+}
+
 /// The epoch of the last clean shutdown, if all directories agree on it. If one of them is an old copy, its epoch, by which the
 /// controller finds the replicas suspect.
 fn previous_epoch(broker: &Broker) -> i64 {

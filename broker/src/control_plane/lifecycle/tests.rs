@@ -58,6 +58,26 @@ async fn a_clean_stop_leaves_the_epoch_that_proves_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[allow(clippy::disallowed_methods, reason = "a test writes the files of an interrupted startup")]
+async fn a_startup_that_ended_during_its_registration_is_not_taken_for_an_old_copy() {
+    for is_same_startup in [true, false] {
+        let broker = TestBroker::start(&[]).await;
+        broker.create("t", 1, &[]);
+        broker.append("t", &[1]);
+        let epoch = broker.broker().lifecycle.epoch();
+        let broker = broker.restart(&[]).await;
+        let id = if is_same_startup { own(&broker).registration.incarnation } else { Uuid::new_v4() };
+        let interrupted = |data: &std::path::Path| {
+            let mark = format!(r#"{{"version":0,"brokerEpoch":{epoch},"incarnationId":"{id}"}}"#);
+            std::fs::remove_file(data.join(".kafka_cleanshutdown")).unwrap();
+            std::fs::write(data.join("previous-broker-epoch"), mark).unwrap();
+        };
+        let broker = broker.restart_after(&[], interrupted).await;
+        assert_eq!(previous_epoch(broker.broker()), if is_same_startup { -1 } else { epoch });
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_broker_hands_over_before_it_stops_unless_controlled_shutdown_is_disabled() {
     for (enabled, hands_over) in [("true", true), ("false", false)] {
         let broker = TestBroker::start(&[("controlled.shutdown.enable", enabled)]).await;
