@@ -144,7 +144,7 @@ impl LogDir {
         shared.store_suspects()?;
         let is_found = |topic: &str, partition| shared.logs.lock().contains_key(&(Arc::from(topic), partition));
         let lost_logs = LostLogs::find(&shared.disk, shared.disk.checkpoint_due.load(Ordering::SeqCst), is_found)?;
-        let moved_logs = MovedLogs::read(&shared.disk)?;
+        let moved_logs = MovedLogs::open(&shared.disk)?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
@@ -248,10 +248,17 @@ impl LogDir {
         self.moved_logs.was_found(topic, partition)
     }
 
-    /// Records durably that a copy is about to replace this log, or that the log is in use again or removed. Internal to Jackdaw.
+    /// Records durably that this directory's log of that name may not be the current one, or undoes one such call. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn set_moved(&self, log: &Log, is_moved: bool) -> Result<(), StorageError> {
-        self.moved_logs.set(&self.shared.disk, log.topic(), log.partition(), is_moved)
+        let change = if is_moved { MovedLogs::add } else { MovedLogs::remove };
+        change(&self.moved_logs, &self.shared.disk, log.topic(), log.partition())
+    }
+
+    /// Records the same of all logs, which needs no space. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn set_all_moved(&self) -> Result<(), StorageError> {
+        self.moved_logs.add_all(&self.shared.disk)
     }
 
     /// Forgets all suspect, lost and moved logs, once the cluster counts on none of them. Internal to Jackdaw.

@@ -357,6 +357,12 @@ impl Disk {
         self.undo_unless_ok(replaced, &aside)
     }
 
+    /// Empties a small file in place and syncs it, which needs no space unless the file is missing.
+    pub(crate) fn empty_file(&self, path: &Path) -> Result<(), StorageError> {
+        let file = self.change(Operation::Create, path, || self.system.open(path, OpenMode::Replace))?;
+        self.change(Operation::Sync, path, || self.system.sync(&file, path))
+    }
+
     /// Removes the part of a file that a failed write left: a full disk needs every block.
     fn undo_unless_ok(&self, result: Result<(), StorageError>, path: &Path) -> Result<(), StorageError> {
         if result.is_err() && self.check_online().is_ok() {

@@ -375,3 +375,32 @@ fn a_transaction_whose_end_is_committed_while_its_log_is_moved_is_stable_in_the_
     let new = move_now(&to.begin_move(&log).unwrap());
     assert_eq!((new.set_high_watermark(2), new.last_stable_offset()), (2, 2));
 }
+
+#[test]
+fn a_disk_without_space_for_another_file_records_a_move() {
+    let temp = tempfile::tempdir().unwrap();
+    drop(open_two(temp.path(), None));
+    let disk = Arc::new(Faulty::new(temp.path()));
+    let two = open_two(temp.path(), Some(&disk));
+    let log = create(&two.from, &tiny());
+    disk.set_room(Some(0));
+    two.from.set_moved(&log, true).unwrap();
+    for seed in 0..10 {
+        let after = tempfile::tempdir().unwrap();
+        disk.materialize(after.path(), &mut StdRng::seed_from_u64(seed));
+        let two = open_two(after.path(), None);
+        assert!(two.from.was_moved(log.topic(), log.partition()));
+        assert!(!two.to.was_moved(log.topic(), log.partition()));
+    }
+}
+
+#[test]
+fn the_stored_list_of_moved_logs_is_read() {
+    for (stored, moved) in [("0\n0\n", [false, false]), ("0\n1\norders 1 0\n", [false, true]), ("", [true, true])] {
+        let temp = tempfile::tempdir().unwrap();
+        drop(open_two(temp.path(), None));
+        std::fs::write(temp.path().join("from/moved-logs"), stored).unwrap();
+        let from = open_two(temp.path(), None).from;
+        assert_eq!([0, 1].map(|partition| from.was_moved("orders", partition)), moved, "{stored:?}");
+    }
+}

@@ -22,7 +22,7 @@ use super::hosting::Hosting;
 use super::registry::FindError;
 use crate::partition::{Flusher, Partition};
 
-/// The time between two checks of whether the controller has recorded the failure of a move's source.
+/// The time between two checks of whether a move's source still hangs, or the controller has recorded its failure.
 const RECORD_PAUSE: Duration = Duration::from_millis(50);
 
 /// The longest `TOPIC-PARTITION` that fits into a file name with the suffix of a copy: a dot, an id and `-future`.
@@ -302,52 +302,72 @@ impl Hosting {
                 return 0;
             }
         };
-        let switching = self.moves.switching.lock();
-        // A partition leaves the registry before its log is deleted.
-        let hosted = self.find(running.partition.topic(), running.partition.index());
-        if !hosted.is_ok_and(|hosted| running.is_of(&hosted)) {
-            self.end_move(running);
-            return copied;
-        }
-        if running.future.lock().is_none() {
-            return copied; // given up meanwhile
-        }
-        if !self.record_move(&running.partition) {
-            drop(switching);
-            self.moves.wake.wait_for(&mut self.moves.state.lock(), RECORD_PAUSE);
-            return copied;
-        }
-        let taken = self.take_over(running, &future);
-        match taken {
-            Ok(()) => {
-                running.future.lock().take();
-                self.end_move(running);
+        // Not under the lock, because the source may hang.
+        let (from, old) = (running.partition.flusher(), future.source().clone());
+        match self.record_move(&from, &old) {
+            Ok(true) => {
+                if !self.switch(running, future) {
+                    drop(from.dir().set_moved(&old, false));
+                }
             }
+            Ok(false) if !self.is_hosted(running) => self.end_move(running),
+            Ok(false) => _ = self.moves.wake.wait_for(&mut self.moves.state.lock(), RECORD_PAUSE),
             Err(error) => self.fail(running, future, &error),
         }
         copied
     }
 
-    /// Lets the next startup know that the partition's present log may be outdated. Returns false if its directory has failed, and
-    /// the controller has not recorded that yet.
-    fn record_move(&self, partition: &Partition) -> bool {
-        let (flusher, log) = (partition.flusher(), partition.log());
-        let dir = flusher.dir();
-        match dir.set_moved(&log, true).inspect_err(|_| drop(dir.set_moved(&log, false))) {
-            Ok(()) => true,
-            // It has no space even for an empty file, and only this move can free some.
-            Err(error) if error.is_full_disk() => true,
-            Err(_) => has_failed(self.quorum.catalog().image(), self.node_id, dir),
+    /// A partition leaves the registry before its log is deleted.
+    fn is_hosted(&self, running: &Move) -> bool {
+        self.find(running.partition.topic(), running.partition.index()).is_ok_and(|hosted| running.is_of(&hosted))
+    }
+
+    /// Lets the next startup know that `log` may be outdated. Returns false if its directory hangs, or has failed and the controller
+    /// has not recorded that yet.
+    ///
+    /// # Errors
+    /// The directory is too full to record it.
+    fn record_move(&self, from: &Flusher, log: &Log) -> Result<bool, StorageError> {
+        let dir = from.dir();
+        if from.is_hung() && dir.is_online() {
+            return Ok(false);
         }
+        match dir.set_moved(log, true) {
+            Ok(()) => Ok(true),
+            Err(error) if error.is_full_disk() && dir.is_online() => Err(error),
+            Err(_) => Ok(has_failed(self.quorum.catalog().image(), self.node_id, dir)),
+        }
+    }
+
+    /// Lets the copy take over, unless the move was given up meanwhile. Returns whether it has.
+    fn switch(&self, running: &Arc<Move>, future: Arc<FutureLog>) -> bool {
+        let _switching = self.moves.switching.lock();
+        if !self.is_hosted(running) || running.future.lock().is_none() {
+            self.end_move(running);
+            return false;
+        }
+        if let Err(error) = self.take_over(running, &future) {
+            self.fail(running, future, &error);
+            return false;
+        }
+        running.future.lock().take();
+        self.end_move(running);
+        true
     }
 
     fn take_over(&self, running: &Move, future: &FutureLog) -> Result<(), StorageError> {
         let (partition, to) = (&running.partition, &self.dirs[running.dir]);
         let (from, old) = (partition.flusher(), partition.log().clone());
         let from_dir = self.dir_of(partition);
-        future
-            .take_over(|log| partition.move_to(log.clone(), to.clone()))
-            .inspect_err(|_| drop(from.dir().set_moved(&old, false)))?;
+        // If the target fails after the copy has its final name, the copy stays there while the source continues.
+        to.dir().set_moved(&old, true)?;
+        if let Err(error) = future.take_over(|log| partition.move_to(log.clone(), to.clone())) {
+            let copy = to.dir().path().join(format!("{}-{}", old.topic(), old.partition()));
+            if copy.try_exists().is_ok_and(|exists| !exists) {
+                drop(to.dir().set_moved(&old, false));
+            }
+            return Err(error);
+        }
         partition.resume_syncs();
         {
             let mut queues = self.queues.lock();
@@ -358,15 +378,15 @@ impl Hosting {
         }
         // The last of it was copied and not synced, and nobody may write any more.
         partition.sync_soon();
-        let left = Left { dir: running.dir, flusher: from.clone(), log: old, since: self.clock.monotonic() };
+        let left = Left { dir: running.dir, flusher: from.clone(), log: old.clone(), since: self.clock.monotonic() };
         self.moves.state.lock().left.push(left);
         tracing::info!(
             topic = %partition.topic(), partition = partition.index(), from = %from.dir().path().display(),
             to = %to.dir().path().display(), "moved to another log directory"
         );
         // The old directory's checkpoint may say more of the log than the new one holds of the next that is moved there.
-        if let Err(error) = to.dir().checkpoint() {
-            tracing::warn!(dir = %to.dir().path().display(), %error, "cannot write the checkpoint");
+        if let Err(error) = to.dir().checkpoint().and(to.dir().set_moved(&old, false)) {
+            tracing::warn!(dir = %to.dir().path().display(), %error, "cannot write the checkpoint or the list of moved logs");
         }
         Ok(())
     }
@@ -422,11 +442,12 @@ impl Hosting {
         };
         for left in due {
             let dir = left.flusher.dir();
-            let removed = dir.discard(std::slice::from_ref(&left.log), Reason::Moved).and_then(|_| dir.checkpoint());
-            if let Err(error) = removed.and_then(|()| dir.set_moved(&left.log, false)) {
+            if let Err(error) = dir.discard(std::slice::from_ref(&left.log), Reason::Moved) {
                 let (topic, partition) = (left.log.topic(), left.log.partition());
                 let dir = dir.path().display();
                 tracing::warn!(topic, partition, %dir, %error, "cannot delete the old files of a moved partition; they remain until the next startup");
+            } else if let Err(error) = dir.checkpoint().and(dir.set_moved(&left.log, false)) {
+                tracing::warn!(dir = %dir.path().display(), %error, "cannot write the checkpoint or the list of moved logs");
             }
         }
     }

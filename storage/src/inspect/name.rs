@@ -182,7 +182,7 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         PREVIOUS_EPOCH | LAST_WRITE_TIME => Some("lets the controller detect an old copy of this directory"),
         POSSIBLE_LOSS => Some("lists the partitions that may have lost records"),
         LOST_LOGS => Some("lists the logs that startup did not find"),
-        MOVED_LOGS => Some("lists the logs that were moved to another directory, and are not removed yet"),
+        MOVED_LOGS => Some("lists the logs that are being moved, and may not be the current ones"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }
 }

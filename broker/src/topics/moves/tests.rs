@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 
 use arc_swap::ArcSwap;
@@ -11,6 +12,7 @@ use jackdaw_storage::{LogDir, LogDirOptions, Operation, Origin};
 
 use super::*;
 use crate::broker::Broker;
+use crate::testing::TestBroker;
 use crate::topics::{MetadataQuorum, Topics};
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
@@ -33,6 +35,37 @@ fn two_dirs(root: &Path, (name, value): (&str, &str)) -> Config {
         ..ConfigSources::default()
     };
     Config::load(&sources).unwrap().config
+}
+
+/// Hosts the topic `t` with one record in the first of two log directories.
+fn host_one_record(root: &Path, [a, b]: [LogDirOptions; 2]) -> (Arc<Topics>, [Arc<Flusher>; 2]) {
+    let config = Config::load(&ConfigSources::default()).unwrap().config;
+    let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
+    let flushers = [("a", a), ("b", b)].map(|(name, options)| {
+        let dir = LogDir::open(&root.join(name), options, &|_| log.clone(), &|_| {}).unwrap();
+        Flusher::start(Arc::new(dir), clock.clone()).unwrap()
+    });
+    let quorum = MetadataQuorum::alone(1, &root.join("quorum"), flushers[0].dir().cluster_id()).unwrap();
+    let config = Arc::new(ArcSwap::from_pointee(config));
+    let topics = Topics::open(Arc::new(quorum), flushers.to_vec(), Vec::new(), config, clock).unwrap();
+    topics.host(None).unwrap();
+    topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
+    append(&topics.partition("t", 0).unwrap());
+    (topics, flushers)
+}
+
+fn await_end_of_moves(topics: &Topics) {
+    let deadline = std::time::Instant::now() + Duration::from_secs(30);
+    while !topics.hosting.moves.state.lock().moves.is_empty() {
+        assert!(std::time::Instant::now() < deadline, "the move does not end");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+}
+
+fn stop(topics: &Topics) {
+    topics.stop_moves();
+    topics.stop();
+    topics.dirs().iter().for_each(|flusher| flusher.stop());
 }
 
 fn path(flusher: &Flusher) -> String {
@@ -122,18 +155,7 @@ fn metadata_take_effect_while_a_slow_disk_takes_in_what_was_copied_of_a_moved_pa
         }
         Ok(())
     }));
-    let config = Config::load(&ConfigSources::default()).unwrap().config;
-    let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
-    let flushers = [("a", LogDirOptions::new(1)), ("b", slow)].map(|(name, options)| {
-        let dir = LogDir::open(&temp.path().join(name), options, &|_| log.clone(), &|_| {}).unwrap();
-        Flusher::start(Arc::new(dir), clock.clone()).unwrap()
-    });
-    let quorum = MetadataQuorum::alone(1, &temp.path().join("quorum"), flushers[0].dir().cluster_id()).unwrap();
-    let config = Arc::new(ArcSwap::from_pointee(config));
-    let topics = Topics::open(Arc::new(quorum), flushers.to_vec(), Vec::new(), config, clock).unwrap();
-    topics.host(None).unwrap();
-    topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
-    append(&topics.partition("t", 0).unwrap());
+    let (topics, flushers) = host_one_record(temp.path(), [LogDirOptions::new(1), slow]);
     topics.move_partition("t", 0, absolute(flushers[1].dir().path()).to_str().unwrap()).unwrap();
     begun.recv_timeout(Duration::from_secs(20)).unwrap();
     let (creator, (made, is_made)) = (topics.clone(), mpsc::channel());
@@ -145,9 +167,28 @@ fn metadata_take_effect_while_a_slow_disk_takes_in_what_was_copied_of_a_moved_pa
     drop(go_on);
     assert_eq!(is_made, Ok(true));
     creating.join().unwrap().unwrap();
-    topics.stop_moves();
-    topics.stop();
-    flushers.iter().for_each(|flusher| flusher.stop());
+    stop(&topics);
+}
+
+#[test]
+fn a_move_that_its_full_source_cannot_record_fails() {
+    let temp = tempfile::tempdir().unwrap();
+    let (mut full, is_full) = (LogDirOptions::new(1), Arc::new(AtomicBool::new(false)));
+    let has_no_space = is_full.clone();
+    full.faults = Some(Arc::new(move |_: Operation, path: &Path| -> std::io::Result<()> {
+        let is_list = path.file_stem().is_some_and(|name| name == "moved-logs");
+        if is_list && has_no_space.load(Ordering::SeqCst) {
+            Err(std::io::ErrorKind::StorageFull.into())
+        } else {
+            Ok(())
+        }
+    }));
+    let (topics, [from, to]) = host_one_record(temp.path(), [full, LogDirOptions::new(1)]);
+    is_full.store(true, Ordering::SeqCst);
+    topics.move_partition("t", 0, &path(&to)).unwrap();
+    await_end_of_moves(&topics);
+    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &from));
+    stop(&topics);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -158,4 +199,38 @@ async fn a_name_that_is_too_long_to_move_is_reported_before_an_unknown_directory
     assert!(matches!(moved(213), Err(MoveError::UnknownDir(_))));
     assert!(matches!(moved(214), Err(MoveError::Storage(jackdaw_storage::StorageError::BadName { .. }))));
     running.stop().await;
+}
+
+#[test]
+fn a_copy_stays_listed_as_moved_only_if_its_disk_failed_before_it_took_over() {
+    for fails in [true, false] {
+        let temp = tempfile::tempdir().unwrap();
+        let (mut target, copy) = (LogDirOptions::new(1), temp.path().join("b/t-0"));
+        target.faults = Some(Arc::new(move |_: Operation, _: &Path| -> std::io::Result<()> {
+            if fails && copy.exists() { Err(std::io::ErrorKind::Other.into()) } else { Ok(()) }
+        }));
+        let (topics, [from, to]) = host_one_record(temp.path(), [LogDirOptions::new(1), target]);
+        topics.move_partition("t", 0, &path(&to)).unwrap();
+        await_end_of_moves(&topics);
+        assert_eq!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &from), fails);
+        stop(&topics);
+        let lists = ["a", "b"].map(|dir| std::fs::read_to_string(temp.path().join(dir).join("moved-logs")).unwrap());
+        assert_eq!(lists, ["0\n0\n", if fails { "0\n1\nt 0 0\n" } else { "0\n0\n" }], "[DATA_LOSS]");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_source_that_hangs_delays_no_other_move() {
+    let (broker, hang) = TestBroker::with_two_dirs(&[]).await;
+    let topics = &broker.broker().topics;
+    broker.create("t", 1, &[]);
+    let from = topics.partition("t", 0).unwrap().flusher();
+    let to = topics.dirs().iter().find(|dir| !Arc::ptr_eq(dir, &from)).unwrap();
+    hang.begin(Operation::Write, "moved-logs");
+    topics.move_partition("t", 0, &path(to)).unwrap();
+    hang.reached().await;
+    let is_blocking_others = topics.hosting.moves.switching.is_locked();
+    hang.resume();
+    assert!(!is_blocking_others);
+    is_moved(&topics.partition("t", 0).unwrap(), to).await;
 }

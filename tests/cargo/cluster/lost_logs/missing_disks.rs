@@ -185,12 +185,13 @@ fn copy_that_a_crash_has_left_of_a_moved_log_does_not_lead() {
     let (old, saved) = (cluster.data_dir(2).join("orders-0"), disk.with_extension("saved"));
     assert!(Command::new("cp").arg("-a").arg(&old).arg(&saved).status().unwrap().success());
     let list = cluster.data_dir(2).join("moved-logs");
-    // The list exists for a second, until the old copy is removed.
+    let naming_orders = || fs::read_to_string(&list).ok().filter(|it| it.contains("orders"));
+    // The list names it for a second, until the old copy is removed.
     let listed = std::thread::scope(|scope| {
         scope.spawn(|| move_orders(&cluster, &disk));
-        cluster.wait_for("the list", |_| fs::read(&list).ok())
+        cluster.wait_for("the list", |_| naming_orders())
     });
-    cluster.wait_for("the removal", |_| (!list.exists()).then_some(()));
+    cluster.wait_for("the removal", |_| naming_orders().is_none().then_some(()));
     produce(&cluster);
     stop(&mut cluster, 3);
     stop(&mut cluster, 2);
