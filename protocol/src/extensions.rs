@@ -175,6 +175,9 @@ pub const ROLLED_BACK_TAG: i32 = 4;
 /// Internal. The DescribeNode response: the number of partitions that may have lost records, 8 bytes.
 #[doc(hidden)]
 pub const POSSIBLE_LOSSES_TAG: i32 = 5;
+/// Internal. The DescribeNode response: the absent log directories that may have the logs of eligible replicas, as UTF-8 text.
+#[doc(hidden)]
+pub const ABSENT_DIRS_TAG: i32 = 6;
 
 /// Bytes of a partition: its topic's id and its index.
 const PARTITION_BYTES: usize = 20;

@@ -5,10 +5,11 @@
 
 use std::cmp::Reverse;
 
+use bytes::Bytes;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
 use jackdaw_protocol::extensions::{
-    DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, write_longs,
+    ABSENT_DIRS_TAG, DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, write_longs,
 };
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, TopicTraffic,
@@ -78,11 +79,11 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
         .with_apis(broker.requests.read().iter().map(api).collect())
         .with_discard_incidents(discarded(ctx, |entry| entry.severity == Severity::Incident))
         .with_unconfirmed_discards(discarded(ctx, |entry| entry.reason == Reason::Displaced))
-        .with_unknown_tagged_fields(safeguards(ctx).map(|(tag, value)| (tag, write_longs(&[value]))).collect())
+        .with_unknown_tagged_fields(safeguards(ctx).collect())
 }
 
-/// The tagged fields for `doctor`. Each is omitted if it is 0.
-fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, i64)> {
+/// The tagged fields for `doctor`. A number is omitted if it is 0.
+fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, Bytes)> {
     let broker = ctx.broker;
     let until_ms = broker.config().deletion_hold_until_ms();
     let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
@@ -94,7 +95,8 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, i64)> {
         (DELETION_HOLD_TAG, if is_held { until_ms } else { 0 }),
         (UNENFORCED_ACLS_TAG, clamp(acls).into()),
     ];
-    fields.into_iter().filter(|(_, value)| *value != 0)
+    let numbers = fields.into_iter().filter(|(_, value)| *value != 0).map(|(tag, value)| (tag, write_longs(&[value])));
+    numbers.chain(broker.lifecycle.missing_logs.awaited_dirs().map(|dirs| (ABSENT_DIRS_TAG, dirs.clone().into())))
 }
 
 fn discarded(ctx: &Context<'_>, is_wanted: impl Fn(&Entry) -> bool) -> Vec<DiscardIncident> {

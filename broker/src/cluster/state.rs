@@ -49,18 +49,30 @@ pub struct Lifecycle {
 /// that log, separated by commas.
 pub(crate) type MissingPartitions = HashMap<PartitionId, Option<Arc<str>>>;
 
-/// The replicas whose logs were not on this broker's disks at startup, until they rejoin the ISR.
+/// The replicas whose current logs were not on this broker's disks at startup, until they rejoin the ISR.
 #[derive(Default)]
 pub(crate) struct MissingLogs {
     pub(crate) partitions: Mutex<MissingPartitions>,
     /// The ids of the missing directories. Held across IO.
     pub(crate) disks: Mutex<Vec<String>>,
     pub(crate) is_store_due: AtomicBool,
+    /// The missing directories, for an operator.
+    pub(crate) description: OnceLock<String>,
 }
 
 impl MissingLogs {
     pub(crate) fn contains(&self, id: PartitionId) -> bool {
         self.partitions.lock().contains_key(&id)
+    }
+
+    /// Whether a missing directory may have a newer log of this replica, which is no longer eligible.
+    pub(crate) fn may_be_outdated(&self, id: PartitionId) -> bool {
+        self.description.get().is_some() && self.partitions.lock().get(&id).is_some_and(Option::is_none)
+    }
+
+    /// Describes the missing directories, while a replica on them is eligible.
+    pub(crate) fn awaited_dirs(&self) -> Option<&String> {
+        self.description.get().filter(|_| self.partitions.lock().values().any(Option::is_some))
     }
 }
 

@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use super::call::call_controller;
 use super::missing_disks;
 use crate::broker::Broker;
+use crate::cluster::state::MissingLogs;
 use crate::spawn;
 use crate::topics::{FindError, Topic};
 
@@ -68,8 +69,9 @@ impl Reporter {
                 let partition = topic.image.partitions.get(id.1 as usize);
                 let Some(partition) = partition.filter(|it| it.replicas.contains(&node)) else { continue };
                 has_replica = true;
-                let was_missing = broker.lifecycle.missing_logs.contains(id);
-                if let Some(state) = state_of(topic, id.1, was_missing).filter(|it| Some(*it) != *sent) {
+                if let Some(state) =
+                    state_of(topic, id.1, &broker.lifecycle.missing_logs).filter(|it| Some(*it) != *sent)
+                {
                     reports.push(Report { partition: id, leader_epoch: partition.leader_epoch, state });
                 }
             }
@@ -135,7 +137,7 @@ fn check_suspects(broker: &Arc<Broker>, image: &Image) {
 }
 
 /// The state of this broker's log; none while it is unknown, because the log is being created or synced, or a write holds its lock.
-fn state_of(topic: &Topic, index: i32, was_missing: bool) -> Option<ReplicaState> {
+fn state_of(topic: &Topic, index: i32, missing: &MissingLogs) -> Option<ReplicaState> {
     let partition = match topic.partition(index) {
         Ok(partition) if partition.flusher().dir().is_online() => partition,
         Ok(_) | Err(FindError::Offline) => return Some(ReplicaState::Offline),
@@ -155,7 +157,8 @@ fn state_of(topic: &Topic, index: i32, was_missing: bool) -> Option<ReplicaState
     let end = LogEnd { last_epoch: log.epoch_at(end_offset - 1).filter(|epoch| *epoch >= 0), end_offset };
     Some(match log.quarantine() {
         Some(_) => ReplicaState::Corrupt(end),
-        None if was_missing && end_offset == 0 => ReplicaState::Recreated,
+        None if end_offset == 0 && missing.contains((topic.id(), index)) => ReplicaState::Recreated,
+        None if missing.may_be_outdated((topic.id(), index)) => ReplicaState::Outdated(end),
         None => ReplicaState::Intact(end),
     })
 }

@@ -8,10 +8,12 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use jackdaw_broker_core::controller::log_election::{PartitionId, awaits_recovery};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::Registration;
 use jackdaw_storage::{Log, LogDir};
+use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::cluster::state::{MissingPartitions, Refused};
@@ -108,25 +110,46 @@ pub(crate) fn find(broker: &Broker) -> Result<(), Refused> {
         // An earlier startup may have created this log in place of the missing one.
         let is_replacement =
             if stored.partitions.is_empty() { log.log_end_offset() == 0 } else { stored.partitions.contains_key(&id) };
-        let is_awaited = outdated.contains(&id) && missing.get(&id).is_some_and(Option::is_some);
-        if !(is_awaited || (lacked_disk && is_replacement)) {
+        if !(outdated.contains(&id) || (lacked_disk && is_replacement)) {
             missing.remove(&id);
         }
     }
     let awaits_disk = outdated.iter().any(|id| missing.get(id).is_some_and(Option::is_some));
-    broker.topics.mark_outdated(outdated);
     let state = &broker.lifecycle.missing_logs;
     *state.partitions.lock() = missing;
+    if !absent.is_empty() {
+        state.description.get_or_init(|| describe(image, node, &absent));
+    }
     if !absent.is_empty() || !stored.disks.is_empty() {
         *state.disks.lock() = absent.into_iter().cloned().collect();
         store(broker);
     }
-    if awaits_disk && Stored::read(dirs(broker)).partitions.is_empty() {
-        let reason = "a log directory is absent, and the file missing-disk cannot be written in any other one: mount that \
+    // Each directory needs a record of its own, because the others may be absent at the next startup.
+    let is_recorded = |dir: &LogDir| {
+        let stored = Stored::read(std::iter::once(dir)).partitions;
+        let is_stored = |id| stored.get(&id) == state.partitions.lock().get(&id);
+        logs_of(image, dir).all(|(id, _)| !outdated.contains(&id) || is_stored(id))
+            || dir.set_all_moved().is_ok()
+            || !dir.is_online()
+    };
+    let are_recorded = outdated.is_empty() || dirs(broker).all(is_recorded);
+    if !are_recorded || (awaits_disk && Stored::read(dirs(broker)).partitions.is_empty()) {
+        let reason = "a log directory is absent, and the file missing-disk cannot be written in the other ones: mount that \
                       directory, or free some disk space";
         return Err(Refused { reason: reason.to_owned() });
     }
+    broker.topics.mark_outdated(outdated);
     Ok(())
+}
+
+/// The ids of these directories of broker `node` as in `meta.properties`, with the paths that the metadata has.
+fn describe(image: &Image, node: i32, ids: &BTreeSet<&String>) -> String {
+    let with_path = |id: &&String| {
+        let path = image.log_dirs.get(&node).and_then(|paths| paths.get(*id));
+        let id = Uuid::parse_str(id).map_or_else(|_| (*id).clone(), |id| BASE64_URL_SAFE_NO_PAD.encode(id));
+        path.map_or_else(|| format!("id {id}"), |path| format!("{path} (id {id})"))
+    };
+    Vec::from_iter(ids.iter().map(with_path)).join(", ")
 }
 
 /// The logs that others may have replaced on a disk that is absent now: those that were being moved, and those of a directory that

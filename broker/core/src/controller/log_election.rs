@@ -202,14 +202,14 @@ impl LogElections {
         elected
     }
 
-    /// The records that remove replicas with recreated logs from the last known ELR once none is eligible, at most
+    /// The records that remove replicas with recreated or outdated logs from the last known ELR once none is eligible, at most
     /// [`ELECTIONS_PER_PASS`]. After its next restart, a broker no longer knows that its empty log was missing.
     pub fn forget_recreated(&mut self, image: &Image) -> Vec<Record> {
         self.pending.follow(image);
         let record = |(id, pending): (PartitionId, &mut Pending)| {
             let (_, partition) = locate(image, id).filter(|(_, it)| has_no_eligible(it))?;
             let is_recreated = |replica: &i32| {
-                pending.reports.iter().any(|(broker, _, state)| broker == replica && *state == ReplicaState::Recreated)
+                pending.reports.iter().any(|(broker, _, state)| broker == replica && state.may_be_unmounted())
             };
             partition.last_known_elr().iter().any(is_recreated).then(|| {
                 let mut state = PartitionState { partition_epoch: partition.partition_epoch + 1, ..partition.state() };
@@ -332,7 +332,7 @@ impl<'a> Case<'a> {
             return awaited.clone();
         }
         let has_no_log =
-            |state| matches!(state, ReplicaState::Absent | ReplicaState::Offline | ReplicaState::Recreated);
+            |state| matches!(state, ReplicaState::Absent | ReplicaState::Offline) || state.may_be_unmounted();
         let is_absent = |broker: &i32| replicas.iter().any(|it| it.broker == *broker && has_no_log(it.state));
         best.iter().flat_map(|best| awaited_by(self.partition, *best)).filter(is_absent).collect()
     }

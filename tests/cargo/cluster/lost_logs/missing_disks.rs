@@ -13,6 +13,8 @@ use super::snapshots::{
 };
 use crate::Producer;
 
+const ABSENT: &str = "[absent-log-directory]";
+
 /// Gives broker 2 a second disk, which takes all its new logs. Returns that disk.
 fn add_disk(cluster: &mut Cluster, isr: &[i32]) -> PathBuf {
     let (first, second) = (cluster.data_dir(2).to_owned(), cluster.data_dir(2).with_extension("second"));
@@ -80,6 +82,19 @@ fn assert_offline(cluster: &Cluster) {
     assert_eq!(metadata.topics[0].partitions[0].leader_id.0, -1, "[DATA_LOSS] the outdated log leads");
 }
 
+fn doctor(cluster: &Cluster) -> String {
+    let (Ok(output) | Err(output)) = cluster.try_jackdaw(&["doctor"]);
+    output
+}
+
+fn assert_doctor_names(cluster: &Cluster, broker: i32, disk: &Path) {
+    let output = cluster.wait_for("the finding", |cluster| Some(doctor(cluster)).filter(|it| it.contains(ABSENT)));
+    let summary = format!("broker {broker} has started without a log directory");
+    let properties = fs::read_to_string(disk.with_extension("unmounted").join("meta.properties")).unwrap();
+    let id = properties.lines().find_map(|line| line.strip_prefix("directory.id=")).unwrap();
+    assert!(output.contains(&summary) && output.contains(&format!("{} (id {id})", disk.display())), "{output}");
+}
+
 /// Only broker 3 has the last round, and it is down.
 fn assert_outdated_log_does_not_lead(mut cluster: Cluster) {
     assert_offline(&cluster);
@@ -132,7 +147,30 @@ fn outdated_log_stays_outdated_after_another_one_was_mounted() {
     assert_records(&cluster, &[2], 2);
 }
 
-/// Moves `orders` off the failed first disk of broker 2, produces a round, and restarts the broker without the second disk.
+#[test]
+fn outdated_log_of_a_suspect_replica_is_not_compared_without_an_operator() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
+    restart_without(&mut cluster, &disk);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    stop(&mut cluster, 3);
+    produce(&cluster);
+    stop(&mut cluster, 2);
+    fs::write(disk.join("suspect-logs"), "").unwrap();
+    start(&mut cluster, 2);
+    cluster.wait_for("an empty ELR", |cluster| eligible_replicas(cluster).is_empty().then_some(()));
+    swap(&mut cluster, &disk, "stand-in", "unmounted");
+    start(&mut cluster, 3);
+    let logs = cluster.wait_for("the reports", |cluster| {
+        let output = cluster.jackdaw(&["topic", "elect", "orders", "--unclean", "--dry-run"]);
+        (output.matches("end offset").count() == 2 || output.contains("nothing to elect")).then_some(output)
+    });
+    assert!(logs.contains("an absent disk may have a newer log"), "[DATA_LOSS] {logs}");
+    swap(&mut cluster, &disk, "unmounted", "stand-in");
+    elect_uncleanly(&cluster);
+    assert_records(&cluster, &[2, 3], 2);
+}
+
+/// Moves `orders` off the failed first disk of broker 2, produces a round, and stops the other replicas.
 fn move_off_a_failed_disk(replicas: &[i32]) -> (Cluster, PathBuf) {
     let mut cluster = cluster_of(replicas);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
@@ -151,26 +189,52 @@ fn move_off_a_failed_disk(replicas: &[i32]) -> (Cluster, PathBuf) {
     cluster.wait_isr("orders", 0, replicas);
     produce(&cluster);
     replicas[1..].iter().for_each(|id| stop(&mut cluster, *id));
-    restart_without(&mut cluster, &disk);
     (cluster, disk)
 }
 
 #[test]
 fn copy_that_a_move_has_left_on_a_failed_disk_does_not_lead() {
-    assert_outdated_log_does_not_lead(move_off_a_failed_disk(&[2, 3]).0);
+    let (mut cluster, disk) = move_off_a_failed_disk(&[2, 3]);
+    restart_without(&mut cluster, &disk);
+    assert_outdated_log_does_not_lead(cluster);
+}
+
+#[test]
+fn broker_that_cannot_record_an_outdated_copy_refuses_to_start() {
+    let (mut cluster, disk) = move_off_a_failed_disk(&[2]);
+    stop(&mut cluster, 2);
+    let first = cluster.data_dir(2).to_owned();
+    cluster.configure(2, "log.dirs", first.display());
+    let obstacle = first.join("missing-disk.tmp");
+    fs::create_dir(&obstacle).unwrap();
+    let log = cluster.refused(2);
+    assert!(log.contains("the file missing-disk cannot be written"), "{log}");
+    fs::remove_dir(obstacle).unwrap();
+    start(&mut cluster, 2);
+    assert_offline(&cluster);
+    stop(&mut cluster, 2);
+    cluster.configure(2, "log.dirs", format!("{},{}", first.display(), disk.display()));
+    start(&mut cluster, 2);
+    assert_records(&cluster, &[2], 2);
 }
 
 #[test]
 fn only_replica_with_an_outdated_copy_waits_for_its_disk() {
     let (mut cluster, disk) = move_off_a_failed_disk(&[2]);
+    restart_without(&mut cluster, &disk);
     assert_offline(&cluster);
+    assert_doctor_names(&cluster, 2, &disk);
     restart_with(&mut cluster, &disk);
     assert_records(&cluster, &[2], 2);
+    // Its log could be on the directory that stood in for the disk.
+    cluster.jackdaw(&["topic", "delete", "vanishing", "--yes"]);
+    cluster.wait_for("the end of the finding", |cluster| (!doctor(cluster).contains(ABSENT)).then_some(()));
 }
 
 #[test]
 fn only_replica_serves_its_outdated_copy_once_an_operator_gives_up_the_disk() {
     let (mut cluster, disk) = move_off_a_failed_disk(&[2]);
+    restart_without(&mut cluster, &disk);
     stop(&mut cluster, 2);
     [cluster.data_dir(2), &disk].iter().for_each(|dir| fs::remove_file(dir.join("missing-disk")).unwrap());
     start(&mut cluster, 2);
@@ -212,8 +276,13 @@ fn election_fails_while_the_only_log_is_on_a_missing_disk() {
     create_topic(&cluster, "orders", &[1]);
     cluster.produce("orders", 0, &Batch::of(["record"]));
     cluster.stop(1);
-    fs::remove_dir_all(disk).unwrap();
+    fs::rename(&disk, disk.with_extension("unmounted")).unwrap();
     start(&mut cluster, 1);
+    assert_doctor_names(&cluster, 1, &disk);
+    cluster.wait_for("a dry run that elects nothing", |cluster| {
+        let output = cluster.jackdaw(&["topic", "elect", "orders", "--unclean", "--dry-run"]);
+        output.contains("would elect leaders of 0 partitions").then_some(())
+    });
     let error = cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--yes"]).unwrap_err();
     assert!(error.contains("orders-0 still has no leader"), "{error}");
 }

@@ -1,4 +1,4 @@
-//! Checks of disks: failed, nearly full, or too small for the retention settings.
+//! Checks of disks: absent, failed, nearly full, or too small for the retention settings.
 
 use indicatif::HumanBytes;
 use jackdaw_client::{escape, human};
@@ -26,9 +26,24 @@ fn limit_size(facts: &Facts, topic: &str, bytes: u64) -> String {
 }
 
 pub(super) fn disks(facts: &Facts) -> Vec<Finding> {
+    let absent_dirs =
+        facts.status.nodes.iter().filter_map(|it| Some((it.id, it.stats.as_ref()?.absent_dirs.as_ref()?)));
     all_disks(facts)
         .filter_map(|(id, disk)| offline(facts, id, disk).or_else(|| nearly_full(facts, id, disk)))
+        .chain(absent_dirs.map(|(id, dirs)| absent(facts, id, dirs)))
         .collect()
+}
+
+fn absent(facts: &Facts, id: i32, dirs: &str) -> Finding {
+    let summary = format!("broker {id} has started without a log directory that partitions need");
+    Finding::new(Severity::Critical, "absent-log-directory", summary)
+        .with_evidence(format!("absent: {dirs}; a directory's meta.properties has its id"))
+        .with_consequence("Partitions whose only eligible replica is on that disk stay offline.")
+        .with_fix(
+            "Mount or repair the disk, and restart the broker. If the disk is lost, run `jackdaw topic elect --unclean`, which \
+             loses the records that no other replica has.",
+        )
+        .with_optional_command(facts.restart_command(id))
 }
 
 fn offline(facts: &Facts, id: i32, disk: &Disk) -> Option<Finding> {

@@ -82,7 +82,7 @@ impl Policy {
         match state {
             ReplicaState::Intact(_) => false,
             // Its disk may only need to be mounted.
-            ReplicaState::Recreated => self == Policy::AllReplicas,
+            ReplicaState::Recreated | ReplicaState::Outdated(_) => self == Policy::AllReplicas,
             ReplicaState::Absent | ReplicaState::NotReported => true,
             // These need an operator, which takes longer than a topic that prefers availability waits.
             ReplicaState::Corrupt(_) | ReplicaState::Offline | ReplicaState::EarlierRelease => self != Policy::Unclean,
@@ -164,7 +164,7 @@ fn awaited(policy: Policy, partition: &PartitionImage, replicas: &[Replica], min
     }
     // A recreated log leaves the last known ELR, and is reported as an empty one after its broker's next restart.
     let may_be_unmounted = |it: &Replica| {
-        it.state == ReplicaState::Recreated || (is_empty(it.state) && !partition.last_known_elr().contains(&it.broker))
+        it.state.may_be_unmounted() || (is_empty(it.state) && !partition.last_known_elr().contains(&it.broker))
     };
     // Fewer of them cannot have acknowledged a record by themselves.
     let unmounted = replicas.iter().filter(|it| may_be_unmounted(it)).count();
@@ -181,7 +181,7 @@ fn is_empty(state: ReplicaState) -> bool {
 /// one. Among equal logs the first of the assignment wins, so leadership stays balanced.
 fn best(replicas: &[Replica], last_known_elr: &[i32]) -> Option<Replica> {
     let written = replicas.iter().filter_map(|it| match it.state {
-        ReplicaState::Intact(end) if end.end_offset > 0 => Some((*it, end)),
+        ReplicaState::Intact(end) | ReplicaState::Outdated(end) if end.end_offset > 0 => Some((*it, end)),
         _ => None,
     });
     let unknown = replicas.iter().filter(|it| it.state == ReplicaState::EarlierRelease);

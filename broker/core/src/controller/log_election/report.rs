@@ -14,6 +14,7 @@ const INTACT: u8 = 0;
 const RECREATED: u8 = 1;
 const CORRUPT: u8 = 2;
 const OFFLINE: u8 = 3;
+const OUTDATED: u8 = 4;
 
 /// Where a log ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -24,7 +25,7 @@ pub struct LogEnd {
     pub end_offset: i64,
 }
 
-/// What is known about a replica's log. A broker reports one of the first four.
+/// What is known about a replica's log. A broker reports one of the first five.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum ReplicaState {
@@ -32,6 +33,8 @@ pub enum ReplicaState {
     Intact(LogEnd),
     /// The log was missing at startup and is empty now, which is no evidence that the partition was empty.
     Recreated,
+    /// The log is open and readable, but a disk that is absent may have a newer one.
+    Outdated(LogEnd),
     /// The log has unreadable records, and accepts no appends.
     Corrupt(LogEnd),
     /// Its log directory has failed or is missing.
@@ -42,6 +45,13 @@ pub enum ReplicaState {
     Absent,
     /// The broker is active, and its release does not report logs.
     EarlierRelease,
+}
+
+impl ReplicaState {
+    /// Whether the replica's real log may be on a disk that only needs to be mounted.
+    pub(super) fn may_be_unmounted(self) -> bool {
+        matches!(self, ReplicaState::Recreated | ReplicaState::Outdated(_))
+    }
 }
 
 impl fmt::Display for LogEnd {
@@ -56,6 +66,7 @@ impl fmt::Display for ReplicaState {
         match self {
             ReplicaState::Intact(end) => write!(out, "{end}"),
             ReplicaState::Recreated => out.write_str("the log was missing, and is empty"),
+            ReplicaState::Outdated(end) => write!(out, "{end}, but an absent disk may have a newer log"),
             ReplicaState::Corrupt(end) => write!(out, "the log is corrupt, with {end}"),
             ReplicaState::Offline => out.write_str("the log is offline"),
             ReplicaState::NotReported => out.write_str("the log is not reported yet"),
@@ -84,6 +95,7 @@ pub fn encode_reports(reports: &[Report]) -> Vec<u8> {
         let (kind, end) = match report.state {
             ReplicaState::Intact(end) => (INTACT, end),
             ReplicaState::Recreated => (RECREATED, NONE),
+            ReplicaState::Outdated(end) => (OUTDATED, end),
             ReplicaState::Corrupt(end) => (CORRUPT, end),
             ReplicaState::Offline => (OFFLINE, NONE),
             ReplicaState::NotReported | ReplicaState::Absent | ReplicaState::EarlierRelease => continue,
@@ -112,6 +124,7 @@ fn decode(mut bytes: &[u8]) -> Option<Report> {
     let state = match kind {
         INTACT => ReplicaState::Intact(end),
         RECREATED => ReplicaState::Recreated,
+        OUTDATED => ReplicaState::Outdated(end),
         CORRUPT => ReplicaState::Corrupt(end),
         OFFLINE => ReplicaState::Offline,
         _ => return None,

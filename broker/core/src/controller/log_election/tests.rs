@@ -406,3 +406,16 @@ fn a_disk_that_was_missing_before_the_other_replicas_became_suspect_is_awaited()
     assert_eq!(scene.leader_at(0), None, "[DATA_LOSS] after another restart");
     assert_eq!(scene.elect_now(None), Ok(2));
 }
+
+#[test]
+fn an_outdated_log_competes_only_in_the_election_of_an_operator() {
+    for (end_offset, best) in [(3, 2), (6, 1)] {
+        let mut scene = Scene::down();
+        let state = PartitionState { elr: Vec::new(), last_known_elr: vec![1, 2, 3], ..scene.partition().state() };
+        scene.commit(&[Record::PartitionChanged { id: scene.id().0, partition: 0, state }]);
+        let outdated = ReplicaState::Outdated(LogEnd { last_epoch: Some(0), end_offset });
+        [(1, outdated), (2, log(0, 5)), (3, log(0, 4))].into_iter().for_each(|(broker, it)| scene.start(broker, it));
+        assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+        assert_eq!(scene.elect_now(None), Ok(best));
+    }
+}
