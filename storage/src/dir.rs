@@ -236,6 +236,14 @@ impl LogDir {
         self.shared.suspects.contains(topic, partition)
     }
 
+    /// Makes these logs suspect, durably. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn add_suspects(&self, logs: &[Arc<Log>], reason: &str) -> Result<(), StorageError> {
+        let Shared { suspects, disk, .. } = &*self.shared;
+        logs.iter().try_for_each(|log| suspects.add(disk, log.topic(), log.partition(), reason))?;
+        self.shared.store_suspects()
+    }
+
     /// Whether the directory had a log of this name that startup did not find. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {

@@ -56,6 +56,8 @@ pub(crate) struct MissingLogs {
     /// The ids of the missing directories. Held across IO.
     pub(crate) disks: Mutex<Vec<String>>,
     pub(crate) is_store_due: AtomicBool,
+    /// Those that are no longer eligible, and whose original logs have returned with their disk.
+    pub(crate) returned: OnceLock<HashSet<PartitionId>>,
     /// The missing directories, for an operator.
     pub(crate) description: OnceLock<String>,
 }
@@ -63,6 +65,11 @@ pub(crate) struct MissingLogs {
 impl MissingLogs {
     pub(crate) fn contains(&self, id: PartitionId) -> bool {
         self.partitions.lock().contains_key(&id)
+    }
+
+    /// Whether this replica's log is no evidence of what the replica had before its disk vanished.
+    pub(crate) fn lacks_disk(&self, id: PartitionId) -> bool {
+        self.contains(id) && !self.returned.get().is_some_and(|returned| returned.contains(&id))
     }
 
     /// Whether a missing directory may have a newer log of this replica, which is no longer eligible.

@@ -18,6 +18,7 @@ use uuid::Uuid;
 use crate::broker::Broker;
 use crate::cluster::state::{MissingPartitions, Refused};
 use crate::spawn;
+use crate::topics::absolute;
 use crate::topics::dir_failures::has_failed;
 
 /// The content of the file: a line for each missing directory id, and one with the topic id, the index and the value of each
@@ -77,6 +78,9 @@ pub(crate) fn find(broker: &Broker) -> Result<(), Refused> {
     let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
     let image = catalog.image();
     let known = image.brokers.get(&node).map(|it| &it.registration);
+    if let Some(known) = known.filter(|_| broker.flushers().len() > 1) {
+        suspect_copies_of_lost_logs(broker, image, known);
+    }
     let registered = known.map_or(&[][..], |it| &it.dirs);
     let is_absent = |id: &&String| !dirs(broker).any(|dir| id_of(dir) == **id);
     let newly_absent: Vec<&str> = registered.iter().filter(is_absent).map(String::as_str).collect();
@@ -105,20 +109,26 @@ pub(crate) fn find(broker: &Broker) -> Result<(), Refused> {
     if missing.is_empty() && stored.disks.is_empty() {
         return Ok(());
     }
-    let lacked_disk = stored.disks.iter().any(|id| is_absent(&id));
+    let (lacked_disk, mut returned) = (stored.disks.iter().any(|id| is_absent(&id)), HashSet::new());
     for (id, log) in dirs(broker).flat_map(|dir| logs_of(image, dir)) {
         // An earlier startup may have created this log in place of the missing one.
         let is_replacement =
             if stored.partitions.is_empty() { log.log_end_offset() == 0 } else { stored.partitions.contains_key(&id) };
-        if !(outdated.contains(&id) || (lacked_disk && is_replacement)) {
+        if lacked_disk && is_replacement {
+            continue;
+        }
+        if !outdated.contains(&id) {
             missing.remove(&id);
+        } else if missing.get(&id).is_some_and(Option::is_none) {
+            returned.insert(id);
         }
     }
     let awaits_disk = outdated.iter().any(|id| missing.get(id).is_some_and(Option::is_some));
     let state = &broker.lifecycle.missing_logs;
     *state.partitions.lock() = missing;
+    state.returned.get_or_init(|| returned);
     if !absent.is_empty() {
-        state.description.get_or_init(|| describe(image, node, &absent));
+        state.description.get_or_init(|| describe(broker, image, &absent));
     }
     if !absent.is_empty() || !stored.disks.is_empty() {
         *state.disks.lock() = absent.into_iter().cloned().collect();
@@ -142,14 +152,42 @@ pub(crate) fn find(broker: &Broker) -> Result<(), Refused> {
     Ok(())
 }
 
-/// The ids of these directories of broker `node` as in `meta.properties`, with the paths that the metadata has.
-fn describe(image: &Image, node: i32, ids: &BTreeSet<&String>) -> String {
+/// The ids of these directories as in `meta.properties`, with the paths that the metadata has.
+fn describe(broker: &Broker, image: &Image, ids: &BTreeSet<&String>) -> String {
     let with_path = |id: &&String| {
-        let path = image.log_dirs.get(&node).and_then(|paths| paths.get(*id));
-        let id = Uuid::parse_str(id).map_or_else(|_| (*id).clone(), |id| BASE64_URL_SAFE_NO_PAD.encode(id));
-        path.map_or_else(|| format!("id {id}"), |path| format!("{path} (id {id})"))
+        let Ok(parsed) = Uuid::parse_str(id) else { return "one whose id a full disk could not store".to_owned() };
+        let text = BASE64_URL_SAFE_NO_PAD.encode(parsed);
+        match image.log_dirs.get(&broker.node_id()).and_then(|paths| paths.get(*id)) {
+            Some(path) if dirs(broker).any(|dir| absolute(dir.path()).as_os_str() == &**path) => {
+                format!("{path} (id {text}), where another directory is now")
+            }
+            Some(path) => format!("{path} (id {text})"),
+            None => format!("id {text}"),
+        }
     };
     Vec::from_iter(ids.iter().map(with_path)).join(", ")
+}
+
+/// Whether `dir` was one of the broker's directories in its last broker epoch.
+fn was_present(dir: &LogDir, known: &Registration) -> bool {
+    // A copy of a directory under a new id has the epoch of its clean shutdown.
+    known.dirs.contains(&id_of(dir)) || dir.previous_broker_epoch() == known.epoch
+}
+
+/// A log that another directory has lost is missing, even if an outdated copy of it is found.
+fn suspect_copies_of_lost_logs(broker: &Broker, image: &Image, known: &Registration) {
+    for dir in dirs(broker) {
+        let was_used = !has_failed(image, broker.node_id(), dir) && was_present(dir, known);
+        let mut logs = dir.logs();
+        logs.retain(|log| {
+            // The directory that a log was moved from just before a crash has lost it too.
+            (!was_used || dir.was_moved(log.topic(), log.partition()))
+                && dirs(broker).any(|other| other.has_lost_log(log.topic(), log.partition()))
+        });
+        if let Err(error) = dir.add_suspects(&logs, "a later copy in another log directory is missing") {
+            tracing::warn!(dir = %dir.path().display(), %error, "cannot record the suspect logs");
+        }
+    }
 }
 
 /// The logs that others may have replaced on a disk that is absent now: those that were being moved, and those of a directory that
@@ -161,8 +199,7 @@ fn outdated_logs(broker: &Broker, image: &Image, known: &Registration, stored: &
         !stored.partitions.is_empty() && known.dirs.iter().all(|id| dirs(broker).any(|dir| id_of(dir) == *id));
     for dir in dirs(broker) {
         let (dir_id, has_failed) = (id_of(dir), has_failed(image, broker.node_id(), dir));
-        // A copy of a directory under a new id has the epoch of its clean shutdown.
-        let was_used = !has_failed && (known.dirs.contains(&dir_id) || dir.previous_broker_epoch() == known.epoch);
+        let was_used = !has_failed && was_present(dir, known);
         for (id, log) in logs_of(image, dir) {
             let was_moved = dir.was_moved(log.topic(), log.partition());
             let is_current = match stored.partitions.get(&id) {

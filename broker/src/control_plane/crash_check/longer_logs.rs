@@ -113,7 +113,7 @@ pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResp
         if !has_lost_records && suspensions::can_resume(broker, &image, id) {
             suspended.push(id);
         }
-        if broker.lifecycle.missing_logs.contains(id) {
+        if broker.lifecycle.missing_logs.lacks_disk(id) {
             missing.push(id);
         }
         match relation(broker, id, position) {

@@ -148,6 +148,27 @@ fn outdated_log_stays_outdated_after_another_one_was_mounted() {
 }
 
 #[test]
+fn outdated_log_does_not_hide_the_loss_of_the_current_one() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=2"]);
+    restart_without(&mut cluster, &disk);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    produce(&cluster);
+    stop(&mut cluster, 3);
+    stop(&mut cluster, 2);
+    let stand_in = disk.with_extension("stand-in");
+    fs::rename(&disk, &stand_in).unwrap();
+    fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
+    fs::remove_dir_all(stand_in.join("orders-0")).unwrap();
+    let dirs = format!("{},{},{}", cluster.data_dir(2).display(), disk.display(), stand_in.display());
+    cluster.configure(2, "log.dirs", dirs);
+    start(&mut cluster, 2);
+    assert_offline(&cluster);
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3], 2);
+}
+
+#[test]
 fn outdated_log_of_a_suspect_replica_is_not_compared_without_an_operator() {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
     restart_without(&mut cluster, &disk);

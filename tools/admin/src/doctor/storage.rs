@@ -40,8 +40,9 @@ fn absent(facts: &Facts, id: i32, dirs: &str) -> Finding {
         .with_evidence(format!("absent: {dirs}; a directory's meta.properties has its id"))
         .with_consequence("Partitions whose only eligible replica is on that disk stay offline.")
         .with_fix(
-            "Mount or repair the disk, and restart the broker. If the disk is lost, run `jackdaw topic elect --unclean`, which \
-             loses the records that no other replica has.",
+            "Mount or repair the disk, and restart the broker. If it is mounted already, it may hide a directory under its \
+             mount point that the broker has used meanwhile. \"Several disks\" in docs/durability.md has the steps for that \
+             case and for a lost disk. An unclean election loses the records that no other replica has.",
         )
         .with_optional_command(facts.restart_command(id))
 }
