@@ -22,6 +22,7 @@ def table(name: str) -> list[list[str]]:
 
 
 CLASSES = table("classes.txt")
+SLOW = {cls for cls, *groups in CLASSES if "slow" in groups}
 
 
 def select(name: str) -> list[Target]:
@@ -54,7 +55,7 @@ def parse_options() -> argparse.Namespace:
     add("--out", type=Path, metavar="DIR", help="the directory for results; if it has some, the run resumes")
     add("--failures-of", type=Path, metavar="FILE", help="select the methods that failed in this results.tsv")
     add("--lanes", type=int, default=4, metavar="N", help="tests that run concurrently in a JVM (4)")
-    add("--jvms", type=int, default=3, metavar="N", help="JVMs that run concurrently (3)")
+    add("--jvms", type=int, default=4, metavar="N", help="JVMs that run concurrently (4)")
     add("--limit", type=int, default=600, metavar="SECONDS", help="the time limit of each test (600)")
     add("--no-retry", action="store_true", help="do not rerun new failures")
     add("--report", action="store_true", help="run nothing, and judge the results in --out")
@@ -84,7 +85,12 @@ def check_binary(options: argparse.Namespace) -> None:
 
 def run(targets: list[Target], jvms: int, lanes: int, options: argparse.Namespace) -> None:
     classes = list(dict.fromkeys(target.cls for target in targets))
-    chunks = [classes[first : first + CLASSES_PER_JVM] for first in range(0, len(classes), CLASSES_PER_JVM)]
+    slow, others = [cls for cls in classes if cls in SLOW], [cls for cls in classes if cls not in SLOW]
+    chunks = [others[first : first + CLASSES_PER_JVM] for first in range(0, len(others), CLASSES_PER_JVM)]
+    # They mostly wait, so they are spread over the run.
+    step = len(chunks) // (len(slow) + 1) + 1
+    for position, cls in enumerate(slow):
+        chunks.insert(position * step, [cls])
     batches = [[target for target in targets if target.cls in chunk] for chunk in chunks]
     jvm.run(batches, jvms, options.out, lanes, options.limit, options.reference)
 
