@@ -4,7 +4,7 @@
 //! on, the log on that disk is outdated. The registration replaces the broker's disks in the metadata, so the file `missing-disk` in
 //! each log directory keeps both facts for the next startup.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -78,9 +78,6 @@ pub(crate) fn find(broker: &Broker) -> Result<(), Refused> {
     let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
     let image = catalog.image();
     let known = image.brokers.get(&node).map(|it| &it.registration);
-    if let Some(known) = known.filter(|_| broker.flushers().len() > 1) {
-        suspect_copies_of_lost_logs(broker, image, known);
-    }
     let registered = known.map_or(&[][..], |it| &it.dirs);
     let is_absent = |id: &&String| !dirs(broker).any(|dir| id_of(dir) == **id);
     let newly_absent: Vec<&str> = registered.iter().filter(is_absent).map(String::as_str).collect();
@@ -88,6 +85,10 @@ pub(crate) fn find(broker: &Broker) -> Result<(), Refused> {
     // A directory that has been away has an outdated file.
     let stored = Stored::read(dirs(broker).filter(|dir| !kept_dir || registered.contains(&id_of(dir))));
     let absent: BTreeSet<&String> = registered.iter().chain(&stored.disks).filter(is_absent).collect();
+    if let Some(known) = known.filter(|_| broker.flushers().len() > 1) {
+        let replaced = if absent.is_empty() { replaced_only_copies(broker, image, &stored) } else { HashSet::new() };
+        suspect_copies_of_lost_logs(broker, image, known, &replaced);
+    }
     // Without any of its registered directories, the controller removes every replica itself.
     let outdated = known.filter(|_| kept_dir && !absent.is_empty()).map(|it| outdated_logs(broker, image, it, &stored));
     let outdated = outdated.unwrap_or_default();
@@ -174,16 +175,29 @@ fn was_present(dir: &LogDir, known: &Registration) -> bool {
     known.dirs.contains(&id_of(dir)) || dir.previous_broker_epoch() == known.epoch
 }
 
-/// A log that another directory has lost is missing, even if an outdated copy of it is found.
-fn suspect_copies_of_lost_logs(broker: &Broker, image: &Image, known: &Registration) {
-    for dir in dirs(broker) {
+/// The replicas that were being copied again in place of those on an absent disk, and of which only one log is found.
+fn replaced_only_copies(broker: &Broker, image: &Image, stored: &Stored) -> HashSet<PartitionId> {
+    let mut copies: HashMap<PartitionId, usize> = HashMap::new();
+    for (id, _) in dirs(broker).filter(|_| !stored.partitions.is_empty()).flat_map(|dir| logs_of(image, dir)) {
+        *copies.entry(id).or_default() += 1;
+    }
+    copies.retain(|id, count| *count == 1 && stored.partitions.get(id).is_some_and(Option::is_none));
+    copies.into_keys().collect()
+}
+
+/// A log that another directory has lost is missing, even if an outdated copy of it is found. The checkpoint of that directory shows
+/// the loss. Until it names a log that replaces one of an absent disk, `replaced` does.
+fn suspect_copies_of_lost_logs(broker: &Broker, image: &Image, known: &Registration, replaced: &HashSet<PartitionId>) {
+    // A new directory has only logs that an operator has moved there.
+    for dir in dirs(broker).filter(|dir| !dir.is_fresh()) {
         let was_used = !has_failed(image, broker.node_id(), dir) && was_present(dir, known);
-        let mut logs = dir.logs();
-        logs.retain(|log| {
+        let is_outdated = |(id, log): &(PartitionId, Arc<Log>)| {
+            let (topic, index) = (log.topic(), log.partition());
             // The directory that a log was moved from just before a crash has lost it too.
-            (!was_used || dir.was_moved(log.topic(), log.partition()))
-                && dirs(broker).any(|other| other.has_lost_log(log.topic(), log.partition()))
-        });
+            (!was_used || dir.was_moved(topic, index))
+                && (dirs(broker).any(|it| it.has_lost_log(topic, index)) || replaced.contains(id))
+        };
+        let logs: Vec<_> = logs_of(image, dir).filter(is_outdated).map(|(_, log)| log).collect();
         if let Err(error) = dir.add_suspects(&logs, "a later copy in another log directory is missing") {
             tracing::warn!(dir = %dir.path().display(), %error, "cannot record the suspect logs");
         }
@@ -250,6 +264,8 @@ fn store(broker: &Broker) {
         Some(ids) => format!("{id} {index} {ids}"),
         None => format!("{id} {index}"),
     }));
+    // A log that has rejoined the ISR leaves the file only once a checkpoint names it.
+    dirs(broker).for_each(|dir| drop(dir.checkpoint()));
     for dir in dirs(broker) {
         if let Err(error) = dir.set_missing_disks(&lines) {
             tracing::warn!(dir = %dir.path().display(), %error, "cannot record whether a disk is missing");

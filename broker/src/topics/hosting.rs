@@ -61,6 +61,8 @@ pub(super) struct Hosting {
     pub(super) changes: Changes,
     /// Partitions may be in log directories that are missing.
     pub(super) has_offline: AtomicBool,
+    /// A present directory has lost the log of an offline partition, so the absent one may return with an outdated copy.
+    pub(super) has_lost_offline_log: AtomicBool,
     pub(super) loss_report: LossReport,
     /// The logs on a disk that has returned, which others may have replaced meanwhile.
     pub(super) outdated: OnceLock<HashSet<(Uuid, i32)>>,
@@ -97,6 +99,7 @@ impl Hosting {
             log_workers: Mutex::default(),
             registry: ArcSwap::default(),
             has_offline: AtomicBool::new(false),
+            has_lost_offline_log: AtomicBool::new(false),
             loss_report: LossReport::default(),
             outdated: OnceLock::new(),
         });

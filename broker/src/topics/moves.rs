@@ -332,6 +332,8 @@ impl Hosting {
         if from.is_hung() && dir.is_online() {
             return Ok(false);
         }
+        // Only the checkpoint shows that the source had the log, if that is lost after a failed move.
+        drop(dir.checkpoint());
         match dir.set_moved(log, true) {
             Ok(()) => Ok(true),
             Err(error) if error.is_full_disk() && dir.is_online() => Err(error),

@@ -254,6 +254,7 @@ impl Opener<'_, '_> {
                 let topic = topic.name();
                 tracing::error!(%topic, partition = index, "the partition is offline: it is not in any available log directory");
                 self.found.offline += 1;
+                hosting.has_lost_offline_log.fetch_or(hosting.has_lost_log(topic, index as i32), Ordering::Relaxed);
                 return;
             }
             None if self.found.in_strays.contains(&(topic.id(), index as i32)) => {

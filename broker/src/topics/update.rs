@@ -1,6 +1,7 @@
 //! One change of the registry: the next registry, and the logs to create and delete once it is published.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use parking_lot::MutexGuard;
 use uuid::Uuid;
@@ -61,9 +62,9 @@ impl<'a> Update<'a> {
         }
     }
 
-    /// Lets the log directories forget their suspect logs, unless a replica is still withheld.
+    /// Lets the log directories forget their suspect and lost logs, unless a replica is still withheld, or a lost one is offline.
     pub(super) fn clear_suspects(&self) {
-        if self.registry.withholding().len() == 0 {
+        if self.registry.withholding().len() == 0 && !self.hosting.has_lost_offline_log.load(Ordering::Relaxed) {
             (0..self.hosting.dirs.len()).for_each(|dir| self.queues.send(dir, Job::ClearSuspects));
         }
     }

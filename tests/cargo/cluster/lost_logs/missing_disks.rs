@@ -221,6 +221,29 @@ fn copy_that_a_move_has_left_on_a_failed_disk_does_not_lead() {
 }
 
 #[test]
+fn loss_of_a_moved_log_is_remembered_while_the_disk_with_its_outdated_copy_is_absent() {
+    let (mut cluster, disk) = move_off_a_failed_disk(&[2, 3]);
+    stop(&mut cluster, 2);
+    let (failed, old) = (cluster.data_dir(2).to_owned(), disk.with_extension("failed"));
+    // The metadata log stays.
+    fs::create_dir(&old).unwrap();
+    let swap_failed_disk = |from: &Path, to: &Path| {
+        let names = fs::read_dir(from).unwrap().map(|entry| entry.unwrap().file_name()).filter(|it| it != "quorum");
+        Vec::from_iter(names).iter().for_each(|name| fs::rename(from.join(name), to.join(name)).unwrap());
+    };
+    swap_failed_disk(&failed, &old);
+    fs::remove_dir_all(disk.join("orders-0")).unwrap();
+    start(&mut cluster, 2);
+    stop(&mut cluster, 2);
+    cluster.configure(2, "log.dirs", format!("{},{},{}", failed.display(), disk.display(), old.display()));
+    start(&mut cluster, 2);
+    assert_offline(&cluster);
+    start(&mut cluster, 3);
+    elect_uncleanly(&cluster);
+    assert_records(&cluster, &[2, 3], 2);
+}
+
+#[test]
 fn broker_that_cannot_record_an_outdated_copy_refuses_to_start() {
     let (mut cluster, disk) = move_off_a_failed_disk(&[2]);
     stop(&mut cluster, 2);
