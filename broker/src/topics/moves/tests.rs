@@ -55,9 +55,10 @@ fn host_one_record(root: &Path, [a, b]: [LogDirOptions; 2]) -> (Arc<Topics>, [Ar
 }
 
 fn await_end_of_moves(topics: &Topics) {
-    let deadline = std::time::Instant::now() + Duration::from_secs(30);
+    let clock = Clock::new();
+    let deadline = clock.monotonic() + Duration::from_secs(30);
     while !topics.hosting.moves.state.lock().moves.is_empty() {
-        assert!(std::time::Instant::now() < deadline, "the move does not end");
+        assert!(clock.monotonic() < deadline, "the move does not end");
         std::thread::sleep(Duration::from_millis(5));
     }
 }
@@ -202,6 +203,7 @@ async fn a_name_that_is_too_long_to_move_is_reported_before_an_unknown_directory
 }
 
 #[test]
+#[allow(clippy::disallowed_methods, reason = "a test reads the stored lists")]
 fn a_copy_stays_listed_as_moved_only_if_its_disk_failed_before_it_took_over() {
     for fails in [true, false] {
         let temp = tempfile::tempdir().unwrap();
