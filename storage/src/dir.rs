@@ -294,7 +294,7 @@ impl LogDir {
         if ids.is_empty() {
             disk.remove_file(&path)?;
         } else if !unless_full(disk.replace_file(&path, ids.join("\n").as_bytes()))? {
-            disk.replace_file(&path, &[])?;
+            disk.empty_file(&path)?;
         }
         disk.sync_dir(self.path())
     }

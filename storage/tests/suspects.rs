@@ -189,9 +189,20 @@ fn previous_broker_epoch_ends_with_a_registration_whose_response_was_never_recei
     drop(dir);
     let start = |incarnation, registered| {
         let dir = open(temp.path(), &tiny());
-        dir.set_incarnation(uuid::Uuid::from_u128(incarnation), Some(uuid::Uuid::from_u128(registered))).unwrap();
+        dir.set_incarnation(Uuid::from_u128(incarnation), Some(Uuid::from_u128(registered))).unwrap();
         dir.previous_broker_epoch()
     };
     assert_eq!([start(2, 1), start(3, 1)], [7, 7], "[DATA_LOSS]");
     assert_eq!([start(4, 3), start(5, 1)], [-1, -1]);
+}
+
+#[test]
+fn disk_without_space_for_another_file_keeps_no_outdated_list_of_missing_disks() {
+    let temp = fast_temp();
+    let disk = Arc::new(Faulty::new(temp.path()));
+    let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+    dir.set_missing_disks(&["first".to_owned()]).unwrap();
+    disk.set_room(Some(0));
+    dir.set_missing_disks(&["second".to_owned()]).unwrap();
+    assert_eq!(dir.missing_disks(), ["unknown"]);
 }
