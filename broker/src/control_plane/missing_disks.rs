@@ -21,9 +21,6 @@ use crate::spawn;
 use crate::topics::absolute;
 use crate::topics::dir_failures::has_failed;
 
-/// In place of a directory id: none of a replica's logs leads while a directory is absent.
-const UNKNOWN_DIR: &str = "unknown";
-
 /// The content of the file: a line for each missing directory id, and one with the topic id, the index and the value of each
 /// partition. On a full disk, and from an earlier release, it has no partitions.
 #[derive(Default)]
@@ -48,22 +45,6 @@ impl Stored {
             }
         }
         stored
-    }
-
-    /// The file is updated in the background, so a crash may have come after a replica had rejoined the ISR with another log, and
-    /// before the file showed that. If such a log is or may be among the `used` directories, none is known to be the current one.
-    fn distrust_after_crash<'a>(&mut self, image: &Image, used: impl Iterator<Item = &'a LogDir>, lacks_used: bool) {
-        if self.partitions.is_empty() {
-            return;
-        }
-        let found: HashSet<PartitionId> = used.flat_map(|dir| logs_of(image, dir)).map(|(id, _)| id).collect();
-        for (id, eligible_on) in &mut self.partitions {
-            let partition = image.topic_by_id(id.0).and_then(|it| it.partitions.get(id.1 as usize));
-            let is_replicated = partition.is_some_and(|it| it.replicas.len() > 1);
-            if eligible_on.is_some() && is_replicated && (lacks_used || found.contains(id)) {
-                *eligible_on = Some(Arc::from(UNKNOWN_DIR));
-            }
-        }
     }
 }
 
@@ -102,11 +83,7 @@ pub(crate) fn find(broker: &Broker) -> Result<(), Refused> {
     let newly_absent: Vec<&str> = registered.iter().filter(is_absent).map(String::as_str).collect();
     let kept_dir = newly_absent.len() < registered.len();
     // A directory that has been away has an outdated file.
-    let used = || dirs(broker).filter(|dir| !kept_dir || registered.contains(&id_of(dir)));
-    let mut stored = Stored::read(used());
-    if kept_dir && used().any(|dir| dir.previous_broker_epoch() < 0) {
-        stored.distrust_after_crash(image, used(), !newly_absent.is_empty());
-    }
+    let stored = Stored::read(dirs(broker).filter(|dir| !kept_dir || registered.contains(&id_of(dir))));
     let absent: BTreeSet<&String> = registered.iter().chain(&stored.disks).filter(is_absent).collect();
     if let Some(known) = known.filter(|_| broker.flushers().len() > 1) {
         let replaced = if absent.is_empty() { replaced_only_copies(broker, image, &stored) } else { HashSet::new() };

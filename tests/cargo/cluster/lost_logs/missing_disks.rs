@@ -148,32 +148,6 @@ fn outdated_log_stays_outdated_after_another_one_was_mounted() {
 }
 
 #[test]
-fn replaced_log_does_not_lead_if_a_crash_came_before_its_replacement_was_recorded() {
-    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
-    stop(&mut cluster, 3);
-    restart_without(&mut cluster, &disk);
-    let file = cluster.data_dir(2).join("missing-disk");
-    let while_eligible = fs::read(&file).unwrap();
-    start(&mut cluster, 3);
-    elect_uncleanly(&cluster);
-    cluster.wait_isr("orders", 0, &[2, 3]);
-    stop(&mut cluster, 3);
-    produce(&cluster);
-    crash(&mut cluster, 2);
-    fs::write(file, while_eligible).unwrap();
-    let stand_in = disk.with_extension("stand-in");
-    fs::rename(&disk, &stand_in).unwrap();
-    fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
-    start(&mut cluster, 2);
-    assert_offline(&cluster);
-    stop(&mut cluster, 2);
-    let dirs = format!("{},{},{}", cluster.data_dir(2).display(), disk.display(), stand_in.display());
-    cluster.configure(2, "log.dirs", dirs);
-    start(&mut cluster, 2);
-    assert_records(&cluster, &[2], 2);
-}
-
-#[test]
 fn outdated_log_does_not_hide_the_loss_of_the_current_one() {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=2"]);
