@@ -3,6 +3,7 @@
 //! - `join`, `lifecycle`: startup, registration, heartbeats and controlled shutdown.
 //! - `crash_check`: finds the replicas that have lost committed records in a crash.
 //! - `write_times`: both sides of the detection of a log directory that was rolled back.
+//! - `copy_ids`, `missing_disks`: records the current copy of a log; tracks the replicas of an absent disk.
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
@@ -35,6 +36,7 @@
 pub(crate) mod auto_create;
 pub(crate) mod call;
 pub(crate) mod confirm_coordinator;
+pub(crate) mod copy_ids;
 pub(crate) mod crash_check;
 mod features;
 pub(crate) mod growth;

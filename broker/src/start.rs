@@ -31,7 +31,7 @@ use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
 use crate::control_plane::{
-    crash_check, growth, join, lifecycle, log_elections, log_reports, members, missing_disks, write_times,
+    copy_ids, crash_check, growth, join, lifecycle, log_elections, log_reports, members, missing_disks, write_times,
 };
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
@@ -399,8 +399,10 @@ impl Running {
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
         spawn::in_place(|| lifecycle::store_incarnation(&broker));
-        spawn::in_place(|| missing_disks::find(&broker))?;
+        spawn::in_place(|| missing_disks::find(&broker));
+        broker.topics.enable_copy_ids();
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
+        let replaces_logs = broker.topics.has_withheld_replicas() || broker.topics.awaits_copy_ids();
         broker.lifecycle.suspect_logs.lock().extend(broker.topics.suspect_replicas());
         authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
         broker.set_metadata_state(MetadataState::Current);
@@ -451,6 +453,7 @@ impl Running {
                 .spawn(async move { lifecycle::join(&joining).await })
                 .await
                 .map_err(std::io::Error::other)??;
+            tasks.push(spawn::task(copy_ids::run(broker.clone())));
         }
         // Before the first heartbeat, which unfences the broker.
         let bound = reserved.into_iter().map(Reserved::listen).collect::<Result<Vec<_>, _>>()?;
@@ -463,6 +466,9 @@ impl Running {
             tasks.push(spawn::task(crash_check::suspensions::run(broker.clone())));
             tasks
                 .extend(broker.flushers().iter().map(|it| spawn::task(write_times::store(broker.clone(), it.clone()))));
+            if replaces_logs {
+                copy_ids::wait_for_replacements(&broker).await;
+            }
         }
         monitor.enter(Phase::Serving);
         Ok(())
@@ -472,6 +478,7 @@ impl Running {
     pub async fn stop(self) {
         self.metrics_listener.monitor.enter(Phase::Stopping);
         if self.broker.cluster.roles().broker {
+            copy_ids::finish(&self.broker).await;
             let broker = self.broker.clone();
             // A panic has been reported by the panic hook.
             let _ = self.liveness.spawn(async move { lifecycle::leave(&broker).await }).await;

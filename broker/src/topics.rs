@@ -7,7 +7,7 @@
 //!   metadata quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
 //! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `role_retries`
-//!   (roles of busy logs), `moves`; at startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects`
+//!   (roles of busy logs), `moves`, `copy_ids` (which copy of a log is current); at startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects`
 //!   (logs that may have lost records) with `loss_report`.
 //!
 //! # Metadata changes
@@ -33,7 +33,7 @@ mod changes;
 mod command_group;
 mod command_lock;
 mod commands;
-pub(crate) mod dir_failures;
+mod copy_ids;
 mod dynamic;
 mod error;
 mod found_logs;
@@ -78,6 +78,7 @@ use crate::partition::{Flusher, Partition, View};
 use crate::topics::log_dirs::FailedDir;
 use changes::Changes;
 pub use commands::CreatedTopic;
+pub(crate) use copy_ids::Entries as CopyIdEntries;
 pub use dynamic::AlterBrokerConfigsError;
 pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
 use found_logs::FoundLogs;

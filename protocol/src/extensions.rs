@@ -76,6 +76,13 @@ pub const MIN_ISR_TAG: i32 = FIRST_TAG;
 /// controller that has stored them, 8 bytes. Internal.
 #[doc(hidden)]
 pub const LOG_REPORTS_TAG: i32 = FIRST_TAG + 1;
+/// AlterPartition without topics: the ids of the current copies of the broker's logs, each with that of a move's target or -1; see
+/// [`write_partition_values`]. Internal.
+#[doc(hidden)]
+pub const COPY_IDS_TAG: i32 = FIRST_TAG + 2;
+/// With [`COPY_IDS_TAG`]: the version of the broker's metadata, 8 bytes. In the response: the version that has the ids. Internal.
+#[doc(hidden)]
+pub const COPY_IDS_VERSION_TAG: i32 = FIRST_TAG + 3;
 
 /// ElectLeaders: the election type that elects the replica in [`REPLICA_TAG`], uncleanly. It is a type of its own so that
 /// a controller that does not know the tag rejects the request. Internal.

@@ -12,7 +12,6 @@ mod in_flight;
 mod journal;
 mod known_times;
 mod lost_logs;
-mod moved_logs;
 mod recovery_point;
 mod retention_schedule;
 mod shared;
@@ -43,7 +42,8 @@ use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
 use crate::suspects::{
-    MISSING_DISK, POSSIBLE_LOSS, SUSPENDED_REPLICAS, Suspects, write_loss_report, write_suspensions,
+    ACCEPT_OUTDATED_LOGS, MISSING_DISK, POSSIBLE_LOSS, SUSPENDED_REPLICAS, Suspects, write_loss_report,
+    write_suspensions,
 };
 use crate::write_time::WriteTime;
 
@@ -58,8 +58,6 @@ pub(crate) use known_times::KNOWN_TIMES;
 use known_times::read_known_times;
 pub(crate) use lost_logs::LOST_LOGS;
 use lost_logs::LostLogs;
-pub(crate) use moved_logs::MOVED_LOGS;
-use moved_logs::MovedLogs;
 use retention_schedule::Agenda;
 pub(crate) use shared::Shared;
 pub use startup::{LoadedLog, RecoveryProgress};
@@ -87,7 +85,6 @@ pub struct LogDir {
     has_warned_of_files: AtomicBool,
     write_time: WriteTime,
     lost_logs: LostLogs,
-    moved_logs: MovedLogs,
     _lock: DirLock,
 }
 
@@ -144,7 +141,6 @@ impl LogDir {
         shared.store_suspects()?;
         let is_found = |topic: &str, partition| shared.logs.lock().contains_key(&(Arc::from(topic), partition));
         let lost_logs = LostLogs::find(&shared.disk, shared.disk.checkpoint_due.load(Ordering::SeqCst), is_found)?;
-        let moved_logs = MovedLogs::open(&shared.disk)?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
@@ -171,7 +167,6 @@ impl LogDir {
             has_warned_of_files: AtomicBool::new(false),
             write_time,
             lost_logs,
-            moved_logs,
             _lock: lock,
         };
         stray_paths.into_iter().for_each(|path| dir.note_stray(path));
@@ -236,44 +231,28 @@ impl LogDir {
         self.shared.suspects.contains(topic, partition)
     }
 
-    /// Makes these logs suspect, durably. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn add_suspects(&self, logs: &[Arc<Log>], reason: &str) -> Result<(), StorageError> {
-        let Shared { suspects, disk, .. } = &*self.shared;
-        logs.iter().try_for_each(|log| suspects.add(disk, log.topic(), log.partition(), reason))?;
-        self.shared.store_suspects()
-    }
-
     /// Whether the directory had a log of this name that startup did not find. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
         self.lost_logs.contains(topic, partition)
     }
 
-    /// Whether a copy in another directory may have replaced the log of this name before the startup. Internal to Jackdaw.
+    /// Whether an operator has created the file `accept-outdated-logs`. Removes it, so it counts once. Internal to Jackdaw.
     #[doc(hidden)]
-    pub fn was_moved(&self, topic: &str, partition: i32) -> bool {
-        self.moved_logs.was_found(topic, partition)
+    pub fn take_acceptance_of_outdated_logs(&self) -> Result<bool, StorageError> {
+        let (disk, path) = (&self.shared.disk, self.path().join(ACCEPT_OUTDATED_LOGS));
+        let exists = disk.exists(&path)?;
+        if exists {
+            disk.remove_file(&path)?;
+            disk.sync_dir(self.path())?;
+        }
+        Ok(exists)
     }
 
-    /// Records durably that this directory's log of that name may not be the current one, or undoes one such call. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn set_moved(&self, log: &Log, is_moved: bool) -> Result<(), StorageError> {
-        let change = if is_moved { MovedLogs::add } else { MovedLogs::remove };
-        change(&self.moved_logs, &self.shared.disk, log.topic(), log.partition())
-    }
-
-    /// Records the same of all logs, which needs no space. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn set_all_moved(&self) -> Result<(), StorageError> {
-        self.moved_logs.add_all(&self.shared.disk)
-    }
-
-    /// Forgets all suspect, lost and moved logs, once the cluster counts on none of them. Internal to Jackdaw.
+    /// Forgets all suspect and lost logs, once the cluster counts on none of them. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn clear_suspects(&self) -> Result<(), StorageError> {
         self.lost_logs.clear(&self.shared.disk)?;
-        self.moved_logs.clear_found(&self.shared.disk)?;
         self.shared.suspects.clear(&self.shared.disk)
     }
 

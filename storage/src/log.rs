@@ -9,6 +9,7 @@ mod close;
 mod compact;
 mod compaction_pass;
 mod copy;
+mod copy_id;
 mod corruption;
 mod directory;
 mod discard;

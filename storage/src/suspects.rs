@@ -21,6 +21,12 @@ pub(crate) const POSSIBLE_LOSS: &str = "possible-loss.json";
 /// a line for each missing directory id, or is empty if they are unknown.
 pub(crate) const MISSING_DISK: &str = "missing-disk";
 
+/// A file in a partition's directory, with the id of this copy of the log in decimal. Apache Kafka and earlier releases ignore it.
+pub(crate) const COPY_ID: &str = "copy-id";
+
+/// An operator creates this file in the root of the directory to give up the later copies of its logs.
+pub(crate) const ACCEPT_OUTDATED_LOGS: &str = "accept-outdated-logs";
+
 /// The replicas of the directory that wait after a crash for another one to confirm them. The broker defines its content.
 pub(crate) const SUSPENDED_REPLICAS: &str = "suspended-replicas";
 

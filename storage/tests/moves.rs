@@ -377,30 +377,29 @@ fn a_transaction_whose_end_is_committed_while_its_log_is_moved_is_stable_in_the_
 }
 
 #[test]
-fn a_disk_without_space_for_another_file_records_a_move() {
+fn a_copy_that_has_taken_over_has_its_id_after_a_power_failure() {
     let temp = tempfile::tempdir().unwrap();
     drop(open_two(temp.path(), None));
     let disk = Arc::new(Faulty::new(temp.path()));
     let two = open_two(temp.path(), Some(&disk));
-    let log = create(&two.from, &tiny());
-    disk.set_room(Some(0));
-    two.from.set_moved(&log, true).unwrap();
-    for seed in 0..10 {
+    let future = two.to.begin_move(&create(&two.from, &tiny())).unwrap();
+    future.write_copy_id(7).unwrap();
+    move_now(&future);
+    for seed in 0..20 {
         let after = tempfile::tempdir().unwrap();
         disk.materialize(after.path(), &mut StdRng::seed_from_u64(seed));
-        let two = open_two(after.path(), None);
-        assert!(two.from.was_moved(log.topic(), log.partition()));
-        assert!(!two.to.was_moved(log.topic(), log.partition()));
+        assert_eq!(open_two(after.path(), None).to.logs()[0].read_copy_id().unwrap(), 7, "seed {seed}");
     }
 }
 
 #[test]
-fn the_stored_list_of_moved_logs_is_read() {
-    for (stored, moved) in [("0\n0\n", [false, false]), ("0\n1\norders 1 0\n", [false, true]), ("", [true, true])] {
-        let temp = tempfile::tempdir().unwrap();
-        drop(open_two(temp.path(), None));
-        std::fs::write(temp.path().join("from/moved-logs"), stored).unwrap();
-        let from = open_two(temp.path(), None).from;
-        assert_eq!([0, 1].map(|partition| from.was_moved("orders", partition)), moved, "{stored:?}");
+fn the_stored_copy_id_is_read() {
+    let temp = tempfile::tempdir().unwrap();
+    let two = open_two(temp.path(), None);
+    let log = create(&two.from, &tiny());
+    assert_eq!(log.read_copy_id().unwrap(), 0);
+    for (stored, id) in [("9223372036854775807\n", i64::MAX), ("7\r\n", 7), ("", 0), ("\0\0", 0)] {
+        std::fs::write(log.path().join("copy-id"), stored).unwrap();
+        assert_eq!(log.read_copy_id().unwrap(), id, "{stored:?}");
     }
 }

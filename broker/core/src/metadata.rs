@@ -4,7 +4,7 @@
 //! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `mirrors`
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those), `rewinds` (their truncations),
 //! `losses` (the epochs after which partitions may have lost records), `write_times` (the last write of each log directory),
-//! `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
+//! `copy_ids` (the current copy of each log that was moved or replaced), `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
 //! `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
 //! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
 //! earlier releases cannot read), `growth` (limits on what clients can add), `footprint` (the sizes that those limits
@@ -27,6 +27,8 @@ pub mod access;
 pub(crate) mod brokers;
 pub mod catalog;
 pub mod checkpoint;
+#[doc(hidden)]
+pub mod copy_ids;
 pub mod election;
 pub mod features;
 mod footprint;

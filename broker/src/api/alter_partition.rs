@@ -1,7 +1,8 @@
 //! AlterPartition, 2 and 3: a leader asks for a change of in-sync replicas. Served on the controller's listener only; version
 //! 3 tells the epochs of the brokers.
 //!
-//! With a tagged field of our own, the request instead reports a broker's logs of partitions that have no leader.
+//! With a tagged field of our own, the request instead reports a broker's logs of partitions that have no leader, or the ids
+//! of its logs' current copies.
 
 use std::collections::HashSet;
 
@@ -10,7 +11,7 @@ use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
 use jackdaw_broker_core::controller::log_election::decode_reports;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
-use jackdaw_protocol::extensions::{LOG_REPORTS_TAG, MIN_ISR_TAG};
+use jackdaw_protocol::extensions::{COPY_IDS_TAG, LOG_REPORTS_TAG, MIN_ISR_TAG};
 use jackdaw_protocol::messages::alter_partition_request::PartitionData as Asked;
 use jackdaw_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use jackdaw_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerId, ResponseError};
@@ -18,7 +19,7 @@ use jackdaw_security::acl::Operation;
 use uuid::Uuid;
 
 use super::{Context, Handler, Reply, errors};
-use crate::control_plane::log_elections;
+use crate::control_plane::{copy_ids, log_elections};
 
 const BROKER_EPOCHS_SINCE: i16 = 3;
 const UNKNOWN_EPOCH: i64 = -1;
@@ -30,6 +31,12 @@ impl Handler for AlterPartitionRequest {
         }
         if let Some(reports) = self.unknown_tagged_fields.get(&LOG_REPORTS_TAG) {
             return Reply::Now(report_logs(ctx, (self.broker_id.0, self.broker_epoch), reports));
+        }
+        if let Some(entries) = self.unknown_tagged_fields.get(&COPY_IDS_TAG) {
+            let failed = |error| AlterPartitionResponse::default().with_error_code(errors::change(&error).error.code());
+            return Reply::Now(
+                ctx.broker.blocking(|| copy_ids::record(ctx.broker, &self, entries)).unwrap_or_else(failed),
+            );
         }
         let defaults = election_defaults(&ctx.broker.config());
         let version = ctx.api_version;

@@ -45,14 +45,12 @@ pub struct Lifecycle {
     pub(crate) rolled_back_to_ms: OnceLock<i64>,
 }
 
-/// While a replica stays eligible, no other log replaces its missing one. It then has the ids of the directories that vanished with
-/// that log, separated by commas.
-pub(crate) type MissingPartitions = HashMap<PartitionId, Option<Arc<str>>>;
-
 /// The replicas whose current logs were not on this broker's disks at startup, until they rejoin the ISR.
 #[derive(Default)]
 pub(crate) struct MissingLogs {
-    pub(crate) partitions: Mutex<MissingPartitions>,
+    pub(crate) partitions: Mutex<HashSet<PartitionId>>,
+    /// Whether any of them is still eligible.
+    pub(crate) is_any_eligible: AtomicBool,
     /// The ids of the missing directories. Held across IO.
     pub(crate) disks: Mutex<Vec<String>>,
     pub(crate) is_store_due: AtomicBool,
@@ -64,7 +62,7 @@ pub(crate) struct MissingLogs {
 
 impl MissingLogs {
     pub(crate) fn contains(&self, id: PartitionId) -> bool {
-        self.partitions.lock().contains_key(&id)
+        self.partitions.lock().contains(&id)
     }
 
     /// Whether this replica's log is no evidence of what the replica had before its disk vanished.
@@ -72,14 +70,14 @@ impl MissingLogs {
         self.contains(id) && !self.returned.get().is_some_and(|returned| returned.contains(&id))
     }
 
-    /// Whether a missing directory may have a newer log of this replica, which is no longer eligible.
+    /// Whether a missing directory may have a newer log of this replica.
     pub(crate) fn may_be_outdated(&self, id: PartitionId) -> bool {
-        self.description.get().is_some() && self.partitions.lock().get(&id).is_some_and(Option::is_none)
+        self.description.get().is_some() && self.contains(id)
     }
 
     /// Describes the missing directories, while a replica on them is eligible.
     pub(crate) fn awaited_dirs(&self) -> Option<&String> {
-        self.description.get().filter(|_| self.partitions.lock().values().any(Option::is_some))
+        self.description.get().filter(|_| self.is_any_eligible.load(Ordering::Relaxed))
     }
 }
 

@@ -3,7 +3,6 @@
 //! While a directory is written to, the broker stores the time in it once per heartbeat interval, and then reports that time. The
 //! active controller commits the reports, and returns them with each registration. A directory with an earlier time than the
 //! recorded one was rolled back. Only the writes of the last two intervals before a crash can be undone unnoticed.
-//! The reports also carry the [failures of directories](crate::topics::dir_failures).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +14,6 @@ use jackdaw_storage::LogDir;
 use crate::broker::Broker;
 use crate::partition::Flusher;
 use crate::spawn;
-use crate::topics::dir_failures::reported_time;
 
 /// The largest tagged field that is parsed. It has room for a thousand directories.
 const MAX_BYTES: usize = 64 << 10;
@@ -34,8 +32,8 @@ fn interval(broker: &Broker) -> Duration {
 
 /// The tagged field of this broker's heartbeat; none if no directory has a time.
 pub(super) fn report(broker: &Broker) -> Option<Bytes> {
-    let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| reported_time(dir) > 0);
-    encode(&dirs.map(|dir| (dir.directory_id().to_string(), reported_time(dir))).collect())
+    let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| dir.write_time() > 0);
+    encode(&dirs.map(|dir| (dir.directory_id().to_string(), dir.write_time())).collect())
 }
 
 /// Notes the times in the response to this broker's registration.
@@ -52,19 +50,16 @@ pub(super) fn missed_write_time(broker: &Broker, dir: &LogDir) -> Option<i64> {
 /// Stores the write times of one directory, until its task is dropped. Must start after the crash check, because it overwrites the
 /// evidence of a rollback.
 pub(crate) async fn store(broker: Arc<Broker>, flusher: Arc<Flusher>) {
-    let mut was_offline = false;
     loop {
-        was_offline |= !flusher.dir().is_online();
         let missed = missed_write_time(&broker, flusher.dir());
         // The snapshot of a single node has the controller's record too.
         let is_single = || broker.topics.quorum().is_alone() && broker.topics.image().brokers.len() < 2;
         let is_due = flusher.dir().is_write_time_due() && !is_single();
-        if (is_due || was_offline || missed.is_some()) && flusher.is_available() {
+        if (is_due || missed.is_some()) && flusher.is_available() {
             let (dir, time_ms) =
                 (flusher.dir().clone(), broker.clock.now_ms().max(missed.unwrap_or(0).saturating_add(1)));
             // A full or failed directory reports itself, and a panic is reported by the panic hook.
             if let Ok(Ok(())) = spawn::blocking(move || dir.store_write_time(time_ms)).await {
-                was_offline = false;
                 broker.lifecycle.hurry();
             }
         }

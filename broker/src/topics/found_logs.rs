@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::{losses, names};
+use jackdaw_broker_core::metadata::{copy_ids, losses, names};
 use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{Log, LogDir};
 use uuid::Uuid;
@@ -41,6 +41,10 @@ pub(super) struct FoundLogs {
     pub(super) lacks_disk: bool,
     /// It has none of those disks, so even the logs that were found lack what it wrote last.
     pub(super) has_other_disks: bool,
+    /// The directories whose outdated logs an operator has accepted.
+    pub(super) accepting_dirs: Vec<usize>,
+    /// The ids of all copies of the replicas that had several.
+    copies: BTreeMap<(Uuid, i32), Vec<i64>>,
     /// Partitions that may be in a missing directory.
     pub(super) offline: usize,
     /// Partitions that have a stray to take back. If that failed, they get no empty log.
@@ -114,6 +118,11 @@ impl FoundLogs {
         Some((found.dir, found.log.clone()))
     }
 
+    /// The ids of the copies that were found of a replica, if there were several.
+    pub(super) fn other_copies(&self, partition: (Uuid, i32)) -> &[i64] {
+        self.copies.get(&partition).map_or(&[], Vec::as_slice)
+    }
+
     fn position(&self, topic: &TopicImage, partition: i32) -> Option<usize> {
         let name = (&*topic.name, partition);
         let first = self.logs.partition_point(|found| found.name() < name);
@@ -133,9 +142,23 @@ impl FoundLogs {
             // Until it is fenced, the former life of this broker may join, for records that only the damaged log has.
             let is_held_by_others =
                 !image.is_active(node_id) && hosted.is_some_and(|partition| is_held_without(node_id, partition));
-            let of_it = logs.iter().filter(|found| !found.is_settled && is_its(&found.log));
-            let kept =
-                of_it.max_by(|one, other| by_reach(one, other, is_held_by_others)).map(|found| found.log.clone());
+            let mut of_it: Vec<&Found> = logs.iter().filter(|found| !found.is_settled && is_its(&found.log)).collect();
+            if let Some((topic, hosted)) = topic.zip(hosted).filter(|_| of_it.len() > 1)
+                && let Some(recorded) = copy_ids::of(image, node_id, (topic.id, partition))
+            {
+                let ids = Vec::from_iter(of_it.iter().map(|found| found.log.read_copy_id().ok()));
+                let is_current = |(_, id): &(&Found, &Option<i64>)| id.is_some_and(|id| recorded.contains(id));
+                let current =
+                    Vec::from_iter(of_it.iter().copied().zip(&ids).filter(is_current).map(|(found, _)| found));
+                // An older copy may reach further with records that were never committed, and lack some that were.
+                let is_eligible = hosted.isr.contains(&node_id) || hosted.elr().contains(&node_id);
+                if is_eligible && current.iter().any(|found| found.log.quarantine().is_none()) {
+                    of_it = current;
+                }
+                self.copies.insert((topic.id, partition), ids.into_iter().flatten().collect());
+            }
+            let kept = of_it.into_iter().max_by(|one, other| by_reach(one, other, is_held_by_others));
+            let kept = kept.map(|found| found.log.clone());
             for Found { dir, log, is_settled } in logs.iter_mut().filter(|found| !found.is_settled) {
                 match &kept {
                     Some(kept) if Arc::ptr_eq(kept, log) => continue,

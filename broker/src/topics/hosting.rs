@@ -3,9 +3,8 @@
 //! The publisher thread (`publish`) applies settings and roles, and publishes the image. It leaves the creation and
 //! deletion of logs to one thread for each log directory (`log_worker`). Both change the registry through an `Update`.
 
-use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, OnceLock, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -13,9 +12,9 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use parking_lot::Mutex;
-use uuid::Uuid;
 
 use super::changes::Changes;
+use super::copy_ids::CopyIds;
 use super::log_dirs::FailedDir;
 use super::log_queues::LogQueues;
 use super::loss_report::LossReport;
@@ -61,11 +60,8 @@ pub(super) struct Hosting {
     pub(super) changes: Changes,
     /// Partitions may be in log directories that are missing.
     pub(super) has_offline: AtomicBool,
-    /// A present directory has lost the log of an offline partition, so the absent one may return with an outdated copy.
-    pub(super) has_lost_offline_log: AtomicBool,
     pub(super) loss_report: LossReport,
-    /// The logs on a disk that has returned, which others may have replaced meanwhile.
-    pub(super) outdated: OnceLock<HashSet<(Uuid, i32)>>,
+    pub(super) copy_ids: CopyIds,
 }
 
 impl Hosting {
@@ -99,9 +95,8 @@ impl Hosting {
             log_workers: Mutex::default(),
             registry: ArcSwap::default(),
             has_offline: AtomicBool::new(false),
-            has_lost_offline_log: AtomicBool::new(false),
             loss_report: LossReport::default(),
-            outdated: OnceLock::new(),
+            copy_ids: CopyIds::default(),
         });
         for (dir, jobs) in receivers.into_iter().enumerate() {
             let (weak, worker) = (Arc::downgrade(&hosting), std::thread::Builder::new().name("log-worker".to_owned()));

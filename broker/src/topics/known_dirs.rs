@@ -38,7 +38,7 @@ impl Hosting {
     /// shall remember of this broker, by the registration that follows.
     pub(super) fn dirs_to_remember(&self) -> BTreeMap<String, String> {
         let mut dirs = self.dirs_here();
-        if self.may_miss_logs() {
+        if self.may_miss_logs() || self.awaits_any_disk() {
             dirs.extend(self.registry.load().image.log_dirs.get(&self.node_id).cloned().unwrap_or_default());
         }
         dirs

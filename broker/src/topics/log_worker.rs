@@ -48,7 +48,7 @@ impl Hosting {
         for id in &failed {
             let Some(before) = update.registry.topic_by_id(*id).cloned() else { continue };
             let mut topic = Topic::clone(&before);
-            before.failed.keys().for_each(|index| update.create_log(&mut topic, *index));
+            before.failed.keys().for_each(|index| update.create_again(&mut topic, *index));
             update.put(topic);
         }
         update.publish();
@@ -74,6 +74,9 @@ impl Hosting {
         let (flusher, index) = (&self.dirs[dir], id.index as i32);
         let log = self.new_log(dir, &topic, index);
         Some(log.map(|log| {
+            if let copy_id @ 1.. = self.copy_id((id.topic_id, index)) {
+                Hosting::write_copy_id(&log, copy_id);
+            }
             Partition::with_traffic(id.topic.clone(), id.topic_id, index, log, config, flusher.clone(), traffic)
         }))
     }

@@ -15,7 +15,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::log_election::defer_unclean_elections;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::{growth, record_versions};
+use jackdaw_broker_core::metadata::{copy_ids, growth, record_versions};
 use tokio::sync::Semaphore;
 
 use super::command_group::CommandGroup;
@@ -96,6 +96,21 @@ impl MetadataStore {
         let (records, result) = decide(&writer.catalog);
         self.finish(writer, &records)??;
         Ok(result)
+    }
+
+    /// Commits the copy ids that a broker in `epoch` has requested with the metadata of version `base`. Returns the version that
+    /// has them; none if the request is stale.
+    pub(crate) fn change_copy_ids(
+        &self,
+        change: &copy_ids::Change,
+        epoch: i64,
+        base: u64,
+    ) -> Result<Option<u64>, ChangeError> {
+        let mut writer = self.check_active(self.lock())?;
+        let catalog = std::mem::take(&mut writer.catalog);
+        let (version, carrier) = (catalog.image().version, copy_ids::carrier(catalog.image(), change, epoch, base));
+        drop(catalog);
+        carrier.map(|carrier| self.quorum.propose_copy_ids(version, &carrier, change)).transpose()
     }
 
     /// The applied state on the active controller, without the command lock.

@@ -3,6 +3,8 @@
 //! One thread for each directory that something moves into: a slow disk holds up the moves into it and no others. It
 //! copies a little of each of its moves in turn, no faster than `replica.alter.log.dirs.io.max.bytes.per.second`, and lets a
 //! copy that has caught up take over. Moves that a stop or a crash interrupts begin again at the next start.
+//!
+//! The metadata names both [copies](super::copy_ids) before the new one may take over, and afterwards the one that is in use.
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -12,17 +14,19 @@ use std::time::Duration;
 
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::copy_ids::Copies;
 use jackdaw_broker_core::metadata::names;
 use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{FutureLog, Log, StorageError};
 use parking_lot::{Condvar, Mutex};
+use uuid::Uuid;
 
-use super::dir_failures::has_failed;
+use super::copy_ids::new_id;
 use super::hosting::Hosting;
 use super::registry::FindError;
 use crate::partition::{Flusher, Partition};
 
-/// The time between two checks of whether a move's source still hangs, or the controller has recorded its failure.
+/// The time between two checks of whether a move's source still hangs, or the controller has recorded its copy.
 const RECORD_PAUSE: Duration = Duration::from_millis(50);
 
 /// The longest `TOPIC-PARTITION` that fits into a file name with the suffix of a copy: a dot, an id and `-future`.
@@ -82,6 +86,17 @@ struct Move {
     dir: usize,
     /// None once it ended.
     future: Mutex<Option<Arc<FutureLog>>>,
+    /// The copy ids of the source and of the target.
+    ids: [i64; 2],
+    stage: Mutex<Stage>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Copying,
+    /// The metadata names both copies, or will.
+    Announced,
+    Ended,
 }
 
 struct Left {
@@ -92,6 +107,11 @@ struct Left {
 }
 
 impl Moves {
+    /// Lets the moves check whether their copies are recorded.
+    pub(super) fn wake(&self) {
+        self.wake.notify_all();
+    }
+
     /// Takes the directory that somebody wished this partition into.
     pub(super) fn take_wish(&self, topic: &str, partition: i32) -> Option<usize> {
         let mut state = self.state.lock();
@@ -115,6 +135,10 @@ impl Moves {
 }
 
 impl Move {
+    fn partition_id(&self) -> (Uuid, i32) {
+        (self.partition.topic_id(), self.partition.index())
+    }
+
     fn is_of(&self, partition: &Arc<Partition>) -> bool {
         Arc::ptr_eq(&self.partition, partition)
     }
@@ -171,12 +195,24 @@ impl Hosting {
         self.remove_left(|left| {
             Arc::ptr_eq(&left.flusher, &self.dirs[dir]) && (left.log.topic(), left.log.partition()) == (topic, index)
         });
-        let future = self.dirs[dir].dir().begin_move(&partition.log())?;
+        let source = match partition.log().read_copy_id()? {
+            0 => self.copy_id((partition.topic_id(), index)),
+            stored => stored,
+        };
+        let ids = [source, new_id()];
+        let future = Mutex::new(Some(self.begin_copy(dir, &partition, ids[1])?));
         tracing::info!(topic, partition = index, to = path, "started the move to another log directory");
-        let running = Arc::new(Move { partition, dir, future: Mutex::new(Some(Arc::new(future))) });
+        let running = Arc::new(Move { partition, dir, future, ids, stage: Mutex::new(Stage::Copying) });
         self.moves.state.lock().moves.push(running);
         self.start_mover(dir);
         Ok(())
+    }
+
+    fn begin_copy(&self, dir: usize, partition: &Partition, copy_id: i64) -> Result<Arc<FutureLog>, StorageError> {
+        let future = self.dirs[dir].dir().begin_move(&partition.log())?;
+        // The next startup removes a copy that cannot be cancelled.
+        future.write_copy_id(copy_id).inspect_err(|_| drop(future.cancel()))?;
+        Ok(Arc::new(future))
     }
 
     /// Goes on with the moves that were interrupted when the broker stopped.
@@ -230,6 +266,8 @@ impl Hosting {
 
     /// Gives a move up, if it has not ended.
     fn end_move(&self, ended: &Arc<Move>) {
+        // First, because the next move of the partition may follow at once.
+        self.record_outcome(ended, ended.ids[0]);
         self.moves.state.lock().moves.retain(|running| !Arc::ptr_eq(running, ended));
         ended.cancel();
     }
@@ -255,9 +293,10 @@ impl Hosting {
 
     fn run_mover(self: Arc<Self>, dir: usize) {
         while let Some(moves) = self.next_moves(dir) {
-            let mut copied = 0;
-            for running in moves {
-                copied += self.step(&running);
+            let copied: usize = moves.iter().map(|running| self.step(running)).sum();
+            let is_waiting = |running: &Arc<Move>| running.future.lock().is_some() && !self.may_take_over(running);
+            if copied == 0 && !moves.is_empty() && moves.iter().all(is_waiting) {
+                self.moves.wake.wait_for(&mut self.moves.state.lock(), RECORD_PAUSE);
             }
             self.remove_left(|left| {
                 left.dir == dir && self.clock.monotonic() - left.since >= limits::MOVED_LOG_READABLE
@@ -302,17 +341,11 @@ impl Hosting {
                 return 0;
             }
         };
-        // Not under the lock, because the source may hang.
-        let (from, old) = (running.partition.flusher(), future.source().clone());
-        match self.record_move(&from, &old) {
-            Ok(true) => {
-                if !self.switch(running, future) {
-                    drop(from.dir().set_moved(&old, false));
-                }
-            }
-            Ok(false) if !self.is_hosted(running) => self.end_move(running),
-            Ok(false) => _ = self.moves.wake.wait_for(&mut self.moves.state.lock(), RECORD_PAUSE),
-            Err(error) => self.fail(running, future, &error),
+        self.announce(running);
+        if self.may_take_over(running) {
+            self.switch(running, future);
+        } else if !self.is_hosted(running) {
+            self.end_move(running);
         }
         copied
     }
@@ -322,54 +355,54 @@ impl Hosting {
         self.find(running.partition.topic(), running.partition.index()).is_ok_and(|hosted| running.is_of(&hosted))
     }
 
-    /// Lets the next startup know that `log` may be outdated. Returns false if its directory hangs, or has failed and the controller
-    /// has not recorded that yet.
-    ///
-    /// # Errors
-    /// The directory is too full to record it.
-    fn record_move(&self, from: &Flusher, log: &Log) -> Result<bool, StorageError> {
-        let dir = from.dir();
-        if from.is_hung() && dir.is_online() {
-            return Ok(false);
-        }
-        // Only the checkpoint shows that the source had the log, if that is lost after a failed move.
-        drop(dir.checkpoint());
-        match dir.set_moved(log, true) {
-            Ok(()) => Ok(true),
-            Err(error) if error.is_full_disk() && dir.is_online() => Err(error),
-            Err(_) => Ok(has_failed(self.quorum.catalog().image(), self.node_id, dir)),
+    /// Requests an entry that names both copies, once.
+    fn announce(&self, running: &Move) {
+        let (mut stage, [id, next]) = (running.stage.lock(), running.ids);
+        if *stage == Stage::Copying && self.is_hosted(running) {
+            *stage = Stage::Announced;
+            self.copy_ids.request(running.partition_id(), Copies { id, next: Some(next) });
         }
     }
 
-    /// Lets the copy take over, unless the move was given up meanwhile. Returns whether it has.
-    fn switch(&self, running: &Arc<Move>, future: Arc<FutureLog>) -> bool {
+    /// Whether that entry is recorded, and the source does not hang, which would delay every other move.
+    fn may_take_over(&self, running: &Move) -> bool {
+        let from = running.partition.flusher();
+        *running.stage.lock() == Stage::Announced
+            && !self.copy_ids.is_awaited(running.partition_id())
+            && !(from.is_hung() && from.dir().is_online())
+    }
+
+    /// Requests an entry that names only the copy which stays in use, unless the move has ended before.
+    fn record_outcome(&self, running: &Move, copy_id: i64) {
+        let mut stage = running.stage.lock();
+        // Not for a replica that was removed: it may have returned with another copy.
+        if std::mem::replace(&mut *stage, Stage::Ended) == Stage::Announced && self.is_hosted(running) {
+            self.copy_ids.request(running.partition_id(), Copies::of(copy_id));
+        }
+    }
+
+    /// Lets the copy take over, unless the move was given up meanwhile.
+    fn switch(&self, running: &Arc<Move>, future: Arc<FutureLog>) {
         let _switching = self.moves.switching.lock();
         if !self.is_hosted(running) || running.future.lock().is_none() {
-            self.end_move(running);
-            return false;
+            return self.end_move(running);
         }
         if let Err(error) = self.take_over(running, &future) {
-            self.fail(running, future, &error);
-            return false;
+            return self.fail(running, future, &error);
         }
         running.future.lock().take();
         self.end_move(running);
-        true
     }
 
     fn take_over(&self, running: &Move, future: &FutureLog) -> Result<(), StorageError> {
         let (partition, to) = (&running.partition, &self.dirs[running.dir]);
         let (from, old) = (partition.flusher(), partition.log().clone());
         let from_dir = self.dir_of(partition);
-        // If the target fails after the copy has its final name, the copy stays there while the source continues.
-        to.dir().set_moved(&old, true)?;
-        if let Err(error) = future.take_over(|log| partition.move_to(log.clone(), to.clone())) {
-            let copy = to.dir().path().join(format!("{}-{}", old.topic(), old.partition()));
-            if copy.try_exists().is_ok_and(|exists| !exists) {
-                drop(to.dir().set_moved(&old, false));
-            }
-            return Err(error);
-        }
+        future.take_over(|log| {
+            // Before the move can be seen, so that a shutdown waits for the entry.
+            self.record_outcome(running, running.ids[1]);
+            partition.move_to(log.clone(), to.clone());
+        })?;
         partition.resume_syncs();
         {
             let mut queues = self.queues.lock();
@@ -387,8 +420,8 @@ impl Hosting {
             to = %to.dir().path().display(), "moved to another log directory"
         );
         // The old directory's checkpoint may say more of the log than the new one holds of the next that is moved there.
-        if let Err(error) = to.dir().checkpoint().and(to.dir().set_moved(&old, false)) {
-            tracing::warn!(dir = %to.dir().path().display(), %error, "cannot write the checkpoint or the list of moved logs");
+        if let Err(error) = to.dir().checkpoint() {
+            tracing::warn!(dir = %to.dir().path().display(), %error, "cannot write the checkpoint");
         }
         Ok(())
     }
@@ -417,7 +450,7 @@ impl Hosting {
             tracing::warn!(%topic, partition, %error, "cannot delete an obsolete copy of a partition; it remains until the next startup");
         }
         drop(old);
-        *future = self.dirs[running.dir].dir().begin_move(&running.partition.log()).ok().map(Arc::new);
+        *future = self.begin_copy(running.dir, &running.partition, running.ids[1]).ok();
         future.is_some()
     }
 
@@ -448,8 +481,8 @@ impl Hosting {
                 let (topic, partition) = (left.log.topic(), left.log.partition());
                 let dir = dir.path().display();
                 tracing::warn!(topic, partition, %dir, %error, "cannot delete the old files of a moved partition; they remain until the next startup");
-            } else if let Err(error) = dir.checkpoint().and(dir.set_moved(&left.log, false)) {
-                tracing::warn!(dir = %dir.path().display(), %error, "cannot write the checkpoint or the list of moved logs");
+            } else if let Err(error) = dir.checkpoint() {
+                tracing::warn!(dir = %dir.path().display(), %error, "cannot write the checkpoint");
             }
         }
     }

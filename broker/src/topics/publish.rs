@@ -10,7 +10,7 @@ use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
 use jackdaw_broker_core::metadata::mirrors::{MirrorState, Mirrors};
 use jackdaw_broker_core::metadata::tiered::Tiered;
-use jackdaw_storage::{Log, LogConfig};
+use jackdaw_storage::LogConfig;
 use uuid::Uuid;
 
 use super::dynamic::layers;
@@ -18,7 +18,6 @@ use super::found_logs::{FoundLogs, is_held_without};
 use super::hosting::Hosting;
 use super::registry::Topic;
 use super::update::Update;
-use crate::partition::Partition;
 
 /// Publishes until `hosting` is dropped, or nothing can change any more.
 pub(super) fn run(hosting: &Weak<Hosting>, news: &News) {
@@ -39,7 +38,7 @@ impl Hosting {
         let mut update = Update::begin(self);
         let (image, touched) =
             self.quorum.look(|machine| (Arc::new(machine.catalog().image().clone()), self.quorum.news().take()));
-        let before = update.registry.image.clone();
+        let before = std::mem::replace(&mut update.registry.image, image.clone());
         let new_defaults = self.follow_configs(&before, &image);
         self.view.learn(&image);
         if at_startup {
@@ -47,6 +46,8 @@ impl Hosting {
             found.set_strays_aside(&image, self.node_id, &self.dirs);
             found.absent = self.absent_dirs(&image);
             found.lacks_disk = self.dirs.iter().any(|flusher| !flusher.dir().missing_disks().is_empty());
+            self.copy_ids.begin_checks(&image);
+            found.accepting_dirs = self.accepting_dirs();
             found.has_other_disks = self.has_no_registered_dir(&image);
             if found.absent.is_empty() {
                 self.take_strays_back(&image, found);
@@ -101,7 +102,6 @@ impl Hosting {
         if !is_same || new_defaults {
             update.registry.invalidations.add_all();
         }
-        update.registry.image = image;
         update.publish();
     }
 
@@ -169,6 +169,7 @@ impl Opener<'_, '_> {
                 creating: BTreeSet::new(),
                 failed: BTreeMap::new(),
                 withheld: BTreeMap::new(),
+                unrecorded: BTreeMap::new(),
                 traffic: Arc::default(),
             },
         };
@@ -225,14 +226,15 @@ impl Opener<'_, '_> {
             if !hosting.must_withhold(&topic.image, index, self.may_join_as_before) {
                 match topic.withheld.remove(&index).flatten() {
                     withheld if !is_ours(partition) => self.update.delete_withheld(topic, withheld),
-                    Some((dir, log)) => self.open(topic, index, dir, log),
-                    None => self.update.create_log(topic, index),
+                    withheld => self.update.open_when_recorded(topic, index, withheld),
                 }
             }
         } else if !is_ours(partition) {
             topic.creating.remove(&index);
             topic.failed.remove(&index);
-        } else if !topic.creating.contains(&index) && !topic.failed.contains_key(&index) {
+            let unrecorded = topic.unrecorded.remove(&index).flatten();
+            self.update.delete_withheld(topic, unrecorded);
+        } else if !topic.is_creating(index) && !topic.failed.contains_key(&index) {
             // An offline partition stays so, because an empty log would hide the loss. The exception is a replaced disk
             // that other replicas can fill: they have everything, and do not depend on this broker.
             let is_held_by_others = self.may_recreate && is_held_without(hosting.node_id, partition);
@@ -254,7 +256,6 @@ impl Opener<'_, '_> {
                 let topic = topic.name();
                 tracing::error!(%topic, partition = index, "the partition is offline: it is not in any available log directory");
                 self.found.offline += 1;
-                hosting.has_lost_offline_log.fetch_or(hosting.has_lost_log(topic, index as i32), Ordering::Relaxed);
                 return;
             }
             None if self.found.in_strays.contains(&(topic.id(), index as i32)) => {
@@ -264,14 +265,18 @@ impl Opener<'_, '_> {
             None => {}
         }
         let partition = &topic.image.partitions[index];
-        let is_suspect = self.at_startup && found.as_ref().is_none_or(|(_, log)| hosting.is_suspect(topic.id(), log));
+        let is_current = found.as_ref().is_some_and(|(dir, log)| {
+            hosting.check_copy(&self.update.registry.image, (topic.id(), index as i32), (*dir, log), self.found)
+        });
+        let is_suspect =
+            self.at_startup && found.as_ref().is_none_or(|(_, log)| !is_current || hosting.is_suspect(log));
+        if let Some((_, log)) = found.as_ref().filter(|_| is_suspect) {
+            // Now, because this may write a file, and a later publication must not wait for a disk.
+            log.learn_topic_id(topic.id());
+            // Without its partition, compaction would not know what the other replicas still need.
+            log.update_config(LogConfig { compact: false, ..LogConfig::clone(&topic.config.shared_log()) });
+        }
         if is_suspect && hosting.must_withhold(&topic.image, index, self.may_join_as_before) {
-            if let Some((_, log)) = &found {
-                // Now, because this may write a file, and a later publication must not wait for a disk.
-                log.learn_topic_id(topic.id());
-                // Without its partition, compaction would not know what the other replicas still need.
-                log.update_config(LogConfig { compact: false, ..LogConfig::clone(&topic.config.shared_log()) });
-            }
             topic.withheld.insert(index, found);
             return;
         }
@@ -281,26 +286,7 @@ impl Opener<'_, '_> {
             let end = found.as_ref().map_or(0, |(_, log)| log.log_end_offset());
             self.found.unreplicated.push((format!("{}-{index}", topic.name()), end));
         }
-        match found {
-            Some((dir, log)) => self.open(topic, index, dir, log),
-            None => self.update.create_log(topic, index),
-        }
-    }
-
-    /// Opens the partition with a log that was found in the `dir`-th directory.
-    fn open(&self, topic: &mut Topic, index: usize, dir: usize, log: Arc<Log>) {
-        let hosting = self.update.hosting;
-        log.update_config(topic.config.shared_log());
-        let is_new = log.learn_topic_id(topic.id());
-        let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
-        let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
-        let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
-        open.tiered_replica().set_head(&hosting.view, self.tiered.head(topic.id(), index as i32));
-        hosting.update_role(&open, &topic.image.partitions[index]);
-        if is_new {
-            open.sync_soon();
-        }
-        Arc::make_mut(&mut topic.hosted)[index] = Some(open);
+        self.update.open_when_recorded(topic, index, found);
     }
 }
 

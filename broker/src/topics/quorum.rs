@@ -14,6 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jackdaw_broker_core::latency::{Histogram, Latencies};
 use jackdaw_broker_core::metadata::catalog::Catalog;
+use jackdaw_broker_core::metadata::copy_ids;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine, News};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::record_versions::READS;
@@ -273,6 +274,16 @@ impl MetadataQuorum {
     /// Commits write times. They depend on no other metadata, so the caller needs no command lock.
     pub(crate) fn propose_write_times(&self, times: &WriteTimes) -> Result<(), ChangeError> {
         self.propose_command(machine::write_times_command(times)).map(drop)
+    }
+
+    /// Like [`MetadataQuorum::propose`], for a change of copy ids.
+    pub(super) fn propose_copy_ids(
+        &self,
+        base: u64,
+        carrier: &Record,
+        change: &copy_ids::Change,
+    ) -> Result<u64, ChangeError> {
+        self.propose_command(machine::copy_ids_command(base, carrier, change))
     }
 
     fn propose_command(&self, command: jackdaw_quorum::Command) -> Result<u64, ChangeError> {

@@ -36,6 +36,8 @@ pub struct Topic {
     pub(super) failed: BTreeMap<usize, Arc<str>>,
     /// The suspect replicas that stay offline until the cluster no longer counts on them, with their logs and directories.
     pub(super) withheld: BTreeMap<usize, Withheld>,
+    /// The replicas that wait until the metadata has the ids of their logs, whether these were found or will be created.
+    pub(super) unrecorded: BTreeMap<usize, Withheld>,
     /// Shared with its partitions.
     pub(super) traffic: Arc<Traffic>,
 }
@@ -84,9 +86,9 @@ impl Topic {
         }
     }
 
-    /// Whether the first attempt to create the partition's log is still in flight.
+    /// Whether the first attempt to create or open the partition's log is still in flight.
     pub(crate) fn is_creating(&self, index: usize) -> bool {
-        self.creating.contains(&index) && !self.failed.contains_key(&index)
+        (self.creating.contains(&index) || self.unrecorded.contains_key(&index)) && !self.failed.contains_key(&index)
     }
 
     /// The partitions that are hosted and online, in order.

@@ -4,10 +4,9 @@
 //! nor follow. The broker reports it when it registers, and the controller removes it from the ISR and the ELR. A controller of an
 //! earlier release ignores the report; heartbeats then name the replica as offline, and it moves the leadership away.
 //!
-//! An *outdated* log has a newer one on a disk that is absent. If it is the only eligible replica, it is withheld but not reported,
-//! so the partition waits for that disk.
+//! A log that is not the [current copy](super::copy_ids) is suspect too. It is *outdated* if a disk that is absent may have that copy.
+//! If it is the only eligible replica, it is then withheld but not reported, so the partition waits for that disk.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
@@ -24,11 +23,6 @@ impl Topics {
     /// Whether any suspect replica waits for its removal from the ISR and the ELR.
     pub(crate) fn has_withheld_replicas(&self) -> bool {
         self.hosting.registry.load().withholding().len() > 0
-    }
-
-    /// Makes the logs of these partitions suspect. Must precede their hosting.
-    pub(crate) fn mark_outdated(&self, partitions: HashSet<(Uuid, i32)>) {
-        self.hosting.outdated.get_or_init(|| partitions);
     }
 
     /// The partitions that may have lost records.
@@ -73,20 +67,23 @@ impl Hosting {
         is_counted_on(partition, node) || (is_replicated && may_join_as_before) || self.awaits_disk(topic, index)
     }
 
-    fn is_outdated(&self, id: (Uuid, i32)) -> bool {
-        self.outdated.get().is_some_and(|outdated| outdated.contains(&id))
-    }
-
     /// Whether this broker has the only eligible replica, and only an outdated log of it.
     fn awaits_disk(&self, topic: &TopicImage, index: usize) -> bool {
         let partition = &topic.partitions[index];
-        self.is_outdated((topic.id, index as i32)) && partition.isr.iter().chain(partition.elr()).eq([&self.node_id])
+        partition.isr.iter().chain(partition.elr()).eq([&self.node_id])
+            && self.copy_ids.is_outdated((topic.id, index as i32))
     }
 
-    /// Whether a log directory has found the log of this name suspect, or it is outdated.
-    pub(super) fn is_suspect(&self, topic_id: Uuid, log: &Log) -> bool {
+    /// Whether that is so for any partition.
+    pub(super) fn awaits_any_disk(&self) -> bool {
+        let registry = self.registry.load();
+        let mut topics = registry.withholding().filter_map(|id| registry.topic_by_id(id));
+        topics.any(|topic| topic.withheld.keys().any(|index| self.awaits_disk(&topic.image, *index)))
+    }
+
+    /// Whether a log directory has found the log of this name suspect.
+    pub(super) fn is_suspect(&self, log: &Log) -> bool {
         self.dirs.iter().any(|flusher| flusher.dir().is_suspect(log.topic(), log.partition()))
-            || self.is_outdated((topic_id, log.partition()))
     }
 
     /// Whether a log that was not found is known to have existed. Otherwise a crash or a restore may have come before its creation.
@@ -110,8 +107,8 @@ impl Hosting {
                 tracing::error!(
                     topic = %topic.name(), partitions = ?outdated, absent = %self.absent_dirs(&registry.image).join(", "),
                     "these partitions are offline, because an absent log directory may have newer logs; mount or repair it and \
-                     restart the broker. If it is lost, elect another replica with `jackdaw topic elect --unclean`. Without \
-                     one, delete the file missing-disk in each log directory and restart: all such older logs then lead"
+                     restart the broker. If it is lost, create the file accept-outdated-logs in the log directory of the older \
+                     logs and restart; then run `jackdaw topic elect --unclean` for partitions with other replicas"
                 );
             }
             if missing.is_empty() && incomplete.is_empty() {

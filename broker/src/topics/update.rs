@@ -1,7 +1,6 @@
 //! One change of the registry: the next registry, and the logs to create and delete once it is published.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use parking_lot::MutexGuard;
 use uuid::Uuid;
@@ -50,10 +49,11 @@ impl<'a> Update<'a> {
         let Some(topic) = self.registry.remove(id) else { return };
         self.note_change(id);
         topic.partitions().for_each(|partition| self.delete_log(partition.clone()));
-        topic.withheld.values().for_each(|withheld| self.delete_withheld(&topic, withheld.clone()));
+        let closed = topic.withheld.values().chain(topic.unrecorded.values());
+        closed.for_each(|withheld| self.delete_withheld(&topic, withheld.clone()));
     }
 
-    /// Deletes the log of a withheld replica whose topic was deleted, or that was reassigned.
+    /// Deletes the log of a replica that is not open, and whose topic was deleted, or that was reassigned.
     pub(super) fn delete_withheld(&mut self, topic: &Topic, withheld: Withheld) {
         if let Some((dir, log)) = withheld {
             let (config, flusher, index) = (topic.config.clone(), self.hosting.dirs[dir].clone(), log.partition());
@@ -62,11 +62,28 @@ impl<'a> Update<'a> {
         }
     }
 
-    /// Lets the log directories forget their suspect and lost logs, unless a replica is still withheld, or a lost one is offline.
+    /// Lets the log directories forget their suspect and lost logs, unless a replica is still withheld.
     pub(super) fn clear_suspects(&self) {
-        if self.registry.withholding().len() == 0 && !self.hosting.has_lost_offline_log.load(Ordering::Relaxed) {
+        if self.registry.withholding().len() == 0 {
             (0..self.hosting.dirs.len()).for_each(|dir| self.queues.send(dir, Job::ClearSuspects));
         }
+    }
+
+    /// Opens the partition with a log that was found, or else creates one.
+    pub(super) fn open_or_create(&mut self, topic: &mut Topic, index: usize, log: Withheld) {
+        let Some((dir, log)) = log else { return self.create_log(topic, index) };
+        let hosting = self.hosting;
+        log.update_config(topic.config.shared_log());
+        let is_new = log.learn_topic_id(topic.id());
+        let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
+        let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
+        let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
+        open.tiered_replica().set_head(&hosting.view, self.registry.image.tiered.head(topic.id(), index as i32));
+        hosting.update_role(&open, &topic.image.partitions[index]);
+        if is_new {
+            open.sync_soon();
+        }
+        Arc::make_mut(&mut topic.hosted)[index] = Some(open);
     }
 
     /// Queues the creation of a partition's log. While its name is busy, [`Update::finish`] does that later.

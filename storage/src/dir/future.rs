@@ -94,6 +94,12 @@ impl FutureLog {
         &self.source
     }
 
+    /// [`Log::write_copy_id`] for the copy. The id is durable before the copy has its final name. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn write_copy_id(&self, id: i64) -> Result<(), StorageError> {
+        self.log.write_copy_id(id)
+    }
+
     /// The offset that is copied next.
     pub fn end_offset(&self) -> i64 {
         self.log.log_end_offset()

@@ -5,7 +5,7 @@ use crate::checkpoint::{
     RECOVERY_POINT, REMOVAL_OFFSETS,
 };
 use crate::closed::CLOSED_INDEX;
-use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, LOST_LOGS, MOVED_LOGS, UNFINISHED_IMPORT};
+use crate::dir::{DAMAGE_REPORT, KNOWN_TIMES, LOST_LOGS, UNFINISHED_IMPORT};
 use crate::journal::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
 use crate::local_start::LOCAL_START;
 use crate::log_start::LOG_START_FILE;
@@ -13,7 +13,7 @@ use crate::names::{ABORT_FLAG, base_of};
 use crate::recovery::QUARANTINED;
 use crate::segment::recovery_snapshot::RECOVERY_SNAPSHOT;
 use crate::segment_list::{HAS_SEGMENT_LISTS, is_segment_list_file};
-use crate::suspects::{MISSING_DISK, POSSIBLE_LOSS, SUSPECT_LOGS, SUSPENDED_REPLICAS};
+use crate::suspects::{ACCEPT_OUTDATED_LOGS, COPY_ID, MISSING_DISK, POSSIBLE_LOSS, SUSPECT_LOGS, SUSPENDED_REPLICAS};
 use crate::write_time::LAST_WRITE_TIME;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -182,7 +182,8 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         PREVIOUS_EPOCH | LAST_WRITE_TIME => Some("lets the controller detect an old copy of this directory"),
         POSSIBLE_LOSS => Some("lists the partitions that may have lost records"),
         LOST_LOGS => Some("lists the logs that startup did not find"),
-        MOVED_LOGS => Some("lists the logs that are being moved, and may not be the current ones"),
+        COPY_ID => Some("lets startup detect an outdated copy of this log"),
+        ACCEPT_OUTDATED_LOGS => Some("lets the next startup use outdated copies of logs"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),
     }
 }

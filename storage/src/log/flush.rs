@@ -17,6 +17,7 @@ use crate::names::file_name;
 use crate::producers::{decode_snapshot, encode_snapshot};
 use crate::segment::Segment;
 use crate::segment::snapshots::load_producers;
+use crate::suspects::COPY_ID;
 
 /// From so many sealed segments on, each of four or five files, syncing the file system is cheaper.
 const SYNC_TOGETHER_MIN: usize = 4;
@@ -193,6 +194,10 @@ impl<'a> FlushJob<'a> {
         let epochs = self.write_epochs()?;
         if self.fresh {
             disk.sync_path(&self.log.path.join(PARTITION_METADATA))?;
+            let copy_id = self.log.path.join(COPY_ID);
+            if disk.exists(&copy_id)? {
+                disk.sync_path(&copy_id)?;
+            }
             disk.sync_dir(disk.root())?;
         }
         if self.sync_names {

@@ -319,6 +319,7 @@ impl Catalog {
         self.image.rewinds.remove(&id);
         self.image.losses.remove(&id);
         self.image.uncertain_elections.remove(&id);
+        super::copy_ids::remove_topic(&mut self.image, id);
         self.image.mirrors.remove_topic(id, &topic.name);
         self.image.tiered.remove_topic(id);
         Ok(())

@@ -26,6 +26,8 @@ pub fn encode(image: &Image) -> Vec<u8> {
     let mirrors = image.mirrors.by_name.keys().map(|name| (name.clone(), Mirror::default())).collect();
     image.mirrors.by_name = Arc::new(mirrors);
     image.access.tokens = Arc::default();
+    // A restore creates new logs.
+    image.copy_ids = Arc::default();
     snapshot::encode(&image)
 }
 

@@ -10,6 +10,7 @@ use imbl::{OrdMap, OrdSet};
 use uuid::Uuid;
 
 use super::access::Access;
+use super::copy_ids::AllCopies;
 use super::footprint::{self, Footprint};
 use super::losses::AllLosses;
 use super::mirrors::Mirrors;
@@ -66,6 +67,8 @@ pub struct Image {
     pub(super) crashed_brokers: Arc<BTreeSet<i32>>,
     /// When log directories were last written. It changes without the version.
     pub(super) write_times: Arc<WriteTimes>,
+    /// The current copies of the logs that were moved or replaced.
+    pub(super) copy_ids: Arc<AllCopies>,
     /// What partitions have in the object store.
     pub tiered: Tiered,
     /// The first producer id that no broker has.

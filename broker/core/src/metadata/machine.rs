@@ -14,6 +14,7 @@ use serde_json::value::RawValue;
 use uuid::Uuid;
 
 use super::catalog::Catalog;
+use super::copy_ids;
 use super::record::Record;
 use super::snapshot;
 use super::write_times::{self, WriteTimes};
@@ -32,6 +33,7 @@ struct Envelope<'a> {
     records: Vec<&'a RawValue>,
     #[serde(default)]
     write_times: WriteTimes,
+    copy_ids: Option<copy_ids::Change>,
 }
 
 /// What became of a command.
@@ -66,6 +68,14 @@ pub fn command(base: u64, records: &[Record]) -> Command {
 pub fn write_times_command(times: &WriteTimes) -> Command {
     let times = serde_json::to_string(times).expect("write times are maps of strings and numbers");
     Command(format!("{{\"v\":{VERSION},\"base\":{},\"records\":[],\"write_times\":{times}}}", u64::MAX))
+}
+
+/// The command that applies `change` after its [`copy_ids::carrier`], on version `base`. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn copy_ids_command(base: u64, carrier: &Record, change: &copy_ids::Change) -> Command {
+    let (record, change) = (carrier.encode(), serde_json::to_string(change).expect("copy ids are numbers"));
+    let record = String::from_utf8_lossy(&record);
+    Command(format!("{{\"v\":{VERSION},\"base\":{base},\"records\":[{record}],\"copy_ids\":{change}}}"))
 }
 
 /// The records of a change by the commands that they go in. Partitions that change are many when a broker comes or goes, and
@@ -110,8 +120,10 @@ impl MetadataMachine {
         if let Some(stuck) = &self.stuck {
             return CommandResult::Refused(stuck.clone());
         }
-        let records = match decode(command) {
-            Ok(Decoded::Records { base, records }) if base == self.catalog.image().version => records,
+        let (records, copy_ids) = match decode(command) {
+            Ok(Decoded::Records { base, records, copy_ids }) if base == self.catalog.image().version => {
+                (records, copy_ids)
+            }
             Ok(Decoded::WriteTimes(times)) => {
                 write_times::record(Arc::make_mut(&mut self.catalog).image_mut(), times);
                 return CommandResult::Applied(self.catalog.image().version);
@@ -140,6 +152,9 @@ impl MetadataMachine {
                 return CommandResult::Refused(error.to_string());
             }
         }
+        if let Some(change) = copy_ids {
+            copy_ids::apply(catalog.image_mut(), change);
+        }
         let version = catalog.image().version;
         self.news.tell(version, touched);
         CommandResult::Applied(version)
@@ -147,7 +162,7 @@ impl MetadataMachine {
 }
 
 enum Decoded {
-    Records { base: u64, records: Vec<Record> },
+    Records { base: u64, records: Vec<Record>, copy_ids: Option<copy_ids::Change> },
     WriteTimes(WriteTimes),
 }
 
@@ -161,7 +176,8 @@ fn decode(command: &Command) -> Result<Decoded, String> {
     }
     let records = envelope.records.iter().map(|raw| Record::decode(raw.get().as_bytes()));
     let records: Result<Vec<Record>, _> = records.collect();
-    Ok(Decoded::Records { base: envelope.base, records: records.map_err(|error| error.to_string())? })
+    let records = records.map_err(|error| error.to_string())?;
+    Ok(Decoded::Records { base: envelope.base, records, copy_ids: envelope.copy_ids })
 }
 
 impl Machine for MetadataMachine {

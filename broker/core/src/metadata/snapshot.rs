@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use uuid::Uuid;
 
 use super::access::Access;
+use super::copy_ids::AllCopies;
 use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, RarePartition, TopicImage};
 use super::losses::AllLosses;
 use super::mirrors::Mirrors;
@@ -53,6 +54,8 @@ struct Stored<Topics> {
     crashed_brokers: BTreeSet<i32>,
     #[serde(default, skip_serializing_if = "WriteTimes::is_empty")]
     write_times: WriteTimes,
+    #[serde(default, skip_serializing_if = "AllCopies::is_empty")]
+    copy_ids: AllCopies,
     #[serde(default, skip_serializing_if = "Tiered::is_empty")]
     tiered: Tiered,
 }
@@ -134,6 +137,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         uncertain_elections,
         crashed_brokers,
         write_times,
+        copy_ids,
         tiered,
     } = image;
     let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
@@ -156,6 +160,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         uncertain_elections: uncertain_elections.clone(),
         crashed_brokers: BTreeSet::clone(crashed_brokers),
         write_times: WriteTimes::clone(write_times),
+        copy_ids: AllCopies::clone(copy_ids),
         tiered: tiered.clone(),
     };
     serde_json::to_vec(&stored).expect("an image is maps of strings and numbers")
@@ -196,6 +201,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         uncertain_elections: stored.uncertain_elections,
         crashed_brokers: Arc::new(stored.crashed_brokers),
         write_times: Arc::new(stored.write_times),
+        copy_ids: Arc::new(stored.copy_ids),
         tiered: stored.tiered,
         ..Image::default()
     };

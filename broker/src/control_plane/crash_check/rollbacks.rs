@@ -8,14 +8,13 @@ use jackdaw_broker_core::controller::log_election::PartitionId;
 use crate::broker::Broker;
 use crate::control_plane::write_times::missed_write_time;
 use crate::spawn;
-use crate::topics::dir_failures::is_failure;
 
 /// Those replicas. Ends their suspensions, because no other replica may confirm them.
 pub(super) fn find(broker: &Broker) -> BTreeSet<PartitionId> {
     let (image, mut replicas) = (broker.topics.image(), BTreeSet::new());
     let mut unreplicated = Vec::new();
     for dir in broker.flushers().iter().map(|it| it.dir()) {
-        let Some(recorded_ms) = missed_write_time(broker, dir).filter(|time| !is_failure(dir, *time)) else { continue };
+        let Some(recorded_ms) = missed_write_time(broker, dir) else { continue };
         tracing::error!(
             dir = %dir.path().display(), last_write_ms = dir.write_time(), recorded_ms,
             "this log directory was rolled back, as by a snapshot: the controller has recorded a later write than its file \

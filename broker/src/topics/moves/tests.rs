@@ -1,6 +1,5 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 
 use arc_swap::ArcSwap;
@@ -12,7 +11,6 @@ use jackdaw_storage::{LogDir, LogDirOptions, Operation, Origin};
 
 use super::*;
 use crate::broker::Broker;
-use crate::testing::TestBroker;
 use crate::topics::{MetadataQuorum, Topics};
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
@@ -171,27 +169,6 @@ fn metadata_take_effect_while_a_slow_disk_takes_in_what_was_copied_of_a_moved_pa
     stop(&topics);
 }
 
-#[test]
-fn a_move_that_its_full_source_cannot_record_fails() {
-    let temp = tempfile::tempdir().unwrap();
-    let (mut full, is_full) = (LogDirOptions::new(1), Arc::new(AtomicBool::new(false)));
-    let has_no_space = is_full.clone();
-    full.faults = Some(Arc::new(move |_: Operation, path: &Path| -> std::io::Result<()> {
-        let is_list = path.file_stem().is_some_and(|name| name == "moved-logs");
-        if is_list && has_no_space.load(Ordering::SeqCst) {
-            Err(std::io::ErrorKind::StorageFull.into())
-        } else {
-            Ok(())
-        }
-    }));
-    let (topics, [from, to]) = host_one_record(temp.path(), [full, LogDirOptions::new(1)]);
-    is_full.store(true, Ordering::SeqCst);
-    topics.move_partition("t", 0, &path(&to)).unwrap();
-    await_end_of_moves(&topics);
-    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &from));
-    stop(&topics);
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_that_is_too_long_to_move_is_reported_before_an_unknown_directory() {
     let root = tempfile::tempdir().unwrap();
@@ -202,37 +179,57 @@ async fn a_name_that_is_too_long_to_move_is_reported_before_an_unknown_directory
     running.stop().await;
 }
 
+/// Waits for the only request, which the test answers in place of a controller.
+fn next_request(topics: &Topics) -> ((Uuid, i32), Copies) {
+    let clock = Clock::new();
+    let deadline = clock.monotonic() + Duration::from_secs(30);
+    while !topics.awaits_copy_ids() {
+        assert!(clock.monotonic() < deadline, "[DATA_LOSS] no request");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    topics.copy_id_requests()[0]
+}
+
 #[test]
-#[allow(clippy::disallowed_methods, reason = "a test reads the stored lists")]
-fn a_copy_stays_listed_as_moved_only_if_its_disk_failed_before_it_took_over() {
+fn both_copies_are_recorded_before_one_takes_over_and_afterwards_the_one_in_use() {
     for fails in [true, false] {
         let temp = tempfile::tempdir().unwrap();
         let (mut target, copy) = (LogDirOptions::new(1), temp.path().join("b/t-0"));
+        let named = copy.clone();
         target.faults = Some(Arc::new(move |_: Operation, _: &Path| -> std::io::Result<()> {
-            if fails && copy.exists() { Err(std::io::ErrorKind::Other.into()) } else { Ok(()) }
+            if fails && named.exists() { Err(std::io::ErrorKind::Other.into()) } else { Ok(()) }
         }));
         let (topics, [from, to]) = host_one_record(temp.path(), [LogDirOptions::new(1), target]);
+        topics.enable_copy_ids();
         topics.move_partition("t", 0, &path(&to)).unwrap();
+        let (id, both) = next_request(&topics);
+        let running = topics.hosting.moves.state.lock().moves[0].clone();
+        topics.hosting.step(&running);
+        assert!(both.next.is_some() && !copy.exists(), "[DATA_LOSS] {both:?}");
+        topics.end_copy_id_requests(vec![(id, both)], true);
         await_end_of_moves(&topics);
-        assert_eq!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &from), fails);
+        let partition = topics.partition("t", 0).unwrap();
+        assert_eq!(Arc::ptr_eq(&partition.flusher(), &from), fails);
+        let in_use = partition.log().read_copy_id().unwrap();
+        assert_eq!(Some(in_use), if fails { Some(both.id) } else { both.next });
+        assert_eq!(next_request(&topics), (id, Copies::of(in_use)));
         stop(&topics);
-        let lists = ["a", "b"].map(|dir| std::fs::read_to_string(temp.path().join(dir).join("moved-logs")).unwrap());
-        assert_eq!(lists, ["0\n0\n", if fails { "0\n1\nt 0 0\n" } else { "0\n0\n" }], "[DATA_LOSS]");
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_source_that_hangs_delays_no_other_move() {
-    let (broker, hang) = TestBroker::with_two_dirs(&[]).await;
-    let topics = &broker.broker().topics;
-    broker.create("t", 1, &[]);
-    let from = topics.partition("t", 0).unwrap().flusher();
-    let to = topics.dirs().iter().find(|dir| !Arc::ptr_eq(dir, &from)).unwrap();
-    hang.begin(Operation::Write, "moved-logs");
-    topics.move_partition("t", 0, &path(to)).unwrap();
-    hang.reached().await;
-    let is_blocking_others = topics.hosting.moves.switching.is_locked();
-    hang.resume();
-    assert!(!is_blocking_others);
-    is_moved(&topics.partition("t", 0).unwrap(), to).await;
+#[test]
+fn a_move_completes_under_a_controller_that_ignores_its_requests_and_repeats_the_last_one() {
+    let temp = tempfile::tempdir().unwrap();
+    let (topics, [_, to]) = host_one_record(temp.path(), [LogDirOptions::new(1), LogDirOptions::new(1)]);
+    topics.enable_copy_ids();
+    topics.move_partition("t", 0, &path(&to)).unwrap();
+    topics.end_copy_id_requests(vec![next_request(&topics)], false);
+    await_end_of_moves(&topics);
+    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &to));
+    let last = vec![next_request(&topics)];
+    topics.end_copy_id_requests(last.clone(), false);
+    assert!(!topics.awaits_copy_ids() && topics.copy_id_requests() == last);
+    topics.end_copy_id_requests(last, true);
+    assert_eq!(topics.copy_id_requests(), []);
+    stop(&topics);
 }

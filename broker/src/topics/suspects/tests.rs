@@ -216,3 +216,27 @@ fn log_that_was_deleted_just_before_a_crash_is_not_reported_for_its_successor() 
     let delete = |root: &Path| std::fs::rename(root.join("t-0"), root.join("t-0.0123-delete")).unwrap();
     assert!(!Node::start(delete, changed(&[1], &[1], 1)).has("possible-loss.json"));
 }
+
+#[test]
+fn replacement_is_created_only_after_its_id_is_recorded() {
+    let node = Node::start(delete_directory, changed(&[1, 2], &[2], 1));
+    node.topics.enable_copy_ids();
+    node.register();
+    assert!(node.log_end().is_none() && !node.has("t-0"), "[DATA_LOSS]");
+    let requests = node.topics.copy_id_requests();
+    node.topics.end_copy_id_requests(requests.clone(), false);
+    node.topics.hosting.published.wait_for_all_logs(None);
+    assert_eq!(node.topics.partition("t", 0).unwrap().log().read_copy_id().unwrap(), requests[0].1.id);
+}
+
+#[test]
+fn replica_that_is_reassigned_while_its_id_is_recorded_gets_no_log() {
+    let node = Node::start(delete_directory, changed(&[1, 2], &[2], 1));
+    node.topics.enable_copy_ids();
+    node.register();
+    let requests = node.topics.copy_id_requests();
+    node.commit(&[changed(&[2], &[2], 9)]);
+    node.topics.end_copy_id_requests(requests, true);
+    node.topics.stop();
+    assert!(!node.has("t-0"));
+}

@@ -148,6 +148,43 @@ fn outdated_log_stays_outdated_after_another_one_was_mounted() {
 }
 
 #[test]
+fn replaced_log_does_not_lead_whatever_the_other_disk_remembers() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
+    stop(&mut cluster, 3);
+    restart_without(&mut cluster, &disk);
+    let file = cluster.data_dir(2).join("missing-disk");
+    let while_eligible = fs::read(&file).unwrap();
+    start(&mut cluster, 3);
+    elect_uncleanly(&cluster);
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    stop(&mut cluster, 3);
+    produce(&cluster);
+    crash(&mut cluster, 2);
+    fs::write(file, while_eligible).unwrap();
+    let stand_in = disk.with_extension("stand-in");
+    fs::rename(&disk, &stand_in).unwrap();
+    fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
+    start(&mut cluster, 2);
+    assert_offline(&cluster);
+    stop(&mut cluster, 2);
+    let dirs = format!("{},{},{}", cluster.data_dir(2).display(), disk.display(), stand_in.display());
+    cluster.configure(2, "log.dirs", dirs);
+    start(&mut cluster, 2);
+    assert_records(&cluster, &[2], 2);
+}
+
+#[test]
+fn log_that_an_operator_has_moved_off_a_removed_disk_is_current() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    stop(&mut cluster, 2);
+    let first = cluster.data_dir(2).to_owned();
+    fs::rename(disk.join("orders-0"), first.join("orders-0")).unwrap();
+    cluster.configure(2, "log.dirs", first.display());
+    start(&mut cluster, 2);
+    assert_no_loss(&cluster, &disk);
+}
+
+#[test]
 fn outdated_log_does_not_hide_the_loss_of_the_current_one() {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=2"]);
@@ -244,15 +281,16 @@ fn loss_of_a_moved_log_is_remembered_while_the_disk_with_its_outdated_copy_is_ab
 }
 
 #[test]
-fn broker_that_cannot_record_an_outdated_copy_refuses_to_start() {
+fn outdated_copy_does_not_lead_on_a_disk_that_cannot_record_the_absent_one() {
     let (mut cluster, disk) = move_off_a_failed_disk(&[2]);
     stop(&mut cluster, 2);
     let first = cluster.data_dir(2).to_owned();
     cluster.configure(2, "log.dirs", first.display());
     let obstacle = first.join("missing-disk.tmp");
     fs::create_dir(&obstacle).unwrap();
-    let log = cluster.refused(2);
-    assert!(log.contains("the file missing-disk cannot be written"), "{log}");
+    start(&mut cluster, 2);
+    assert_offline(&cluster);
+    stop(&mut cluster, 2);
     fs::remove_dir(obstacle).unwrap();
     start(&mut cluster, 2);
     assert_offline(&cluster);
@@ -280,9 +318,39 @@ fn only_replica_serves_its_outdated_copy_once_an_operator_gives_up_the_disk() {
     let (mut cluster, disk) = move_off_a_failed_disk(&[2]);
     restart_without(&mut cluster, &disk);
     stop(&mut cluster, 2);
-    [cluster.data_dir(2), &disk].iter().for_each(|dir| fs::remove_file(dir.join("missing-disk")).unwrap());
+    let acceptance = cluster.data_dir(2).join("accept-outdated-logs");
+    fs::write(&acceptance, "").unwrap();
     start(&mut cluster, 2);
     assert_records(&cluster, &[2], 1);
+    let reports =
+        [cluster.data_dir(2), &disk].map(|dir| fs::read_to_string(dir.join("possible-loss.json")).unwrap_or_default());
+    assert!(reports.concat().contains("orders-0") && !acceptance.exists(), "{reports:?}");
+    stop(&mut cluster, 2);
+    start(&mut cluster, 2);
+    assert_records(&cluster, &[2], 2);
+}
+
+#[test]
+fn outdated_log_that_an_operator_accepts_wins_an_unclean_election_against_a_shorter_one() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
+    stop(&mut cluster, 3);
+    produce(&cluster);
+    let (first, saved) = (cluster.data_dir(2).to_owned(), disk.with_extension("saved"));
+    stop(&mut cluster, 2);
+    assert!(Command::new("cp").arg("-a").arg(disk.join("orders-0")).arg(&saved).status().unwrap().success());
+    cluster.configure(2, "cordoned.log.dirs", "");
+    start(&mut cluster, 2);
+    move_orders(&cluster, &first);
+    move_orders(&cluster, &disk);
+    stop(&mut cluster, 2);
+    fs::remove_dir_all(&disk).unwrap();
+    fs::rename(saved, first.join("orders-0")).unwrap();
+    fs::write(first.join("accept-outdated-logs"), "").unwrap();
+    start(&mut cluster, 2);
+    start(&mut cluster, 3);
+    assert_offline(&cluster);
+    elect_uncleanly(&cluster);
+    assert_records(&cluster, &[2, 3], 2);
 }
 
 #[test]
@@ -292,19 +360,11 @@ fn copy_that_a_crash_has_left_of_a_moved_log_does_not_lead() {
     let disk = add_disk(&mut cluster, &[2, 3]);
     let (old, saved) = (cluster.data_dir(2).join("orders-0"), disk.with_extension("saved"));
     assert!(Command::new("cp").arg("-a").arg(&old).arg(&saved).status().unwrap().success());
-    let list = cluster.data_dir(2).join("moved-logs");
-    let naming_orders = || fs::read_to_string(&list).ok().filter(|it| it.contains("orders"));
-    // The list names it for a second, until the old copy is removed.
-    let listed = std::thread::scope(|scope| {
-        scope.spawn(|| move_orders(&cluster, &disk));
-        cluster.wait_for("the list", |_| naming_orders())
-    });
-    cluster.wait_for("the removal", |_| naming_orders().is_none().then_some(()));
+    move_orders(&cluster, &disk);
     produce(&cluster);
     stop(&mut cluster, 3);
     stop(&mut cluster, 2);
     fs::rename(saved, old).unwrap();
-    fs::write(list, listed).unwrap();
     fs::remove_dir_all(&disk).unwrap();
     start(&mut cluster, 2);
     assert_outdated_log_does_not_lead(cluster);

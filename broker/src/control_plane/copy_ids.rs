@@ -1,0 +1,139 @@
+//! Both sides of the request that records [which copy of a log is current](jackdaw_broker_core::metadata::copy_ids).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use jackdaw_broker_core::metadata::copy_ids::{CHANGED_AT_ONCE, Change, Copies};
+use jackdaw_protocol::extensions::{COPY_IDS_TAG, COPY_IDS_VERSION_TAG, read_partition_values, write_partition_values};
+use jackdaw_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerId, ResponseError};
+
+use super::call::call_controller;
+use crate::broker::Broker;
+use crate::spawn;
+use crate::topics::{ChangeError, CopyIdEntries};
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// After a request that has failed.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// After a request that a controller of an earlier release has ignored.
+const IGNORED_PAUSE: Duration = Duration::from_secs(10);
+/// Between two checks of this node's state.
+const POLL: Duration = Duration::from_millis(2);
+/// How long a startup or a shutdown waits for the requests.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// On the wire, for a replica that is not being moved.
+const NO_NEXT: i64 = -1;
+
+enum Outcome {
+    /// In the metadata of this version.
+    Recorded(u64),
+    Ignored,
+    Failed,
+}
+
+/// Sends this broker's requests, until its task is dropped. Must follow the registration.
+pub(crate) async fn run(broker: Arc<Broker>) {
+    let topics = &broker.topics;
+    wait_until(|| is_registered(&broker)).await;
+    topics.undo_late_copy_ids();
+    loop {
+        let entries = topics.copy_id_requests();
+        if entries.is_empty() {
+            topics.copy_id_requested().await;
+            continue;
+        }
+        let are_recorded = match send(&broker, &entries).await {
+            Outcome::Recorded(version) => {
+                wait_until(|| topics.image().version >= version).await;
+                true
+            }
+            Outcome::Ignored => false,
+            Outcome::Failed => {
+                tokio::time::sleep(RETRY_PAUSE).await;
+                continue;
+            }
+        };
+        let waiting = topics.clone();
+        // The panic hook has reported any panic.
+        let _ = spawn::blocking(move || waiting.end_copy_id_requests(entries, are_recorded)).await;
+        if !are_recorded && !topics.awaits_copy_ids() {
+            let _ = tokio::time::timeout(IGNORED_PAUSE, topics.copy_id_requested()).await;
+        }
+    }
+}
+
+/// At startup, waits for the replicas whose logs are replaced.
+pub(crate) async fn wait_for_replacements(broker: &Broker) {
+    let are_recorded = wait_until(|| is_registered(broker) && !broker.topics.awaits_copy_ids());
+    let _ = tokio::time::timeout(PATIENCE, are_recorded).await;
+    spawn::in_place(|| broker.topics.wait_for_queued_logs());
+}
+
+/// At shutdown, lets the moves that have just ended be recorded. Otherwise the next startup needs both of their disks.
+pub(crate) async fn finish(broker: &Broker) {
+    let _ = tokio::time::timeout(PATIENCE, wait_until(|| !broker.topics.awaits_copy_ids())).await;
+}
+
+fn is_registered(broker: &Broker) -> bool {
+    broker.topics.image().broker_of_epoch(broker.node_id(), broker.lifecycle.epoch()).is_some()
+}
+
+async fn wait_until(holds: impl Fn() -> bool) {
+    let mut pause = POLL;
+    while !holds() {
+        tokio::time::sleep(pause).await;
+        pause = RETRY_PAUSE.min(pause * 2);
+    }
+}
+
+async fn send(broker: &Arc<Broker>, entries: &CopyIdEntries) -> Outcome {
+    let values = entries.iter().map(|(id, copies)| (*id, [copies.id, copies.next.unwrap_or(NO_NEXT)]));
+    let request = AlterPartitionRequest::default()
+        .with_broker_id(BrokerId(broker.node_id()))
+        .with_broker_epoch(broker.lifecycle.epoch())
+        .with_unknown_tagged_field(COPY_IDS_TAG, write_partition_values(values))
+        .with_unknown_tagged_field(COPY_IDS_VERSION_TAG, encode_version(broker.topics.image().version));
+    match call_controller(broker, &request, TIMEOUT).await {
+        Ok(response) if response.error_code == 0 => {
+            decode_version(response.unknown_tagged_fields.get(&COPY_IDS_VERSION_TAG))
+                .map_or(Outcome::Ignored, Outcome::Recorded)
+        }
+        response => {
+            let response = response.map(|it| it.error_code);
+            tracing::debug!(?response, "cannot record the copy ids of logs; retrying");
+            Outcome::Failed
+        }
+    }
+}
+
+/// On the active controller, commits the `entries` of a request. Blocks.
+///
+/// # Errors
+/// They may not be committed.
+pub(crate) fn record(
+    broker: &Broker,
+    request: &AlterPartitionRequest,
+    entries: &Bytes,
+) -> Result<AlterPartitionResponse, ChangeError> {
+    let (response, entries) = (AlterPartitionResponse::default(), read_partition_values(entries));
+    let base = decode_version(request.unknown_tagged_fields.get(&COPY_IDS_VERSION_TAG));
+    let Some(base) = base.filter(|_| entries.len() <= CHANGED_AT_ONCE) else {
+        return Ok(response.with_error_code(ResponseError::InvalidRequest.code()));
+    };
+    let entry =
+        |(partition, [id, next]): (_, [i64; 2])| (partition, Copies { id, next: (next != NO_NEXT).then_some(next) });
+    let change = Change { broker: request.broker_id.0, entries: entries.into_iter().map(entry).collect() };
+    Ok(match broker.topics.store().change_copy_ids(&change, request.broker_epoch, base)? {
+        Some(version) => response.with_unknown_tagged_field(COPY_IDS_VERSION_TAG, encode_version(version)),
+        None => response.with_error_code(ResponseError::InvalidUpdateVersion.code()),
+    })
+}
+
+fn encode_version(version: u64) -> Bytes {
+    Bytes::copy_from_slice(&version.to_be_bytes())
+}
+
+fn decode_version(field: Option<&Bytes>) -> Option<u64> {
+    field?.first_chunk().copied().map(u64::from_be_bytes)
+}
