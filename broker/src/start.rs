@@ -462,12 +462,15 @@ impl Running {
             let checked = broker.clone();
             let report = self.liveness.spawn(async move { crash_check::run(&checked).await });
             report.await.map_err(std::io::Error::other)??;
+            if replaces_logs {
+                copy_ids::wait_until_recorded(&broker).await;
+            }
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
             tasks.push(spawn::task(crash_check::suspensions::run(broker.clone())));
             tasks
                 .extend(broker.flushers().iter().map(|it| spawn::task(write_times::store(broker.clone(), it.clone()))));
             if replaces_logs {
-                copy_ids::wait_for_replacements(&broker).await;
+                spawn::in_place(|| broker.topics.wait_for_queued_logs());
             }
         }
         monitor.enter(Phase::Serving);

@@ -77,8 +77,7 @@ pub struct LogDir {
     broker_epoch: AtomicI64,
     threads: usize,
     closed: AtomicBool,
-    /// Moves into this directory that the last broker did not finish.
-    interrupted: Vec<(String, i32)>,
+    interrupted: future::InterruptedMoves,
     has_quarantined: AtomicBool,
     /// The stray directories that may be taken back, by topic id and partition.
     strays: Mutex<BTreeMap<(Uuid, i32), Vec<PathBuf>>>,
@@ -139,8 +138,8 @@ impl LogDir {
         let interrupted = future::remove_unfinished(&shared)?;
         let stray_paths = load_all(&shared, &options, clean, closed, config_for, progress)?;
         shared.store_suspects()?;
-        let is_found = |topic: &str, partition| shared.logs.lock().contains_key(&(Arc::from(topic), partition));
-        let lost_logs = LostLogs::find(&shared.disk, shared.disk.checkpoint_due.load(Ordering::SeqCst), is_found)?;
+        let found = || shared.logs.lock().keys().cloned().collect();
+        let lost_logs = LostLogs::find(&shared.disk, shared.disk.checkpoint_due.load(Ordering::SeqCst), found)?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
@@ -235,6 +234,12 @@ impl LogDir {
     #[doc(hidden)]
     pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
         self.lost_logs.contains(topic, partition)
+    }
+
+    /// Whether startup has found a log of this name that the directory is not known to have had. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn has_gained_log(&self, topic: &str, partition: i32) -> bool {
+        self.lost_logs.has_gained(topic, partition)
     }
 
     /// Whether an operator has created the file `accept-outdated-logs`. Removes it, so it counts once. Internal to Jackdaw.

@@ -5,6 +5,7 @@
 //! of an offset checkpoint, with the log end offsets. If it is empty or corrupt, every log of the directory is suspect.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use parking_lot::Mutex;
 
@@ -29,6 +30,15 @@ pub(crate) const ACCEPT_OUTDATED_LOGS: &str = "accept-outdated-logs";
 
 /// The replicas of the directory that wait after a crash for another one to confirm them. The broker defines its content.
 pub(crate) const SUSPENDED_REPLICAS: &str = "suspended-replicas";
+
+/// Higher numbers are not copy ids, so that a later id always exists.
+const MAX_COPY_ID: i64 = i64::MAX / 2;
+
+/// The id of the log in `directory`. A file that a crash has left incomplete counts as none.
+pub(crate) fn read_copy_id(disk: &Disk, directory: &Path) -> Result<i64, StorageError> {
+    let stored = disk.read_file(&directory.join(COPY_ID))?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&stored).trim().parse().ok().filter(|id| (0..=MAX_COPY_ID).contains(id)).unwrap_or(0))
+}
 
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
 enum Stored {

@@ -398,8 +398,42 @@ fn the_stored_copy_id_is_read() {
     let two = open_two(temp.path(), None);
     let log = create(&two.from, &tiny());
     assert_eq!(log.read_copy_id().unwrap(), 0);
-    for (stored, id) in [("9223372036854775807\n", i64::MAX), ("7\r\n", 7), ("", 0), ("\0\0", 0)] {
+    for (stored, id) in [
+        ("1798578000000001\n", 1_798_578_000_000_001),
+        ("9223372036854775807\n", 0),
+        ("7\r\n", 7),
+        ("", 0),
+        ("\0\0", 0),
+    ] {
         std::fs::write(log.path().join("copy-id"), stored).unwrap();
         assert_eq!(log.read_copy_id().unwrap(), id, "{stored:?}");
+    }
+}
+
+#[test]
+fn the_id_of_an_unfinished_copy_is_known_after_a_restart() {
+    let temp = tempfile::tempdir().unwrap();
+    let two = open_two(temp.path(), None);
+    let log = create(&two.from, &tiny());
+    two.to.begin_move(&log).unwrap().write_copy_id(7).unwrap();
+    drop(two);
+    assert_eq!(open_two(temp.path(), None).to.interrupted_copy_id(log.topic(), log.partition()), Some(7));
+}
+
+#[test]
+fn a_log_that_was_moved_by_hand_is_known_as_gained_until_the_suspects_are_cleared() {
+    let temp = tempfile::tempdir().unwrap();
+    let two = open_two(temp.path(), None);
+    let log = create(&two.from, &tiny());
+    [&two.from, &two.to].iter().for_each(|dir| dir.close().unwrap());
+    drop(two);
+    std::fs::rename(log.path(), temp.path().join("to").join(log.path().file_name().unwrap())).unwrap();
+    for (is_gained, clears) in [(true, false), (true, true), (false, false)] {
+        let to = open_two(temp.path(), None).to;
+        assert_eq!(to.has_gained_log(log.topic(), log.partition()), is_gained);
+        assert!(!to.has_lost_log(log.topic(), log.partition()));
+        if clears {
+            to.clear_suspects().unwrap();
+        }
     }
 }

@@ -20,7 +20,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const IGNORED_PAUSE: Duration = Duration::from_secs(10);
 /// Between two checks of this node's state.
 const POLL: Duration = Duration::from_millis(2);
-/// How long a startup or a shutdown waits for the requests.
+/// How long a shutdown waits for the last requests.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// On the wire, for a replica that is not being moved.
 const NO_NEXT: i64 = -1;
@@ -63,11 +63,9 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// At startup, waits for the replicas whose logs are replaced.
-pub(crate) async fn wait_for_replacements(broker: &Broker) {
-    let are_recorded = wait_until(|| is_registered(broker) && !broker.topics.awaits_copy_ids());
-    let _ = tokio::time::timeout(PATIENCE, are_recorded).await;
-    spawn::in_place(|| broker.topics.wait_for_queued_logs());
+/// At startup, waits until the metadata names the copies that are in use. Must precede the first heartbeat, after which they may lead.
+pub(crate) async fn wait_until_recorded(broker: &Broker) {
+    wait_until(|| is_registered(broker) && !broker.topics.awaits_copy_ids()).await;
 }
 
 /// At shutdown, lets the moves that have just ended be recorded. Otherwise the next startup needs both of their disks.
@@ -122,7 +120,7 @@ pub(crate) fn record(
         return Ok(response.with_error_code(ResponseError::InvalidRequest.code()));
     };
     let entry =
-        |(partition, [id, next]): (_, [i64; 2])| (partition, Copies { id, next: (next != NO_NEXT).then_some(next) });
+        |(partition, [id, next]): (_, [i64; 2])| (partition, Copies::new(id, (next != NO_NEXT).then_some(next)));
     let change = Change { broker: request.broker_id.0, entries: entries.into_iter().map(entry).collect() };
     Ok(match broker.topics.store().change_copy_ids(&change, request.broker_epoch, base)? {
         Some(version) => response.with_unknown_tagged_field(COPY_IDS_VERSION_TAG, encode_version(version)),

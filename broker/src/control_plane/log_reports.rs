@@ -123,6 +123,10 @@ fn check_suspects(broker: &Arc<Broker>, image: &Image) {
         let Some(partition) = topic.partitions.get(*index as usize) else { return false };
         let is_awaited = |replica: &i32| may_have_more(partition, *replica);
         if partition.isr.is_empty() && partition.elr().is_empty() && !partition.replicas.iter().any(is_awaited) {
+            // The report needs the end offset of its log.
+            if broker.topics.topic_by_id(*id).is_some_and(|it| it.is_creating(*index as usize)) {
+                return true;
+            }
             let end = broker.topics.partition_by_id(*id, *index).map_or(0, |it| it.log().log_end_offset());
             losses.push((format!("{}-{index}", topic.name), end));
             return false;

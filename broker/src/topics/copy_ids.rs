@@ -1,24 +1,28 @@
-//! This broker's side of the [copy ids](copy_ids): the verdicts of startup, and the replicas and moves that wait until the controller
+//! This broker's side of the [copy ids](copy_ids): the `checks` of startup, and the replicas and moves that wait until the controller
 //! has recorded an id. `control_plane::copy_ids` sends the requests.
 //!
 //! A controller of an earlier release records nothing. Its brokers continue, and repeat their requests for a later one.
 
+mod checks;
+
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
-use jackdaw_broker_core::metadata::copy_ids::{self, CHANGED_AT_ONCE, Copies, Findings, Verdict};
+use jackdaw_broker_core::metadata::copy_ids::{self, CHANGED_AT_ONCE, Copies};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_storage::Log;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Topics;
-use super::found_logs::FoundLogs;
 use super::hosting::Hosting;
+use super::log_queues::Job;
 use super::registry::{Topic, Withheld};
 use super::update::Update;
+
+const IDS_PER_MS: i64 = 1_000;
 
 /// Entries for the metadata.
 pub(crate) type Entries = Vec<(PartitionId, Copies)>;
@@ -30,6 +34,8 @@ pub(super) struct CopyIds {
     /// Whether a task sends the requests. Otherwise nothing is requested, and nothing waits.
     is_enabled: AtomicBool,
     requested: Notify,
+    /// The highest id that this process has read or made.
+    highest: AtomicI64,
 }
 
 #[derive(Default)]
@@ -37,17 +43,12 @@ struct State {
     awaited: BTreeMap<PartitionId, Copies>,
     /// The requests that a controller has ignored.
     ignored: BTreeMap<PartitionId, Copies>,
-    /// The ids of the logs that startup has found in place of the current copies, until they may be opened.
-    found: BTreeMap<PartitionId, i64>,
-    /// Those whose current copy may be in an absent directory.
+    /// The logs that startup has found in place of the current copies, until they are opened.
+    superseded: HashSet<PartitionId>,
+    /// Those of them whose current copy may be in an absent directory.
     outdated: HashSet<PartitionId>,
     /// The metadata by which startup has checked the logs, until the registration.
     checked: Option<Arc<Image>>,
-}
-
-/// An id that no other copy has.
-pub(super) fn new_id() -> i64 {
-    rand::random::<i64>().rem_euclid(i64::MAX) + 1
 }
 
 impl CopyIds {
@@ -61,6 +62,11 @@ impl CopyIds {
             self.requested.notify_one();
         }
         is_enabled
+    }
+
+    /// Makes all new ids higher than this one.
+    pub(super) fn note_id(&self, id: i64) {
+        self.highest.fetch_max(id, Ordering::Relaxed);
     }
 
     pub(super) fn begin_checks(&self, image: &Arc<Image>) {
@@ -77,73 +83,34 @@ impl CopyIds {
 }
 
 impl Hosting {
-    /// The id that the replica's log has or gets.
-    pub(super) fn copy_id(&self, id: PartitionId) -> i64 {
+    /// The id that the replica's log has or gets, if the metadata names it or will.
+    pub(super) fn copy_id(&self, id: PartitionId) -> Option<i64> {
         let state = self.copy_ids.state.lock();
         let requested = state.awaited.get(&id).or(state.ignored.get(&id)).copied();
-        requested.or_else(|| copy_ids::of(&self.registry.load().image, self.node_id, id)).unwrap_or_default().id
+        requested.or_else(|| copy_ids::of(&self.registry.load().image, self.node_id, id)).map(|it| it.id)
     }
 
-    /// Gives a log its id. Without it, the next startup does not take the log for the current one.
-    pub(super) fn write_copy_id(log: &Log, copy_id: i64) {
-        if let Err(error) = log.write_copy_id(copy_id) {
-            tracing::warn!(path = %log.path().display(), %error, "cannot store the copy id; the next startup finds this log suspect");
-        }
+    /// An id above those of all copies of the replica. The clock covers the ones that neither the metadata nor a present disk has.
+    pub(super) fn new_copy_id(&self, image: &Image, id: PartitionId) -> i64 {
+        let recorded = copy_ids::of(image, self.node_id, id).map_or(0, Copies::latest);
+        self.copy_ids.note_id(recorded.max(self.clock.now_ms().saturating_mul(IDS_PER_MS)));
+        self.copy_ids.highest.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// At startup, whether the log that was found in the `dir`-th directory is the current copy.
-    pub(super) fn check_copy(
-        &self,
-        image: &Image,
-        id: PartitionId,
-        (dir, log): (usize, &Log),
-        found: &FoundLogs,
-    ) -> bool {
-        let Some(recorded) = copy_ids::of(image, self.node_id, id) else { return true };
-        let (others, lacks_dir) = (found.other_copies(id), !found.absent.is_empty());
-        let has_lost_log = self.has_lost_log(log.topic(), log.partition());
-        let (mut kept, verdict) = match log.read_copy_id() {
-            Ok(kept) => (kept, recorded.verdict(Findings { kept, others, lacks_dir, has_lost_log })),
-            Err(error) => {
-                tracing::error!(path = %log.path().display(), %error, "cannot read the copy id; fix the cause and restart the broker");
-                (new_id(), Verdict::Outdated)
-            }
-        };
-        if verdict == Verdict::Current {
-            if recorded.next.is_some() {
-                self.copy_ids.request(id, Copies::of(kept));
-            }
-            return true;
+    /// Gives a log its id, and returns whether it could.
+    pub(super) fn write_copy_id(log: &Log, copy_id: i64) -> bool {
+        let written = log.write_copy_id(copy_id);
+        if let Err(error) = &written {
+            tracing::warn!(path = %log.path().display(), %error, "cannot store the copy id; the next startup may find this log suspect");
         }
-        // Every copy that has lost its file has the id 0.
-        if kept == 0 && !recorded.contains(kept) {
-            kept = new_id();
-            Hosting::write_copy_id(log, kept);
-        }
-        let mut state = self.copy_ids.state.lock();
-        state.found.insert(id, kept);
-        if verdict == Verdict::Outdated && !found.accepting_dirs.contains(&dir) {
-            state.outdated.insert(id);
-        }
-        false
+        written.is_ok()
     }
 
-    /// The directories in which an operator has asked this startup not to wait for later copies.
-    pub(super) fn accepting_dirs(&self) -> Vec<usize> {
-        let accepts = |index: &usize| {
-            let dir = self.dirs[*index].dir();
-            let taken = dir.take_acceptance_of_outdated_logs();
-            let path = dir.path().display();
-            match &taken {
-                Ok(false) => {}
-                Ok(true) => {
-                    tracing::warn!(dir = %path, "the file accept-outdated-logs ends the wait for later copies of this directory's logs")
-                }
-                Err(error) => tracing::warn!(dir = %path, %error, "ignoring the file accept-outdated-logs"),
-            }
-            taken.unwrap_or(false)
-        };
-        (0..self.dirs.len()).filter(accepts).collect()
+    /// Gives outdated logs of the `dir`-th directory the ids under which they are in use again.
+    pub(super) fn renew_copy_ids(&self, dir: usize, mut logs: Vec<(Arc<Log>, i64)>) {
+        logs.retain(|(log, copy_id)| Hosting::write_copy_id(log, *copy_id));
+        // A full or failed directory reports itself.
+        drop(self.dirs[dir].dir().flush_many(&Vec::from_iter(logs.into_iter().map(|(log, _)| log))));
     }
 }
 
@@ -157,11 +124,11 @@ impl Update<'_> {
     /// Opens a replica with the log that was found, or with a new one, as soon as the metadata names that copy.
     pub(super) fn open_when_recorded(&mut self, topic: &mut Topic, index: usize, log: Withheld) {
         let (hosting, id) = (self.hosting, (topic.id(), index as i32));
-        let copy_id = match &log {
-            Some(_) => hosting.copy_ids.state.lock().found.remove(&id),
-            None => may_replace_a_copy(&topic.image.partitions[index], hosting.node_id).then(new_id),
+        let needs_id = match &log {
+            Some(_) => hosting.copy_ids.state.lock().superseded.remove(&id),
+            None => may_replace_a_copy(&topic.image.partitions[index], hosting.node_id),
         };
-        if copy_id.is_some_and(|copy_id| hosting.copy_ids.request(id, Copies::of(copy_id))) {
+        if needs_id && hosting.copy_ids.request(id, Copies::of(hosting.new_copy_id(&self.registry.image, id))) {
             topic.unrecorded.insert(index, log);
         } else {
             self.open_or_create(topic, index, log);
@@ -174,8 +141,9 @@ impl Update<'_> {
         if topic.unrecorded.contains_key(&index) {
             return;
         }
-        let needs_id = hosting.dirs.len() > 1 && !topic.creating.contains(&index) && hosting.copy_id(id) == 0;
-        if needs_id && hosting.copy_ids.request(id, Copies::of(new_id())) {
+        let needs_id =
+            hosting.dirs.len() > 1 && !topic.creating.contains(&index) && hosting.copy_id(id).unwrap_or(0) == 0;
+        if needs_id && hosting.copy_ids.request(id, Copies::of(hosting.new_copy_id(&self.registry.image, id))) {
             topic.unrecorded.insert(index, None);
         } else {
             self.create_log(topic, index);
@@ -204,8 +172,7 @@ impl Topics {
         self.hosting.published.wait_for_all_logs(Some(self.hosting.request_timeout()));
     }
 
-    /// After the registration, undoes the requests of the previous process that have arrived since the logs were checked. That
-    /// process has not acted on them.
+    /// After the registration, undoes the requests of the previous process that have arrived since the logs were checked.
     pub(crate) fn undo_late_copy_ids(&self) {
         let Some(checked) = self.hosting.copy_ids.state.lock().checked.take() else { return };
         for (id, copies) in copy_ids::replaced(&checked, &self.image(), self.hosting.node_id) {
@@ -235,17 +202,23 @@ impl Topics {
                 is_awaited
             });
         }
-        let mut has_changed = false;
+        let (mut has_changed, mut renewals) = (false, vec![Vec::new(); self.hosting.dirs.len()]);
         for of_topic in entries.chunk_by(|(one, _), (other, _)| one.0 == other.0) {
             let before = update.registry.topic_by_id(of_topic[0].0.0).filter(|topic| !topic.unrecorded.is_empty());
             let Some(mut topic) = before.map(|topic| Topic::clone(topic)) else { continue };
-            for index in of_topic.iter().map(|((_, index), _)| *index as usize) {
-                if let Some(log) = topic.unrecorded.remove(&index) {
-                    update.open_or_create(&mut topic, index, log);
+            for (id, copies) in of_topic {
+                let Some(log) = topic.unrecorded.remove(&(id.1 as usize)) else { continue };
+                if let Some((dir, log)) = &log {
+                    renewals[*dir].push((log.clone(), copies.id));
                 }
+                update.open_or_create(&mut topic, id.1 as usize, log);
             }
             update.put(topic);
             has_changed = true;
+        }
+        // Only now, because an outdated log would be current by its new id. A crash before the write leaves it outdated.
+        for (dir, logs) in renewals.into_iter().enumerate().filter(|(_, logs)| !logs.is_empty()) {
+            update.queues.send(dir, Job::RenewCopyIds(logs));
         }
         if has_changed {
             update.publish();

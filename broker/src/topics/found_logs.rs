@@ -43,6 +43,8 @@ pub(super) struct FoundLogs {
     pub(super) has_other_disks: bool,
     /// The directories whose outdated logs an operator has accepted.
     pub(super) accepting_dirs: Vec<usize>,
+    /// The logs that startup has given new copy ids, with their directories.
+    pub(super) with_new_ids: Vec<(usize, Arc<Log>)>,
     /// The ids of all copies of the replicas that had several.
     copies: BTreeMap<(Uuid, i32), Vec<i64>>,
     /// Partitions that may be in a missing directory.
@@ -147,12 +149,16 @@ impl FoundLogs {
                 && let Some(recorded) = copy_ids::of(image, node_id, (topic.id, partition))
             {
                 let ids = Vec::from_iter(of_it.iter().map(|found| found.log.read_copy_id().ok()));
-                let is_current = |(_, id): &(&Found, &Option<i64>)| id.is_some_and(|id| recorded.contains(id));
+                let is_current = |(_, id): &(&Found, &Option<i64>)| id.is_some_and(|id| recorded.admits(id));
                 let current =
                     Vec::from_iter(of_it.iter().copied().zip(&ids).filter(is_current).map(|(found, _)| found));
                 // An older copy may reach further with records that were never committed, and lack some that were.
                 let is_eligible = hosted.isr.contains(&node_id) || hosted.elr().contains(&node_id);
-                if is_eligible && current.iter().any(|found| found.log.quarantine().is_none()) {
+                let best = current.iter().max_by(|one, other| by_reach(one, other, is_held_by_others));
+                let is_complete = |best: &&Found| {
+                    best.log.quarantine().is_none() && !of_it.iter().any(|other| continues(&other.log, &best.log))
+                };
+                if is_eligible && best.is_some_and(is_complete) {
                     of_it = current;
                 }
                 self.copies.insert((topic.id, partition), ids.into_iter().flatten().collect());
@@ -192,6 +198,13 @@ fn by_reach(one: &Found, other: &Found, is_held_by_others: bool) -> Ordering {
     let rest = |Found { dir, log, .. }: &Found| (log.log_start_offset(), log.flushed_offset(), Reverse(*dir));
     let first = if is_held_by_others { by_soundness.then(by_records) } else { by_records.then(by_soundness) };
     first.then_with(|| rest(one).cmp(&rest(other)))
+}
+
+/// Whether `log` has more records than `other`, and does not diverge from it.
+fn continues(log: &Log, other: &Log) -> bool {
+    let end = other.log_end_offset();
+    log.log_end_offset() > end
+        && log.epoch_at(end - 1).zip(other.epoch_at(end - 1)).is_none_or(|(one, other)| one == other)
 }
 
 /// Whether others have everything, and none of them counts on `node`.

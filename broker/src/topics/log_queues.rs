@@ -8,6 +8,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
+use jackdaw_storage::Log;
 use uuid::Uuid;
 
 use crate::partition::Partition;
@@ -34,6 +35,8 @@ impl LogId {
 pub(super) enum Job {
     Create(Vec<LogId>),
     Delete(Vec<Arc<Partition>>),
+    /// Write these ids into outdated logs that are in use again.
+    RenewCopyIds(Vec<(Arc<Log>, i64)>),
     /// Forget the suspect logs: the cluster counts on none of them.
     ClearSuspects,
     /// Finish the queued jobs, then end.

@@ -31,6 +31,7 @@ pub(super) fn run(hosting: &Weak<Hosting>, dir: usize, jobs: &Receiver<Job>) {
         match job {
             Job::Create(logs) => hosting.create_logs(dir, &logs),
             Job::Delete(partitions) => hosting.delete_logs(&partitions),
+            Job::RenewCopyIds(logs) => hosting.renew_copy_ids(dir, logs),
             Job::ClearSuspects => hosting.clear_suspects(dir),
             Job::Stop => {}
         }
@@ -74,7 +75,7 @@ impl Hosting {
         let (flusher, index) = (&self.dirs[dir], id.index as i32);
         let log = self.new_log(dir, &topic, index);
         Some(log.map(|log| {
-            if let copy_id @ 1.. = self.copy_id((id.topic_id, index)) {
+            if let Some(copy_id @ 1..) = self.copy_id((id.topic_id, index)) {
                 Hosting::write_copy_id(&log, copy_id);
             }
             Partition::with_traffic(id.topic.clone(), id.topic_id, index, log, config, flusher.clone(), traffic)

@@ -21,7 +21,6 @@ use jackdaw_storage::{FutureLog, Log, StorageError};
 use parking_lot::{Condvar, Mutex};
 use uuid::Uuid;
 
-use super::copy_ids::new_id;
 use super::hosting::Hosting;
 use super::registry::FindError;
 use crate::partition::{Flusher, Partition};
@@ -195,11 +194,10 @@ impl Hosting {
         self.remove_left(|left| {
             Arc::ptr_eq(&left.flusher, &self.dirs[dir]) && (left.log.topic(), left.log.partition()) == (topic, index)
         });
-        let source = match partition.log().read_copy_id()? {
-            0 => self.copy_id((partition.topic_id(), index)),
-            stored => stored,
-        };
-        let ids = [source, new_id()];
+        let id = (partition.topic_id(), index);
+        let source = self.copy_id(id).map_or_else(|| partition.log().read_copy_id(), Ok)?;
+        self.copy_ids.note_id(source);
+        let ids = [source, self.new_copy_id(&self.registry.load().image, id)];
         let future = Mutex::new(Some(self.begin_copy(dir, &partition, ids[1])?));
         tracing::info!(topic, partition = index, to = path, "started the move to another log directory");
         let running = Arc::new(Move { partition, dir, future, ids, stage: Mutex::new(Stage::Copying) });
@@ -301,7 +299,7 @@ impl Hosting {
             self.remove_left(|left| {
                 left.dir == dir && self.clock.monotonic() - left.since >= limits::MOVED_LOG_READABLE
             });
-            self.throttle(copied);
+            self.throttle(copied, moves);
         }
     }
 
@@ -360,7 +358,7 @@ impl Hosting {
         let (mut stage, [id, next]) = (running.stage.lock(), running.ids);
         if *stage == Stage::Copying && self.is_hosted(running) {
             *stage = Stage::Announced;
-            self.copy_ids.request(running.partition_id(), Copies { id, next: Some(next) });
+            self.copy_ids.request(running.partition_id(), Copies::new(id, Some(next)));
         }
     }
 
@@ -492,15 +490,20 @@ impl Hosting {
         self.config.load().replica_alter_log_dirs_io_max_bytes_per_second.max(1)
     }
 
-    /// Waits as long as the bytes just copied are to take, at a rate that may change meanwhile.
-    fn throttle(&self, copied: usize) {
+    /// Waits as long as the bytes just copied are to take, at a rate that may change meanwhile. A move whose entry is recorded meanwhile
+    /// takes over at once, because until then a startup needs both of its disks.
+    fn throttle(&self, mut copied: usize, mut moves: Vec<Arc<Move>>) {
         let started = self.clock.monotonic();
-        let until = || started + Duration::from_secs_f64(copied as f64 / self.move_rate() as f64);
-        let mut state = self.moves.state.lock();
-        while let Some(wait) = until().checked_sub(self.clock.monotonic()).filter(|wait| *wait > limits::MOVE_PAUSE_MIN)
-            && !state.stopping
-        {
-            self.moves.wake.wait_for(&mut state, wait.min(Duration::from_secs(1)));
+        loop {
+            copied +=
+                moves.extract_if(.., |running| self.may_take_over(running)).map(|it| self.step(&it)).sum::<usize>();
+            let until = started + Duration::from_secs_f64(copied as f64 / self.move_rate() as f64);
+            let wait = until.checked_sub(self.clock.monotonic()).filter(|wait| *wait > limits::MOVE_PAUSE_MIN);
+            moves.retain(|running| *running.stage.lock() == Stage::Announced);
+            let longest = if moves.is_empty() { Duration::from_secs(1) } else { RECORD_PAUSE };
+            let mut state = self.moves.state.lock();
+            let Some(wait) = wait.filter(|_| !state.stopping) else { return };
+            self.moves.wake.wait_for(&mut state, wait.min(longest));
         }
     }
 }

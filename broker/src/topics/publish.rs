@@ -264,10 +264,10 @@ impl Opener<'_, '_> {
             }
             None => {}
         }
-        let partition = &topic.image.partitions[index];
-        let is_current = found.as_ref().is_some_and(|(dir, log)| {
-            hosting.check_copy(&self.update.registry.image, (topic.id(), index as i32), (*dir, log), self.found)
-        });
+        let (id, partition) = ((topic.id(), index as i32), &topic.image.partitions[index]);
+        let is_current = found
+            .as_ref()
+            .is_some_and(|(dir, log)| hosting.check_copy(&self.update.registry.image, id, (*dir, log), self.found));
         let is_suspect =
             self.at_startup && found.as_ref().is_none_or(|(_, log)| !is_current || hosting.is_suspect(log));
         if let Some((_, log)) = found.as_ref().filter(|_| is_suspect) {

@@ -12,6 +12,7 @@
 //! promised, before it has the name; syncs of the old one wait from then on; and the first sync of the new one, which
 //! comes before its first promise, makes the name durable too.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -24,6 +25,7 @@ use crate::error::{OpenError, StorageError};
 use crate::log::{Directory, Log};
 use crate::names::NAME_MAX;
 use crate::recovery::discard_unfinished_move;
+use crate::suspects::read_copy_id;
 
 use super::shared::Shared;
 
@@ -40,6 +42,13 @@ pub struct FutureLog {
     to: Arc<Shared>,
     /// How often the source's end had been cut off when the copy began.
     cuts: u32,
+}
+
+/// The moves into a directory that the last broker did not finish.
+#[derive(Default)]
+pub(super) struct InterruptedMoves {
+    partitions: Vec<(String, i32)>,
+    copy_ids: BTreeMap<(String, i32), i64>,
 }
 
 impl LogDir {
@@ -84,7 +93,13 @@ impl LogDir {
     /// Moves into this directory that the last broker did not finish, as topic and partition: what was copied is
     /// discarded.
     pub fn interrupted_moves(&self) -> &[(String, i32)] {
-        &self.interrupted
+        &self.interrupted.partitions
+    }
+
+    /// The id of the discarded copy of such a move, which has therefore never taken over. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn interrupted_copy_id(&self, topic: &str, partition: i32) -> Option<i64> {
+        self.interrupted.copy_ids.get(&(topic.to_owned(), partition)).copied()
     }
 }
 
@@ -229,14 +244,18 @@ fn check_free(to: &Shared, source: &Log) -> Result<(), StorageError> {
 
 /// Discards the copies that the last broker did not finish. The logs they are copies of are whole: a copy has another
 /// name before it takes over.
-pub(super) fn remove_unfinished(shared: &Shared) -> Result<Vec<(String, i32)>, OpenError> {
-    let (disk, mut moves) = (&shared.disk, Vec::new());
+pub(super) fn remove_unfinished(shared: &Shared) -> Result<InterruptedMoves, OpenError> {
+    let (disk, mut moves) = (&shared.disk, InterruptedMoves::default());
     for entry in disk.list(disk.root())?.into_iter().filter(|entry| entry.is_dir) {
         let Some(name) = entry.name.strip_suffix(FUTURE) else { continue };
         let partition = name.rsplit_once('.').and_then(|(name, _)| partition_of(name));
         let path = disk.root().join(&entry.name);
+        let copy_id = read_copy_id(disk, &path)?;
         discard_unfinished_move(disk, &shared.discarded, &path, partition.unwrap_or((name, 0)))?;
-        moves.extend(partition.map(|(topic, partition)| (topic.to_owned(), partition)));
+        if let Some(key) = partition.map(|(topic, partition)| (topic.to_owned(), partition)) {
+            moves.copy_ids.extend((copy_id > 0).then(|| (key.clone(), copy_id)));
+            moves.partitions.push(key);
+        }
     }
     Ok(moves)
 }

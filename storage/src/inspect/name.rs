@@ -181,7 +181,7 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         SUSPENDED_REPLICAS => Some("lists the replicas that wait after a crash for another one"),
         PREVIOUS_EPOCH | LAST_WRITE_TIME => Some("lets the controller detect an old copy of this directory"),
         POSSIBLE_LOSS => Some("lists the partitions that may have lost records"),
-        LOST_LOGS => Some("lists the logs that startup did not find"),
+        LOST_LOGS => Some("lists the logs that startup did not find, or did not expect"),
         COPY_ID => Some("lets startup detect an outdated copy of this log"),
         ACCEPT_OUTDATED_LOGS => Some("lets the next startup use outdated copies of logs"),
         _ => JOURNAL_MARKS.contains(&name).then_some("lets startup detect a deleted journal file"),

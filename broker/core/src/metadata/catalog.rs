@@ -267,6 +267,7 @@ impl Catalog {
             }
             Record::BrokerStarted { broker } => self.start_epochs_led_by(*broker),
             Record::BrokerRegistered { broker, registration, unclean, defaults } => {
+                super::copy_ids::register(&mut self.image, *broker, registration);
                 self.register(*broker, registration, *unclean, *defaults);
             }
             Record::BrokerFenced { broker, epoch, defaults } => self.fence(*broker, *epoch, *defaults)?,

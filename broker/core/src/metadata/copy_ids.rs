@@ -5,7 +5,8 @@
 //! exists under its name or is used again. So a replica without an entry has had one copy, and no log but the recorded one has been
 //! appended to since its entry changed.
 //!
-//! The changes travel beside the records of a command, where earlier releases skip them.
+//! The changes travel beside the records of a command, where earlier releases skip them. The ids of a replica ascend, so a copy
+//! is recognized as current even if its entry was never committed, or was lost in a recovery of the quorum.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,10 +16,13 @@ use uuid::Uuid;
 
 use super::image::Image;
 use super::persistent_map::PersistentMap;
-use super::record::Record;
+use super::record::{Record, Registration};
 
 /// The most replicas in one [`Change`].
 pub const CHANGED_AT_ONCE: usize = 2_000;
+
+/// The generation from which brokers give their copies ids.
+const KEEPS_IDS_SINCE: u16 = 5;
 
 /// A topic id and a partition index.
 type PartitionId = (Uuid, i32);
@@ -31,6 +35,9 @@ pub struct Copies {
     /// While a move takes over, the id of the copy that may be current instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<i64>,
+    /// The highest id of earlier entries, if it is above these: that of a move that failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    abandoned: Option<i64>,
 }
 
 /// What a log that startup has found is worth.
@@ -49,7 +56,7 @@ pub enum Verdict {
 pub struct Findings<'a> {
     /// The id of the log that it keeps.
     pub kept: i64,
-    /// The ids of the other copies.
+    /// The ids of the other copies, including one that a move has left unfinished.
     pub others: &'a [i64],
     /// A log directory is absent.
     pub lacks_dir: bool,
@@ -58,23 +65,35 @@ pub struct Findings<'a> {
 }
 
 impl Copies {
+    /// An entry for a request.
+    pub fn new(id: i64, next: Option<i64>) -> Copies {
+        Copies { id, next, abandoned: None }
+    }
+
     /// The entry of a replica that is not being moved.
     pub fn of(id: i64) -> Copies {
-        Copies { id, next: None }
+        Copies::new(id, None)
+    }
+
+    /// The highest id that was ever recorded.
+    pub fn latest(self) -> i64 {
+        self.id.max(self.next.max(self.abandoned).unwrap_or(0))
     }
 
     /// Whether the copy with this id may be the current one.
-    pub fn contains(self, id: i64) -> bool {
-        self.id == id || self.next == Some(id)
+    pub fn admits(self, id: i64) -> bool {
+        self.id == id || self.next == Some(id) || id > self.latest()
     }
 
     /// One side of an interrupted move is current only if the other side was compared with it, or cannot have been lost.
     pub fn verdict(self, found: Findings<'_>) -> Verdict {
         let is_found = |id: i64| id == found.kept || found.others.contains(&id);
         let are_all_found = is_found(self.id) && self.next.is_none_or(is_found);
-        if found.lacks_dir && !are_all_found {
+        if found.kept > self.latest() {
+            Verdict::Current
+        } else if found.lacks_dir && !are_all_found {
             Verdict::Outdated
-        } else if self.contains(found.kept) && (are_all_found || !found.has_lost_log) {
+        } else if self.admits(found.kept) && (are_all_found || !found.has_lost_log) {
             Verdict::Current
         } else {
             Verdict::Suspect
@@ -139,8 +158,16 @@ pub(super) fn apply(image: &mut Image, mut change: Change) {
     of_broker.version = image.version;
     for ((topic, index), copies) in change.entries {
         let mut partitions = of_broker.topics.remove(&topic).unwrap_or_default();
-        partitions.insert(index, copies);
+        let abandoned = partitions.get(&index).map(|it| it.latest()).filter(|latest| *latest > copies.latest());
+        partitions.insert(index, Copies { abandoned, ..copies });
         of_broker.topics.insert(topic, partitions);
+    }
+}
+
+/// Forgets the entries of a broker that registers with an earlier release, which moves and replaces logs without ids.
+pub(super) fn register(image: &mut Image, broker: i32, registration: &Registration) {
+    if registration.reads < KEEPS_IDS_SINCE && image.copy_ids.contains_key(&broker) {
+        Arc::make_mut(&mut image.copy_ids).remove(&broker);
     }
 }
 

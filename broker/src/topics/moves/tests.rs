@@ -233,3 +233,19 @@ fn a_move_completes_under_a_controller_that_ignores_its_requests_and_repeats_the
     assert_eq!(topics.copy_id_requests(), []);
     stop(&topics);
 }
+
+#[test]
+fn a_move_takes_over_once_it_is_recorded_although_the_throttle_holds_the_next_copy() {
+    let temp = tempfile::tempdir().unwrap();
+    let (topics, [_, to]) = host_one_record(temp.path(), [LogDirOptions::new(1), LogDirOptions::new(1)]);
+    // Its record takes over a minute.
+    let config =
+        Config { replica_alter_log_dirs_io_max_bytes_per_second: 1, ..Config::clone(&topics.hosting.config.load()) };
+    topics.hosting.config.store(Arc::new(config));
+    topics.enable_copy_ids();
+    topics.move_partition("t", 0, &path(&to)).unwrap();
+    topics.end_copy_id_requests(vec![next_request(&topics)], true);
+    await_end_of_moves(&topics);
+    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &to));
+    stop(&topics);
+}

@@ -8,6 +8,7 @@ use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::DescribeTopicPartitionsRequest;
 use jackdaw_test_support::{Cluster, ClusterOptions};
 
+use super::COUNT;
 use super::snapshots::{
     assert_records, cluster_of, crash, create_topic, elect_uncleanly, end_wait, produce, start, stop,
 };
@@ -185,6 +186,54 @@ fn log_that_an_operator_has_moved_off_a_removed_disk_is_current() {
 }
 
 #[test]
+fn log_that_an_operator_has_copied_to_another_disk_replaces_the_original() {
+    for is_new_disk in [true, false] {
+        let mut cluster = cluster_of(&[2]);
+        let disk = add_disk(&mut cluster, &[2]);
+        move_orders(&cluster, &disk);
+        let (first, other) = (cluster.data_dir(2).display().to_string(), disk.with_extension("other"));
+        let with = |dirs: &[&Path]| dirs.iter().fold(first.clone(), |all, dir| format!("{all},{}", dir.display()));
+        stop(&mut cluster, 2);
+        fs::create_dir(&other).unwrap();
+        if !is_new_disk {
+            cluster.configure(2, "log.dirs", with(&[&disk, &other]));
+            start(&mut cluster, 2);
+            stop(&mut cluster, 2);
+        }
+        assert!(Command::new("cp").arg("-a").arg(disk.join("orders-0")).arg(&other).status().unwrap().success());
+        cluster.configure(2, "log.dirs", with(&[&other]));
+        start(&mut cluster, 2);
+        produce(&cluster);
+        stop(&mut cluster, 2);
+        cluster.configure(2, "log.dirs", with(&[&disk]));
+        start(&mut cluster, 2);
+        assert_offline(&cluster);
+        stop(&mut cluster, 2);
+        cluster.configure(2, "log.dirs", with(&[&other]));
+        start(&mut cluster, 2);
+        assert_records(&cluster, &[2], 2);
+    }
+}
+
+#[test]
+fn copy_that_is_later_than_the_recovered_metadata_is_current() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    stop(&mut cluster, 2);
+    // As after a move that the metadata has lost, and a crash before the old copy was removed.
+    let (old, new) = (cluster.data_dir(2).join("orders-0"), disk.join("orders-0"));
+    assert!(Command::new("cp").arg("-a").arg(&new).arg(disk.with_extension("saved")).status().unwrap().success());
+    start(&mut cluster, 2);
+    produce(&cluster);
+    stop(&mut cluster, 2);
+    fs::rename(disk.with_extension("saved"), old).unwrap();
+    let recorded: i64 = fs::read_to_string(new.join("copy-id")).unwrap().trim().parse().unwrap();
+    fs::write(new.join("copy-id"), (recorded + 1).to_string()).unwrap();
+    start(&mut cluster, 2);
+    assert_records(&cluster, &[2], 2);
+    assert!(![cluster.data_dir(2), &disk].iter().any(|dir| dir.join("possible-loss.json").exists()));
+}
+
+#[test]
 fn outdated_log_does_not_hide_the_loss_of_the_current_one() {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=2"]);
@@ -345,8 +394,16 @@ fn outdated_log_that_an_operator_accepts_wins_an_unclean_election_against_a_shor
     stop(&mut cluster, 2);
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(saved, first.join("orders-0")).unwrap();
+    start(&mut cluster, 2);
+    assert_offline(&cluster);
+    stop(&mut cluster, 2);
     fs::write(first.join("accept-outdated-logs"), "").unwrap();
     start(&mut cluster, 2);
+    let report = cluster.wait_for("the report", |_| {
+        [&first, &disk].iter().find_map(|dir| fs::read_to_string(dir.join("possible-loss.json")).ok())
+    });
+    let report: String = report.split_whitespace().collect();
+    assert!(report.contains(&format!("\"orders-0\":{}", 2 * COUNT)), "{report}");
     start(&mut cluster, 3);
     assert_offline(&cluster);
     elect_uncleanly(&cluster);

@@ -7,7 +7,7 @@ use crate::metadata::snapshot;
 
 const TOPIC: Uuid = Uuid::from_u128(1001);
 const EPOCH: i64 = 7;
-const MOVING: Copies = Copies { id: 0, next: Some(5) };
+const MOVING: Copies = Copies { id: 0, next: Some(5), abandoned: None };
 
 fn image(machine: &MetadataMachine) -> Image {
     machine.catalog().image().clone()
@@ -41,16 +41,18 @@ fn record(machine: &mut MetadataMachine, index: i32, copies: Copies) {
 }
 
 #[test]
-fn only_the_recorded_copy_is_current() {
+fn only_the_recorded_copy_or_a_later_one_is_current() {
     use Verdict::{Current, Outdated, Suspect};
-    let cases: [(Copies, i64, &[i64], [Verdict; 3]); 7] = [
+    let cases: [(Copies, i64, &[i64], [Verdict; 3]); 9] = [
         (Copies::of(5), 5, &[], [Current, Current, Current]),
         (Copies::of(5), 0, &[], [Suspect, Outdated, Suspect]),
         (Copies::of(5), 0, &[5], [Suspect, Suspect, Suspect]),
         (MOVING, 0, &[], [Current, Outdated, Suspect]),
         (MOVING, 5, &[], [Current, Outdated, Suspect]),
         (MOVING, 5, &[0], [Current, Current, Current]),
-        (MOVING, 9, &[], [Suspect, Outdated, Suspect]),
+        (MOVING, 3, &[], [Suspect, Outdated, Suspect]),
+        (MOVING, 9, &[], [Current, Current, Current]),
+        (Copies::of(5), 9, &[5], [Current, Current, Current]),
     ];
     for (recorded, kept, others, expected) in cases {
         let verdicts = [(false, false), (true, false), (false, true)]
@@ -72,6 +74,24 @@ fn entry_advances_the_version_survives_a_snapshot_and_goes_with_its_topic() {
     assert_eq!(replaced(&after, &after, 1), []);
     commit(&mut machine, &[Record::TopicRemoved { id: TOPIC }]);
     assert_eq!(of(&image(&machine), 1, (TOPIC, 0)), None);
+}
+
+#[test]
+fn copy_of_a_move_that_failed_is_not_taken_for_a_later_one() {
+    let mut machine = machine();
+    [MOVING, Copies::of(0), Copies::of(0)].into_iter().for_each(|copies| record(&mut machine, 0, copies));
+    let recorded = of(&snapshot::decode(&snapshot::encode(&image(&machine))).unwrap(), 1, (TOPIC, 0)).unwrap();
+    assert_eq!([0, 5, 6].map(|id| recorded.admits(id)), [true, false, true]);
+}
+
+#[test]
+fn entries_go_when_their_broker_registers_with_an_earlier_release() {
+    let mut machine = machine();
+    record(&mut machine, 0, Copies::of(5));
+    for (reads, expected) in [(5, Some(Copies::of(5))), (4, None)] {
+        commit(&mut machine, &registered(1, Registration { reads, ..registration(1, 100 - i64::from(reads)) }));
+        assert_eq!(of(&image(&machine), 1, (TOPIC, 0)), expected);
+    }
 }
 
 #[test]
