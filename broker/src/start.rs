@@ -463,6 +463,7 @@ impl Running {
             let report = self.liveness.spawn(async move { crash_check::run(&checked).await });
             report.await.map_err(std::io::Error::other)??;
             if replaces_logs {
+                monitor.enter(Phase::Starting("recording the copy ids of logs"));
                 copy_ids::wait_until_recorded(&broker).await;
             }
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));

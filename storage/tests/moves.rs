@@ -437,3 +437,16 @@ fn a_log_that_was_moved_by_hand_is_known_as_gained_until_the_suspects_are_cleare
         }
     }
 }
+
+#[test]
+fn a_log_keeps_its_id_if_its_disk_is_too_full_for_another() {
+    let temp = tempfile::tempdir().unwrap();
+    drop(open_two(temp.path(), None));
+    let disk = Arc::new(Faulty::new(temp.path()));
+    let two = open_two(temp.path(), Some(&disk));
+    let log = create(&two.from, &tiny());
+    log.replace_copy_id(7).unwrap();
+    disk.set_room(Some(0));
+    assert!(log.replace_copy_id(8).is_err() && two.from.is_online());
+    assert_eq!(log.read_copy_id().unwrap(), 7);
+}

@@ -65,7 +65,11 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// At startup, waits until the metadata names the copies that are in use. Must precede the first heartbeat, after which they may lead.
 pub(crate) async fn wait_until_recorded(broker: &Broker) {
-    wait_until(|| is_registered(broker) && !broker.topics.awaits_copy_ids()).await;
+    let are_recorded = || wait_until(|| is_registered(broker) && !broker.topics.awaits_copy_ids());
+    if tokio::time::timeout(TIMEOUT, are_recorded()).await.is_err() {
+        tracing::warn!("startup waits for the active controller to record the copy ids of moved or replaced logs");
+        are_recorded().await;
+    }
 }
 
 /// At shutdown, lets the moves that have just ended be recorded. Otherwise the next startup needs both of their disks.

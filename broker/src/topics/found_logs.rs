@@ -43,7 +43,9 @@ pub(super) struct FoundLogs {
     pub(super) has_other_disks: bool,
     /// The directories whose outdated logs an operator has accepted.
     pub(super) accepting_dirs: Vec<usize>,
-    /// The logs that startup has given new copy ids, with their directories.
+    /// How many logs an operator may have copied from an absent directory.
+    pub(super) gained: usize,
+    /// The logs whose new copy ids are not synced yet, with their directories.
     pub(super) with_new_ids: Vec<(usize, Arc<Log>)>,
     /// The ids of all copies of the replicas that had several.
     copies: BTreeMap<(Uuid, i32), Vec<i64>>,

@@ -13,7 +13,14 @@ impl Log {
         read_copy_id(&self.disk, &self.path)
     }
 
-    /// Writes the id, which the next flush makes durable. Internal to Jackdaw.
+    /// Stores the id durably. After a failure or a crash, the log has this one or its previous one. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn replace_copy_id(&self, id: i64) -> Result<(), StorageError> {
+        self.disk.replace_file(&self.path.join(COPY_ID), format!("{id}\n").as_bytes())?;
+        self.disk.sync_dir(&self.path)
+    }
+
+    /// Writes the id, which the next flush makes durable. A failure or a crash can leave none. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn write_copy_id(&self, id: i64) -> Result<(), StorageError> {
         if self.is_deleted() || self.is_moved() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::metadata::copy_ids::{self, Copies, Findings, Verdict};
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_storage::Log;
+use jackdaw_storage::{Log, LogDir};
 
 use crate::topics::found_logs::FoundLogs;
 use crate::topics::hosting::Hosting;
@@ -20,12 +20,16 @@ impl Hosting {
         found: &mut FoundLogs,
     ) -> bool {
         let (recorded, lacks_dir) = (copy_ids::of(image, self.node_id, id), !found.absent.is_empty());
-        let may_be_duplicate = lacks_dir && log.quarantine().is_none() && self.is_new_here(image, dir, log);
-        if recorded.is_none() && !may_be_duplicate {
+        let here = self.dirs[dir].dir();
+        // An operator may have copied it from the absent directory. A disk that returns looks the same as a copy of a whole one.
+        let is_gained = lacks_dir && (here.has_gained_log(log.topic(), log.partition()) || here.is_fresh());
+        let may_be_duplicate = is_gained || (lacks_dir && !self.was_registered(image, here));
+        // With several directories, an id without an entry is recorded again.
+        if recorded.is_none() && !may_be_duplicate && self.dirs.len() == 1 {
             return true;
         }
         let stored = log.read_copy_id().inspect_err(|error| tracing::error!(path = %log.path().display(), %error, "cannot read the copy id; fix the cause and restart the broker"));
-        let verdict = match (&stored, recorded) {
+        let mut verdict = match (&stored, recorded) {
             (Err(_), _) => Verdict::Outdated,
             (Ok(_), None) => Verdict::Current,
             (&Ok(kept), Some(recorded)) => {
@@ -39,6 +43,24 @@ impl Hosting {
         };
         let mut kept = stored.unwrap_or(0);
         self.copy_ids.note_id(kept);
+        if verdict == Verdict::Current && may_be_duplicate {
+            let new_id = self.new_copy_id(image, id);
+            // Before it is recorded, so that a crash leaves the log current: it has the recorded id, or a later one.
+            let is_replaced = kept != 0 || log.quarantine().is_some();
+            match if is_replaced { log.replace_copy_id(new_id) } else { log.write_copy_id(new_id) } {
+                Ok(()) => {
+                    kept = new_id;
+                    found.with_new_ids.extend((!is_replaced).then(|| (dir, log.clone())));
+                    found.gained += usize::from(is_gained);
+                }
+                Err(error) if is_gained => {
+                    tracing::error!(path = %log.path().display(), %error, "cannot give a copied log its own id; fix the cause and restart the broker");
+                    verdict = Verdict::Outdated;
+                }
+                // A disk that has returned must serve, even if it is full.
+                Err(error) => tracing::debug!(path = %log.path().display(), %error, "cannot renew the copy id"),
+            }
+        }
         if verdict != Verdict::Current {
             let mut state = self.copy_ids.state.lock();
             state.superseded.insert(id);
@@ -47,14 +69,6 @@ impl Hosting {
             }
             return false;
         }
-        if may_be_duplicate {
-            // Written first, because a crash must leave it current: it is then later than the recorded copy.
-            let new_id = self.new_copy_id(image, id);
-            if Hosting::write_copy_id(log, new_id) {
-                kept = new_id;
-                found.with_new_ids.push((dir, log.clone()));
-            }
-        }
         if recorded.map_or(kept != 0, |it| it.id != kept || it.next.is_some()) {
             // It is opened now, for the checks after a crash. The broker stays fenced until the request has ended.
             self.copy_ids.request(id, Copies::of(kept));
@@ -62,15 +76,22 @@ impl Hosting {
         true
     }
 
-    /// Whether the last run did not have this log in the `dir`-th directory. An operator may have copied it from an absent one.
-    fn is_new_here(&self, image: &Image, dir: usize, log: &Log) -> bool {
-        let dir = self.dirs[dir].dir();
-        let registered = image.brokers.get(&self.node_id).map_or(&[][..], |it| &it.registration.dirs);
-        dir.has_gained_log(log.topic(), log.partition()) || !registered.contains(&dir.directory_id().to_string())
+    fn was_registered(&self, image: &Image, dir: &LogDir) -> bool {
+        image
+            .brokers
+            .get(&self.node_id)
+            .is_some_and(|it| it.registration.dirs.contains(&dir.directory_id().to_string()))
     }
 
     /// Makes the ids durable that [`Hosting::check_copy`] has written. Must precede their requests.
     pub(in crate::topics) fn sync_new_ids(&self, found: &FoundLogs) {
+        if found.gained > 0 {
+            tracing::warn!(
+                logs = found.gained, absent = %found.absent.join(", "),
+                "logs that are new in their directories replace any originals in the absent ones; if the broker has run since \
+                 they were copied, stop it and add those to log.dirs again"
+            );
+        }
         for (index, flusher) in self.dirs.iter().enumerate() {
             let here = found.with_new_ids.iter().filter(|(dir, _)| *dir == index).map(|(_, log)| log.clone());
             // A full or failed directory reports itself.

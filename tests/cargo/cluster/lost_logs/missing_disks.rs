@@ -216,6 +216,25 @@ fn log_that_an_operator_has_copied_to_another_disk_replaces_the_original() {
 }
 
 #[test]
+fn id_that_the_metadata_lacks_is_recorded_at_the_next_startup() {
+    let mut cluster = cluster_of(&[2]);
+    let (first, disk) = (cluster.data_dir(2).to_owned(), add_disk(&mut cluster, &[2]));
+    stop(&mut cluster, 2);
+    // As after a move under a controller of an earlier release.
+    let saved = disk.with_extension("saved");
+    assert!(Command::new("cp").arg("-a").arg(first.join("orders-0")).arg(&saved).status().unwrap().success());
+    fs::rename(first.join("orders-0"), disk.join("orders-0")).unwrap();
+    fs::write(disk.join("orders-0/copy-id"), "7").unwrap();
+    start(&mut cluster, 2);
+    produce(&cluster);
+    stop(&mut cluster, 2);
+    fs::rename(saved, first.join("orders-0")).unwrap();
+    cluster.configure(2, "log.dirs", first.display());
+    start(&mut cluster, 2);
+    assert_offline(&cluster);
+}
+
+#[test]
 fn copy_that_is_later_than_the_recovered_metadata_is_current() {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
     stop(&mut cluster, 2);
