@@ -202,16 +202,23 @@ func (w *workload) compare() error {
 			}
 			records = kept
 		}
-		if len(records) != w.sent[p] {
-			return fmt.Errorf("partition %d has %d of %d", p, len(records), w.sent[p])
+		// A send that failed is reported by its own check, and may or may not be in the log.
+		previous, found := -1, 0
+		for _, record := range records {
+			n, err := strconv.Atoi(string(record.Value))
+			if err != nil || n <= previous || n >= w.sent[p] {
+				return fmt.Errorf("partition %d has %s after record %d", p, record.Value, previous)
+			}
+			previous = n
+			if at, ok := w.acknowledged[p][n]; ok {
+				if at != record.Offset {
+					return fmt.Errorf("record %d of partition %d was acknowledged at %d, read at %d", n, p, at, record.Offset)
+				}
+				found++
+			}
 		}
-		for n, record := range records {
-			if string(record.Value) != strconv.Itoa(n) {
-				return fmt.Errorf("record %d of partition %d is %s", n, p, record.Value)
-			}
-			if at := w.acknowledged[p][n]; at != record.Offset {
-				return fmt.Errorf("record %d of partition %d was acknowledged at %d, read at %d", n, p, at, record.Offset)
-			}
+		if found != len(w.acknowledged[p]) {
+			return fmt.Errorf("partition %d has %d of %d acknowledged records", p, found, len(w.acknowledged[p]))
 		}
 	}
 	return nil
