@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use jackdaw_test_support::{Options, requests};
 
 use super::restore::{end_offset, options, restored, wait_restorable};
-use super::support::{Bucket, EARLIEST, assert_history, fill, listed, tiered_topic, until, wait_tiered};
+use super::support::{
+    Bucket, EARLIEST, assert_history, fill, listed, tiered_topic, until, wait_local_start, wait_tiered,
+};
 
 fn sweeping(bucket: &Bucket) -> Options {
     options(bucket).set("remote.log.sweep.grace.ms", 20)
@@ -24,9 +26,12 @@ fn orphans_expired_objects_and_deleted_topics_are_removed() {
     let bucket = Bucket::new();
     let mut broker = sweeping(&bucket).start();
     let client = &mut broker.client();
-    tiered_topic(client, "orders", 60);
-    requests::coordinator(client, "group");
+    // The objects of one commit have no order, so this one is chosen while all of them end within the records that are deleted.
+    tiered_topic(client, "orders", 30);
     let segment = objects(&bucket, "segment").remove(0);
+    fill(client, "orders", 0, 30..60);
+    wait_local_start(client, "orders", 0, 45);
+    requests::coordinator(client, "group");
 
     // What a leader leaves that is deposed between an upload and its commit: an object for a generation that never comes.
     let name = segment.file_name().unwrap().to_str().unwrap().to_owned();
