@@ -399,6 +399,7 @@ impl Running {
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
         spawn::in_place(|| lifecycle::store_incarnation(&broker));
+        spawn::in_place(|| broker.topics.verify_copied_logs());
         spawn::in_place(|| missing_disks::find(&broker));
         broker.topics.enable_copy_ids();
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
@@ -506,6 +507,9 @@ impl Running {
             broker.topics.stop_moves();
             broker.cleaner.stop();
             log_dirs::close(broker.flushers());
+            if broker.lifecycle.epoch() >= 0 {
+                broker.topics.store_log_ends();
+            }
         });
         self.metrics_listener.stop().await;
     }

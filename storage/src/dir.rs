@@ -42,7 +42,7 @@ use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
 use crate::suspects::{
-    ACCEPT_OUTDATED_LOGS, MISSING_DISK, POSSIBLE_LOSS, SUSPENDED_REPLICAS, Suspects, write_loss_report,
+    ACCEPT_OUTDATED_LOGS, LOG_ENDS, MISSING_DISK, POSSIBLE_LOSS, SUSPENDED_REPLICAS, Suspects, write_loss_report,
     write_suspensions,
 };
 use crate::write_time::WriteTime;
@@ -57,6 +57,7 @@ pub use journal::Journaled;
 pub(crate) use known_times::KNOWN_TIMES;
 use known_times::read_known_times;
 pub(crate) use lost_logs::LOST_LOGS;
+pub use lost_logs::LogOrigin;
 use lost_logs::LostLogs;
 use retention_schedule::Agenda;
 pub(crate) use shared::Shared;
@@ -138,8 +139,9 @@ impl LogDir {
         let interrupted = future::remove_unfinished(&shared)?;
         let stray_paths = load_all(&shared, &options, clean, closed, config_for, progress)?;
         shared.store_suspects()?;
-        let found = || shared.logs.lock().keys().cloned().collect();
-        let lost_logs = LostLogs::find(&shared.disk, shared.disk.checkpoint_due.load(Ordering::SeqCst), found)?;
+        let names = || shared.logs.lock().keys().map(|(topic, partition)| (topic.to_string(), *partition)).collect();
+        let found = (is_fresh || shared.disk.checkpoint_due.load(Ordering::SeqCst)).then(names);
+        let lost_logs = LostLogs::find(&shared.disk, found, is_fresh, clean)?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
@@ -230,18 +232,6 @@ impl LogDir {
         self.shared.suspects.contains(topic, partition)
     }
 
-    /// Whether the directory had a log of this name that startup did not find. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
-        self.lost_logs.contains(topic, partition)
-    }
-
-    /// Whether startup has found a log of this name that the directory is not known to have had. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn has_gained_log(&self, topic: &str, partition: i32) -> bool {
-        self.lost_logs.has_gained(topic, partition)
-    }
-
     /// Whether an operator has created the file `accept-outdated-logs`. Removes it, so it counts once. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn take_acceptance_of_outdated_logs(&self) -> Result<bool, StorageError> {
@@ -306,6 +296,19 @@ impl LogDir {
     pub fn write_loss_report(&self, content: Option<&[u8]>) -> Result<(), StorageError> {
         self.shared.disk.check_open()?;
         write_loss_report(&self.shared.disk, content)
+    }
+
+    /// What [`LogDir::write_log_ends`] stored. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn read_log_ends(&self) -> Result<Option<Vec<u8>>, StorageError> {
+        self.shared.disk.read_file(&self.path().join(LOG_ENDS))
+    }
+
+    /// Durably stores where the logs of all directories end. May follow [`LogDir::close`]. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn write_log_ends(&self, content: &[u8]) -> Result<(), StorageError> {
+        self.shared.disk.replace_file(&self.path().join(LOG_ENDS), content)?;
+        self.shared.disk.sync_dir(self.path())
     }
 
     /// What is known to be damaged: what the start found, and what reads have met since.

@@ -169,12 +169,12 @@ pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Di
 #[doc(hidden)]
 pub use compat::*;
 pub use config::{LogConfig, LogDirOptions, TimestampType};
-#[doc(hidden)]
-pub use dir::StrayReach;
 pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,
 };
+#[doc(hidden)]
+pub use dir::{LogOrigin, StrayReach};
 #[doc(hidden)]
 pub use disk::lower_thread_priority;
 pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};

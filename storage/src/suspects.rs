@@ -25,6 +25,9 @@ pub(crate) const MISSING_DISK: &str = "missing-disk";
 /// A file in a partition's directory, with the id of this copy of the log in decimal. Apache Kafka and earlier releases ignore it.
 pub(crate) const COPY_ID: &str = "copy-id";
 
+/// Where the logs of all directories ended at the broker's last shutdown. Only the broker interprets it.
+pub(crate) const LOG_ENDS: &str = "log-ends.json";
+
 /// An operator creates this file in the root of the directory to give up the later copies of its logs.
 pub(crate) const ACCEPT_OUTDATED_LOGS: &str = "accept-outdated-logs";
 

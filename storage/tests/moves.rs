@@ -4,7 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use jackdaw_storage::{Append, AppendError, FutureLog, Hold, Log, LogConfig, LogDir, Operation, Origin, StorageError};
+use jackdaw_storage::{
+    Append, AppendError, FutureLog, Hold, Log, LogConfig, LogDir, LogOrigin, Operation, Origin, StorageError,
+};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use rustix::io::Errno;
@@ -421,6 +423,35 @@ fn the_id_of_an_unfinished_copy_is_known_after_a_restart() {
 }
 
 #[test]
+fn a_log_that_appears_after_a_crash_has_an_unknown_origin_until_that_is_forgotten() {
+    let temp = tempfile::tempdir().unwrap();
+    create(&open(temp.path(), &tiny()), &tiny()).flush().unwrap();
+    for (origin, forgets) in [(Some(LogOrigin::Unknown), false), (Some(LogOrigin::Unknown), true), (None, false)] {
+        let dir = open(temp.path(), &tiny());
+        assert_eq!(dir.origin_of(&only_log(&dir)), origin);
+        if forgets {
+            dir.forget_origins(&dir.logs()).unwrap();
+        }
+        dir.close().unwrap();
+    }
+}
+
+#[test]
+fn the_high_watermark_of_a_lost_log_outlasts_its_checkpoint() {
+    let temp = tempfile::tempdir().unwrap();
+    let dir = open(temp.path(), &tiny());
+    let log = create(&dir, &tiny());
+    append(&log, &batch(&["a", "b"])).unwrap();
+    log.set_high_watermark(2);
+    dir.close().unwrap();
+    drop(dir);
+    std::fs::remove_dir_all(log.path()).unwrap();
+    for _ in 0..2 {
+        assert_eq!(open(temp.path(), &tiny()).lost_high_watermark(log.topic(), log.partition()), Some(2));
+    }
+}
+
+#[test]
 fn a_log_that_was_moved_by_hand_is_known_as_gained_until_the_suspects_are_cleared() {
     let temp = tempfile::tempdir().unwrap();
     let two = open_two(temp.path(), None);
@@ -430,7 +461,7 @@ fn a_log_that_was_moved_by_hand_is_known_as_gained_until_the_suspects_are_cleare
     std::fs::rename(log.path(), temp.path().join("to").join(log.path().file_name().unwrap())).unwrap();
     for (is_gained, clears) in [(true, false), (true, true), (false, false)] {
         let to = open_two(temp.path(), None).to;
-        assert_eq!(to.has_gained_log(log.topic(), log.partition()), is_gained);
+        assert_eq!(to.origin_of(&log), is_gained.then_some(LogOrigin::Copied));
         assert!(!to.has_lost_log(log.topic(), log.partition()));
         if clears {
             to.clear_suspects().unwrap();

@@ -95,8 +95,9 @@ pub(crate) fn find(broker: &Broker) {
         let is_replacement =
             if stored.partitions.is_empty() { log.log_end_offset() == 0 } else { stored.partitions.contains(&id) };
         let is_current = absent.is_empty()
-            || copy_ids::of(image, node, id)
-                .is_none_or(|it| it.next.is_none() && log.read_copy_id().is_ok_and(|id| it.admits(id)));
+            || !broker.topics.is_unverified_copy(&log)
+                && copy_ids::of(image, node, id)
+                    .is_none_or(|it| it.next.is_none() && log.read_copy_id().is_ok_and(|id| it.admits(id)));
         let (is_unproven, is_eligible) = (lacked_disk && is_replacement, is_eligible(image, id, node));
         if is_current && (is_eligible || !is_unproven) {
             missing.remove(&id);

@@ -1,16 +1,20 @@
 //! This broker's side of the [copy ids](copy_ids): the `checks` of startup, and the replicas and moves that wait until the controller
-//! has recorded an id. `control_plane::copy_ids` sends the requests.
+//! has recorded an id. `control_plane::copy_ids` sends the requests. An id cannot show the age of a log that an operator has copied;
+//! `copied_logs` and `log_ends` do.
 //!
 //! A controller of an earlier release records nothing. Its brokers continue, and repeat their requests for a later one.
 
 mod checks;
+mod copied_logs;
+mod log_ends;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
-use jackdaw_broker_core::metadata::copy_ids::{self, CHANGED_AT_ONCE, Copies};
+use jackdaw_broker_core::metadata::copy_ids::{self, CHANGED_AT_ONCE, Copies, Verdict};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_storage::Log;
 use parking_lot::Mutex;
@@ -47,6 +51,10 @@ struct State {
     superseded: HashSet<PartitionId>,
     /// Those of them whose current copy may be in an absent directory.
     outdated: HashSet<PartitionId>,
+    /// By path, the logs that an operator may have copied, and that may lack records of their originals.
+    unverified: HashMap<PathBuf, Verdict>,
+    /// Of the last shutdown, if a directory is absent.
+    previous_ends: log_ends::LogEnds,
     /// The metadata by which startup has checked the logs, until the registration.
     checked: Option<Arc<Image>>,
 }
@@ -75,6 +83,14 @@ impl CopyIds {
 
     pub(super) fn is_awaited(&self, id: PartitionId) -> bool {
         self.state.lock().awaited.contains_key(&id)
+    }
+
+    pub(super) fn is_any_awaited(&self) -> bool {
+        !self.state.lock().awaited.is_empty()
+    }
+
+    pub(super) fn verdict_on_copied(&self, log: &Log) -> Verdict {
+        self.state.lock().unverified.get(log.path()).copied().unwrap_or(Verdict::Current)
     }
 
     pub(super) fn is_outdated(&self, id: PartitionId) -> bool {
@@ -109,8 +125,17 @@ impl Hosting {
     /// Gives outdated logs of the `dir`-th directory the ids under which they are in use again.
     pub(super) fn renew_copy_ids(&self, dir: usize, mut logs: Vec<(Arc<Log>, i64)>) {
         logs.retain(|(log, copy_id)| Hosting::write_copy_id(log, *copy_id));
+        self.sync_copy_ids(dir, &Vec::from_iter(logs.into_iter().map(|(log, _)| log)));
+    }
+
+    /// Makes the new ids of these logs durable. Each is then distinct from its original, and no longer needs to be compared with it.
+    fn sync_copy_ids(&self, dir: usize, logs: &[Arc<Log>]) {
+        let dir = self.dirs[dir].dir();
         // A full or failed directory reports itself.
-        drop(self.dirs[dir].dir().flush_many(&Vec::from_iter(logs.into_iter().map(|(log, _)| log))));
+        let synced = dir.flush_many(logs).into_iter().filter(|(_, result)| result.is_ok());
+        if let Err(error) = dir.forget_origins(&Vec::from_iter(synced.map(|(index, _)| logs[index].clone()))) {
+            tracing::warn!(dir = %dir.path().display(), %error, "cannot update the file lost-logs");
+        }
     }
 }
 
@@ -163,7 +188,7 @@ impl Topics {
     }
 
     pub(crate) fn awaits_copy_ids(&self) -> bool {
-        !self.hosting.copy_ids.state.lock().awaited.is_empty()
+        self.hosting.copy_ids.is_any_awaited()
     }
 
     /// Waits for the logs that are being created, including those of requests that have just ended, for at most the request timeout.
@@ -220,6 +245,7 @@ impl Topics {
         for (dir, logs) in renewals.into_iter().enumerate().filter(|(_, logs)| !logs.is_empty()) {
             update.queues.send(dir, Job::RenewCopyIds(logs));
         }
+        update.clear_suspects();
         if has_changed {
             update.publish();
         }

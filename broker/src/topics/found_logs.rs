@@ -22,6 +22,8 @@ struct Found {
     log: Arc<Log>,
     /// A partition has it, or it was set aside.
     is_settled: bool,
+    /// An operator may have copied it.
+    is_gained: bool,
 }
 
 impl Found {
@@ -43,8 +45,6 @@ pub(super) struct FoundLogs {
     pub(super) has_other_disks: bool,
     /// The directories whose outdated logs an operator has accepted.
     pub(super) accepting_dirs: Vec<usize>,
-    /// How many logs an operator may have copied from an absent directory.
-    pub(super) gained: usize,
     /// The logs whose new copy ids are not synced yet, with their directories.
     pub(super) with_new_ids: Vec<(usize, Arc<Log>)>,
     /// The ids of all copies of the replicas that had several.
@@ -62,7 +62,9 @@ impl FoundLogs {
         let mut logs = Vec::new();
         for (dir, flusher) in dirs.iter().enumerate() {
             let here = flusher.dir().logs().into_iter().filter(|log| !store::is_metadata(log));
-            logs.extend(here.map(|log| Found { dir, log, is_settled: false }));
+            let has_gained = flusher.dir().has_gained_logs();
+            let is_gained = |log: &Log| has_gained && flusher.dir().origin_of(log).is_some();
+            logs.extend(here.map(|log| Found { dir, is_gained: is_gained(&log), log, is_settled: false }));
         }
         // Stable: of two under one name, that of the earlier directory comes first.
         logs.sort_by(|one, other| one.name().cmp(&other.name()));
@@ -106,7 +108,7 @@ impl FoundLogs {
 
     /// Adds logs of the `dir`-th directory.
     pub(super) fn add(&mut self, dir: usize, logs: Vec<Arc<Log>>) {
-        self.logs.extend(logs.into_iter().map(|log| Found { dir, log, is_settled: false }));
+        self.logs.extend(logs.into_iter().map(|log| Found { dir, log, is_settled: false, is_gained: false }));
         self.logs.sort_by(|one, other| one.name().cmp(&other.name()));
     }
 
@@ -167,7 +169,7 @@ impl FoundLogs {
             }
             let kept = of_it.into_iter().max_by(|one, other| by_reach(one, other, is_held_by_others));
             let kept = kept.map(|found| found.log.clone());
-            for Found { dir, log, is_settled } in logs.iter_mut().filter(|found| !found.is_settled) {
+            for Found { dir, log, is_settled, .. } in logs.iter_mut().filter(|found| !found.is_settled) {
                 match &kept {
                     Some(kept) if Arc::ptr_eq(kept, log) => continue,
                     Some(kept) if is_its(log) && truncate_diverged(log, kept, image) && is_covered(log, kept) => {
@@ -184,8 +186,8 @@ impl FoundLogs {
 /// Which of two logs under one name is the partition: both are there if a move to another directory was interrupted
 /// just when the copy took over, or if the old one's directory had failed. The one that reaches further was appended to
 /// last: into a later leader epoch, whatever its end, since the other may end with records that no other replica had;
-/// else to a later offset. If both reach as far, they hold the same but for what was deleted at the front; then the one
-/// goes first of which more is known to be on the disk.
+/// else to a later offset. If both reach as far, they hold the same but for what was deleted at the front; then an original
+/// goes before an operator's copy, and then the one of which more is known to be on the disk.
 ///
 /// A damaged log gives way to a sound one that reaches as far. To one that lacks records it does so only where others have
 /// them.
@@ -197,7 +199,9 @@ fn by_reach(one: &Found, other: &Found, is_held_by_others: bool) -> Ordering {
     let by_epoch = epochs.map_or(Ordering::Equal, |(one, other)| one.cmp(&other));
     let by_end = one.log.log_end_offset().cmp(&other.log.log_end_offset());
     let by_records = by_epoch.then(by_end);
-    let rest = |Found { dir, log, .. }: &Found| (log.log_start_offset(), log.flushed_offset(), Reverse(*dir));
+    let rest = |Found { dir, log, is_gained, .. }: &Found| {
+        (log.log_start_offset(), !is_gained, log.flushed_offset(), Reverse(*dir))
+    };
     let first = if is_held_by_others { by_soundness.then(by_records) } else { by_records.then(by_soundness) };
     first.then_with(|| rest(one).cmp(&rest(other)))
 }

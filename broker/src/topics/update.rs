@@ -62,9 +62,9 @@ impl<'a> Update<'a> {
         }
     }
 
-    /// Lets the log directories forget their suspect and lost logs, unless a replica is still withheld.
+    /// Lets the log directories forget their suspect and lost logs, unless a replica is still withheld or waits for its copy id.
     pub(super) fn clear_suspects(&self) {
-        if self.registry.withholding().len() == 0 {
+        if self.registry.withholding().len() == 0 && !self.hosting.copy_ids.is_any_awaited() {
             (0..self.hosting.dirs.len()).for_each(|dir| self.queues.send(dir, Job::ClearSuspects));
         }
     }

@@ -1,80 +1,185 @@
-//! The logs that a directory's checkpoint names and startup did not find.
+//! The logs that a directory's checkpoint names and startup did not find, and the opposite: the *gained* logs.
 //!
 //! A log that the metadata assigns to the broker is missing either because it was lost, or because it was never created. Only the
 //! checkpoint shows which, and startup rewrites it. So the names are stored in [`LOST_LOGS`] first, until the broker has hosted its
-//! logs. They include logs that were moved just before a crash. The file also keeps the opposite, the *gained* logs: an operator has
-//! brought them here, or they were created since the checkpoint.
+//! logs. They include logs that were moved just before a crash.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::LogDir;
 use super::startup::partition_of;
-use crate::checkpoint::{RECOVERY_POINT, decode_offset_lines, encode_offsets};
+use crate::checkpoint::{HIGH_WATERMARK, RECOVERY_POINT, decode_offset_lines, encode_offsets};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
+use crate::log::Log;
 
 /// The file, in the root of the directory, in the format of an offset checkpoint. Apache Kafka and earlier releases ignore it.
+/// A lost log has its last checkpointed high watermark there, and a gained one a prefix.
 pub(crate) const LOST_LOGS: &str = "lost-logs";
 
-/// In place of the offset in that file.
-const LOST: i64 = 0;
-const GAINED: i64 = 1;
+/// The prefixes. No topic name has a colon.
+const COPIED: &str = "copied:";
+const UNKNOWN: &str = "gained:";
 
-/// Topics and partitions, each with [`LOST`] or [`GAINED`].
-pub(crate) struct LostLogs(Mutex<BTreeSet<(String, i32, i64)>>);
+/// A topic and a partition.
+type Name = (String, i32);
+
+/// How a gained log has reached its directory. Internal to Jackdaw.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogOrigin {
+    /// An operator has copied or moved it there.
+    Copied,
+    /// The same, or the broker created it just before a crash.
+    Unknown,
+}
+
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Changes {
+    /// With their high watermarks.
+    lost: BTreeMap<Name, i64>,
+    gained: BTreeMap<Name, LogOrigin>,
+}
+
+impl Changes {
+    fn read(disk: &Disk) -> Result<Changes, StorageError> {
+        let mut changes = Changes::default();
+        for ((name, partition), offset) in offsets_of(disk, LOST_LOGS)? {
+            if let Some(topic) = name.strip_prefix(COPIED) {
+                changes.gained.insert((topic.to_owned(), partition), LogOrigin::Copied);
+            } else if let Some(topic) = name.strip_prefix(UNKNOWN) {
+                changes.gained.insert((topic.to_owned(), partition), LogOrigin::Unknown);
+            } else {
+                changes.lost.insert((name, partition), offset);
+            }
+        }
+        Ok(changes)
+    }
+
+    /// Replaces the file durably, or removes it.
+    fn write(&self, disk: &Disk) -> Result<(), StorageError> {
+        let gained = self.gained.iter().map(|((topic, partition), origin)| {
+            let prefix = if *origin == LogOrigin::Copied { COPIED } else { UNKNOWN };
+            (format!("{prefix}{topic}"), *partition, 0)
+        });
+        let lost = self.lost.iter().map(|((topic, partition), offset)| (topic.clone(), *partition, *offset));
+        let (lines, path) = (Vec::from_iter(lost.chain(gained)), disk.root().join(LOST_LOGS));
+        if lines.is_empty() {
+            disk.remove_file(&path)?;
+        } else {
+            let lines = lines.iter().map(|(name, partition, offset)| (name.as_str(), *partition, *offset));
+            disk.replace_file(&path, &encode_offsets(lines))?;
+        }
+        disk.sync_dir(disk.root())
+    }
+}
+
+/// Loading the logs has reported a corrupt checkpoint.
+fn offsets_of(disk: &Disk, file: &str) -> Result<BTreeMap<Name, i64>, StorageError> {
+    let bytes = disk.read_file(&disk.root().join(file))?;
+    let lines = bytes.and_then(|bytes| decode_offset_lines(&bytes).ok()).unwrap_or_default();
+    Ok(lines.into_iter().map(|(topic, partition, offset)| ((topic, partition), offset)).collect())
+}
+
+fn name_of(log: &Log) -> Name {
+    (log.topic().to_owned(), log.partition())
+}
+
+pub(crate) struct LostLogs(Mutex<Changes>);
 
 impl LostLogs {
-    /// Must precede the first checkpoint. Without `is_checkpoint_due`, the checkpoint names the logs that were `found`, and no others.
+    /// Must precede the first checkpoint. `found` is none if the checkpoint names the logs that were found, and no others.
     pub(crate) fn find(
         disk: &Disk,
-        is_checkpoint_due: bool,
-        found: impl FnOnce() -> BTreeSet<(Arc<str>, i32)>,
+        found: Option<BTreeSet<Name>>,
+        is_fresh: bool,
+        was_closed: bool,
     ) -> Result<LostLogs, StorageError> {
-        let lines_of = |file| {
-            // Loading the logs has reported a corrupt checkpoint.
-            let bytes = disk.read_file(&disk.root().join(file))?;
-            Ok::<_, StorageError>(bytes.and_then(|bytes| decode_offset_lines(&bytes).ok()).unwrap_or_default())
-        };
-        let mut changes: BTreeSet<_> = lines_of(LOST_LOGS)?.into_iter().collect();
-        let stored = changes.len();
-        if is_checkpoint_due {
-            let mut gained = found();
-            let named = lines_of(RECOVERY_POINT)?.into_iter().map(|(topic, partition, _)| (topic, partition, LOST));
-            let mut missing: BTreeSet<_> =
-                named.filter(|(topic, partition, _)| !gained.remove(&(Arc::from(&**topic), *partition))).collect();
-            if !missing.is_empty() {
-                // A log that was deleted since the checkpoint may have a successor of its name in the metadata.
-                for name in disk.directories()? {
-                    let deleted = name.strip_suffix("-delete").and_then(|it| partition_of(it.rsplit_once('.')?.0));
-                    if let Some((topic, partition)) = deleted {
-                        missing.remove(&(topic.to_owned(), partition, LOST));
-                    }
+        let stored = Changes::read(disk)?;
+        let Some(found) = found else { return Ok(LostLogs(Mutex::new(stored))) };
+        let (mut changes, named) = (stored.clone(), offsets_of(disk, RECOVERY_POINT)?);
+        let mut missing: BTreeSet<&Name> = named.keys().filter(|name| !found.contains(*name)).collect();
+        if !missing.is_empty() {
+            // A log that was deleted since the checkpoint may have a successor of its name in the metadata.
+            for name in disk.directories()? {
+                let deleted = name.strip_suffix("-delete").and_then(|it| partition_of(it.rsplit_once('.')?.0));
+                if let Some((topic, partition)) = deleted {
+                    missing.remove(&(topic.to_owned(), partition));
                 }
             }
-            changes.append(&mut missing);
-            changes.extend(gained.into_iter().map(|(topic, partition)| (topic.to_string(), partition, GAINED)));
+            let high_watermarks = offsets_of(disk, HIGH_WATERMARK)?;
+            for name in missing {
+                changes.lost.entry(name.clone()).or_insert(high_watermarks.get(name).copied().unwrap_or(0));
+            }
         }
-        let bytes =
-            || encode_offsets(changes.iter().map(|(topic, partition, kind)| (topic.as_str(), *partition, *kind)));
-        if changes.len() > stored && unless_full(disk.replace_file(&disk.root().join(LOST_LOGS), &bytes()))? {
-            disk.sync_dir(disk.root())?;
+        let origin = if is_fresh || was_closed { LogOrigin::Copied } else { LogOrigin::Unknown };
+        // The checkpoint of a fresh directory is a copy too.
+        for name in found.into_iter().filter(|name| is_fresh || !named.contains_key(name)) {
+            changes.gained.entry(name).or_insert(origin);
+        }
+        if changes != stored {
+            unless_full(changes.write(disk))?;
         }
         Ok(LostLogs(Mutex::new(changes)))
     }
 
-    pub(crate) fn contains(&self, topic: &str, partition: i32) -> bool {
-        self.0.lock().contains(&(topic.to_owned(), partition, LOST))
+    /// A failed write leaves the change in memory.
+    fn update(&self, disk: &Disk, change: impl FnOnce(&mut Changes)) -> Result<(), StorageError> {
+        let mut changes = self.0.lock();
+        let before = changes.clone();
+        change(&mut changes);
+        if *changes == before { Ok(()) } else { changes.write(disk) }
     }
 
-    pub(crate) fn has_gained(&self, topic: &str, partition: i32) -> bool {
-        self.0.lock().contains(&(topic.to_owned(), partition, GAINED))
-    }
-
-    /// Removes the file. It needs no sync: a lost name that returns counts only for a log that is missing, and a gained one is harmless.
     pub(crate) fn clear(&self, disk: &Disk) -> Result<(), StorageError> {
-        let names = std::mem::take(&mut *self.0.lock());
-        if names.is_empty() { Ok(()) } else { disk.remove_file(&disk.root().join(LOST_LOGS)) }
+        self.update(disk, |changes| *changes = Changes::default())
+    }
+}
+
+impl LogDir {
+    /// Whether the directory had a log of this name that startup did not find. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
+        self.lost_high_watermark(topic, partition).is_some()
+    }
+
+    /// The last checkpointed high watermark of that log. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn lost_high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
+        self.lost_logs.0.lock().lost.get(&(topic.to_owned(), partition)).copied()
+    }
+
+    /// Whether startup has found a log that the directory is not known to have had. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn has_gained_logs(&self) -> bool {
+        !self.lost_logs.0.lock().gained.is_empty()
+    }
+
+    /// The origin of `log`, if it is one of those. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn origin_of(&self, log: &Log) -> Option<LogOrigin> {
+        self.lost_logs.0.lock().gained.get(&name_of(log)).copied()
+    }
+
+    /// Durably counts these logs as copied by an operator. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn mark_as_copied(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
+        let copied = logs.iter().map(|log| (name_of(log), LogOrigin::Copied));
+        self.lost_logs.update(&self.shared.disk, |changes| changes.gained.extend(copied))
+    }
+
+    /// Durably stops counting as gained these logs, and those that the directory no longer has. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn forget_origins(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
+        self.lost_logs.update(&self.shared.disk, |changes| {
+            for log in logs {
+                changes.gained.remove(&name_of(log));
+            }
+            let present = self.shared.logs.lock();
+            changes.gained.retain(|(topic, partition), _| present.contains_key(&(Arc::from(&**topic), *partition)));
+        })
     }
 }

@@ -1,5 +1,6 @@
 //! A replica that has lost records does not lead while a better one can return.
 
+mod copied_logs;
 mod missing_disks;
 mod rollbacks;
 mod snapshots;

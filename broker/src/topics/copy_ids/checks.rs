@@ -22,7 +22,7 @@ impl Hosting {
         let (recorded, lacks_dir) = (copy_ids::of(image, self.node_id, id), !found.absent.is_empty());
         let here = self.dirs[dir].dir();
         // An operator may have copied it from the absent directory. A disk that returns looks the same as a copy of a whole one.
-        let is_gained = lacks_dir && (here.has_gained_log(log.topic(), log.partition()) || here.is_fresh());
+        let is_gained = lacks_dir && here.origin_of(log).is_some();
         let may_be_duplicate = is_gained || (lacks_dir && !self.was_registered(image, here));
         // With several directories, an id without an entry is recorded again.
         if recorded.is_none() && !may_be_duplicate && self.dirs.len() == 1 {
@@ -41,6 +41,10 @@ impl Hosting {
                 recorded.verdict(Findings { kept, others: &others, lacks_dir, has_lost_log })
             }
         };
+        let on_copied = self.copy_ids.verdict_on_copied(log);
+        if verdict == Verdict::Current || on_copied == Verdict::Outdated {
+            verdict = on_copied;
+        }
         let mut kept = stored.unwrap_or(0);
         self.copy_ids.note_id(kept);
         if verdict == Verdict::Current && may_be_duplicate {
@@ -50,8 +54,7 @@ impl Hosting {
             match if is_replaced { log.replace_copy_id(new_id) } else { log.write_copy_id(new_id) } {
                 Ok(()) => {
                     kept = new_id;
-                    found.with_new_ids.extend((!is_replaced).then(|| (dir, log.clone())));
-                    found.gained += usize::from(is_gained);
+                    found.with_new_ids.extend((is_gained || !is_replaced).then(|| (dir, log.clone())));
                 }
                 Err(error) if is_gained => {
                     tracing::error!(path = %log.path().display(), %error, "cannot give a copied log its own id; fix the cause and restart the broker");
@@ -76,7 +79,7 @@ impl Hosting {
         true
     }
 
-    fn was_registered(&self, image: &Image, dir: &LogDir) -> bool {
+    pub(super) fn was_registered(&self, image: &Image, dir: &LogDir) -> bool {
         image
             .brokers
             .get(&self.node_id)
@@ -85,17 +88,9 @@ impl Hosting {
 
     /// Makes the ids durable that [`Hosting::check_copy`] has written. Must precede their requests.
     pub(in crate::topics) fn sync_new_ids(&self, found: &FoundLogs) {
-        if found.gained > 0 {
-            tracing::warn!(
-                logs = found.gained, absent = %found.absent.join(", "),
-                "logs that are new in their directories replace any originals in the absent ones; if the broker has run since \
-                 they were copied, stop it and add those to log.dirs again"
-            );
-        }
-        for (index, flusher) in self.dirs.iter().enumerate() {
+        for index in 0..self.dirs.len() {
             let here = found.with_new_ids.iter().filter(|(dir, _)| *dir == index).map(|(_, log)| log.clone());
-            // A full or failed directory reports itself.
-            drop(flusher.dir().flush_many(&Vec::from_iter(here)));
+            self.sync_copy_ids(index, &Vec::from_iter(here));
         }
     }
 

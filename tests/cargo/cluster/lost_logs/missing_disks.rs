@@ -14,10 +14,10 @@ use super::snapshots::{
 };
 use crate::Producer;
 
-const ABSENT: &str = "[absent-log-directory]";
+pub(super) const ABSENT: &str = "[absent-log-directory]";
 
 /// Gives broker 2 a second disk, which takes all its new logs. Returns that disk.
-fn add_disk(cluster: &mut Cluster, isr: &[i32]) -> PathBuf {
+pub(super) fn add_disk(cluster: &mut Cluster, isr: &[i32]) -> PathBuf {
     let (first, second) = (cluster.data_dir(2).to_owned(), cluster.data_dir(2).with_extension("second"));
     stop(cluster, 2);
     cluster.configure(2, "log.dirs", format!("{},{}", first.display(), second.display()));
@@ -28,7 +28,7 @@ fn add_disk(cluster: &mut Cluster, isr: &[i32]) -> PathBuf {
 }
 
 /// `orders` has `min.insync.replicas=1`, and is on the second disk of broker 2.
-fn cluster_with_orders_on_a_second_disk(replicas: &[i32]) -> (Cluster, PathBuf) {
+pub(super) fn cluster_with_orders_on_a_second_disk(replicas: &[i32]) -> (Cluster, PathBuf) {
     let mut cluster = cluster_of(replicas);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
     let disk = add_disk(&mut cluster, replicas);
@@ -36,12 +36,12 @@ fn cluster_with_orders_on_a_second_disk(replicas: &[i32]) -> (Cluster, PathBuf) 
     (cluster, disk)
 }
 
-fn move_orders(cluster: &Cluster, disk: &Path) {
+pub(super) fn move_orders(cluster: &Cluster, disk: &Path) {
     let to = disk.to_str().unwrap();
     cluster.jackdaw(&["log-dir", "move", "orders", "--partition", "0", "--broker", "2", "--to", to, "--yes"]);
 }
 
-fn assert_no_loss(cluster: &Cluster, disk: &Path) {
+pub(super) fn assert_no_loss(cluster: &Cluster, disk: &Path) {
     assert_records(cluster, &[2], 1);
     assert!(![cluster.data_dir(2), disk].iter().any(|dir| dir.join("possible-loss.json").exists()));
 }
@@ -76,14 +76,14 @@ fn eligible_replicas(cluster: &Cluster) -> Vec<i32> {
 }
 
 /// By the metadata of broker 2: the controller lets the last eligible replica lead without its log.
-fn assert_offline(cluster: &Cluster) {
+pub(super) fn assert_offline(cluster: &Cluster) {
     let metadata = cluster.wait_for("the unfenced broker", |cluster| {
         cluster.metadata_of(2, Some("orders")).filter(|it| it.brokers.iter().any(|broker| broker.node_id.0 == 2))
     });
     assert_eq!(metadata.topics[0].partitions[0].leader_id.0, -1, "[DATA_LOSS] the outdated log leads");
 }
 
-fn doctor(cluster: &Cluster) -> String {
+pub(super) fn doctor(cluster: &Cluster) -> String {
     let (Ok(output) | Err(output)) = cluster.try_jackdaw(&["doctor"]);
     output
 }
@@ -172,47 +172,6 @@ fn replaced_log_does_not_lead_whatever_the_other_disk_remembers() {
     cluster.configure(2, "log.dirs", dirs);
     start(&mut cluster, 2);
     assert_records(&cluster, &[2], 2);
-}
-
-#[test]
-fn log_that_an_operator_has_moved_off_a_removed_disk_is_current() {
-    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
-    stop(&mut cluster, 2);
-    let first = cluster.data_dir(2).to_owned();
-    fs::rename(disk.join("orders-0"), first.join("orders-0")).unwrap();
-    cluster.configure(2, "log.dirs", first.display());
-    start(&mut cluster, 2);
-    assert_no_loss(&cluster, &disk);
-}
-
-#[test]
-fn log_that_an_operator_has_copied_to_another_disk_replaces_the_original() {
-    for is_new_disk in [true, false] {
-        let mut cluster = cluster_of(&[2]);
-        let disk = add_disk(&mut cluster, &[2]);
-        move_orders(&cluster, &disk);
-        let (first, other) = (cluster.data_dir(2).display().to_string(), disk.with_extension("other"));
-        let with = |dirs: &[&Path]| dirs.iter().fold(first.clone(), |all, dir| format!("{all},{}", dir.display()));
-        stop(&mut cluster, 2);
-        fs::create_dir(&other).unwrap();
-        if !is_new_disk {
-            cluster.configure(2, "log.dirs", with(&[&disk, &other]));
-            start(&mut cluster, 2);
-            stop(&mut cluster, 2);
-        }
-        assert!(Command::new("cp").arg("-a").arg(disk.join("orders-0")).arg(&other).status().unwrap().success());
-        cluster.configure(2, "log.dirs", with(&[&other]));
-        start(&mut cluster, 2);
-        produce(&cluster);
-        stop(&mut cluster, 2);
-        cluster.configure(2, "log.dirs", with(&[&disk]));
-        start(&mut cluster, 2);
-        assert_offline(&cluster);
-        stop(&mut cluster, 2);
-        cluster.configure(2, "log.dirs", with(&[&other]));
-        start(&mut cluster, 2);
-        assert_records(&cluster, &[2], 2);
-    }
 }
 
 #[test]

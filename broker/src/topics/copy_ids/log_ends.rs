@@ -1,0 +1,85 @@
+//! The file `log-ends.json`: where each log of the broker ended at its last shutdown.
+//!
+//! Every log directory gets the whole list, so a copy of a log can be verified while the directory of its original is absent. The
+//! list counts only until the broker registers again.
+
+use std::collections::{BTreeMap, HashMap};
+
+use jackdaw_broker_core::controller::log_election::{LogEnd, PartitionId};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_storage::{Log, LogDir};
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::topics::Topics;
+use crate::topics::hosting::Hosting;
+
+pub(super) type LogEnds = HashMap<PartitionId, LogEnd>;
+
+#[derive(Serialize, Deserialize)]
+struct Content {
+    /// Of the process that has written the file.
+    incarnation_id: Uuid,
+    /// By topic id: the partition, the leader epoch of its last record, and its end offset.
+    topics: BTreeMap<Uuid, Vec<(i32, Option<i32>, i64)>>,
+}
+
+fn read(dir: &LogDir) -> Option<Content> {
+    let bytes = dir.read_log_ends().transpose()?.map_err(|error| error.to_string());
+    bytes
+        .and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string()))
+        .inspect_err(|error| tracing::warn!(dir = %dir.path().display(), error, "ignoring the file log-ends.json"))
+        .ok()
+}
+
+/// The leader epoch of the record before `offset`, if the log knows it.
+pub(super) fn epoch_before(log: &Log, offset: i64) -> Option<i32> {
+    log.epoch_at(offset.saturating_sub(1)).filter(|epoch| *epoch >= 0)
+}
+
+impl Hosting {
+    /// The list of the broker's last registration; empty if that has not ended with a shutdown. Must precede the next one.
+    pub(super) fn read_log_ends(&self, image: &Image) -> LogEnds {
+        let registered = image.brokers.get(&self.node_id).map(|it| it.registration.incarnation);
+        let content = self.dirs.iter().filter_map(|it| read(it.dir())).find(|it| Some(it.incarnation_id) == registered);
+        let mut ends = LogEnds::new();
+        for (topic, partitions) in content.into_iter().flat_map(|it| it.topics) {
+            for (index, last_epoch, end_offset) in partitions {
+                ends.insert((topic, index), LogEnd { last_epoch, end_offset });
+            }
+        }
+        ends
+    }
+}
+
+impl Topics {
+    /// Writes the file, after the log directories of a registered broker were closed. A replica that was not opened keeps its entry.
+    pub(crate) fn store_log_ends(&self) {
+        let (hosting, registry) = (&self.hosting, self.registry());
+        let mut unopened = std::mem::take(&mut hosting.copy_ids.state.lock().previous_ends);
+        unopened.retain(|(topic, index), _| {
+            registry.topic_by_id(*topic).is_some_and(|topic| topic.partition(*index).is_err())
+        });
+        if hosting.dirs.len() == 1 && unopened.is_empty() {
+            return;
+        }
+        let mut content = Content { incarnation_id: hosting.view.incarnation(), topics: BTreeMap::new() };
+        for ((topic, index), end) in unopened {
+            content.topics.entry(topic).or_default().push((index, end.last_epoch, end.end_offset));
+        }
+        for topic in registry.topics() {
+            // A directory that has failed or hangs may not have stored the end of its logs.
+            for partition in topic.partitions().filter(|it| it.flusher().is_available()) {
+                let end_offset = partition.log().log_end_offset();
+                let entry = (partition.index(), epoch_before(&partition.log(), end_offset), end_offset);
+                content.topics.entry(topic.id()).or_default().push(entry);
+            }
+        }
+        let bytes = serde_json::to_vec(&content).expect("the list has ids and numbers");
+        for dir in hosting.dirs.iter().filter(|it| it.is_available()).map(|it| it.dir()) {
+            if let Err(error) = dir.write_log_ends(&bytes) {
+                tracing::warn!(dir = %dir.path().display(), %error, "cannot write the file log-ends.json");
+            }
+        }
+    }
+}

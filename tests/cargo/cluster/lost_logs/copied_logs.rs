@@ -1,0 +1,172 @@
+//! An operator copies or moves a partition's directory to another disk of its broker.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use jackdaw_test_support::Cluster;
+
+use super::missing_disks::{
+    ABSENT, add_disk, assert_no_loss, assert_offline, cluster_with_orders_on_a_second_disk, doctor, move_orders,
+};
+use super::snapshots::{assert_records, cluster_of, crash, produce, start, stop};
+
+fn copy_orders(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    if to.join("orders-0").exists() {
+        fs::remove_dir_all(to.join("orders-0")).unwrap();
+    }
+    assert!(Command::new("cp").arg("-a").arg(from.join("orders-0")).arg(to).status().unwrap().success());
+}
+
+/// Starts broker 2 with its first disk and these.
+fn start_with(cluster: &mut Cluster, disks: &[&Path]) {
+    let first = cluster.data_dir(2).display().to_string();
+    cluster.configure(2, "log.dirs", disks.iter().fold(first, |all, dir| format!("{all},{}", dir.display())));
+    start(cluster, 2);
+}
+
+fn has_loss_report(cluster: &Cluster, disk: &Path) -> bool {
+    [cluster.data_dir(2), disk].iter().any(|dir| dir.join("possible-loss.json").exists())
+}
+
+/// Broker 2 runs with two rounds on the first of the returned disks. The second is not in use, and has a copy of one round.
+fn cluster_with_an_old_copy(replicas: &[i32]) -> (Cluster, PathBuf, PathBuf) {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(replicas);
+    let other = disk.with_extension("other");
+    stop(&mut cluster, 2);
+    copy_orders(&disk, &other);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, replicas);
+    produce(&cluster);
+    (cluster, disk, other)
+}
+
+#[test]
+fn log_that_an_operator_has_moved_off_a_removed_disk_is_current() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    stop(&mut cluster, 2);
+    let first = cluster.data_dir(2).to_owned();
+    fs::rename(disk.join("orders-0"), first.join("orders-0")).unwrap();
+    cluster.configure(2, "log.dirs", first.display());
+    start(&mut cluster, 2);
+    assert_no_loss(&cluster, &disk);
+}
+
+#[test]
+fn log_that_an_operator_has_copied_to_another_disk_replaces_the_original() {
+    for is_new_disk in [true, false] {
+        let mut cluster = cluster_of(&[2]);
+        let disk = add_disk(&mut cluster, &[2]);
+        move_orders(&cluster, &disk);
+        let (first, other) = (cluster.data_dir(2).display().to_string(), disk.with_extension("other"));
+        let with = |dirs: &[&Path]| dirs.iter().fold(first.clone(), |all, dir| format!("{all},{}", dir.display()));
+        stop(&mut cluster, 2);
+        fs::create_dir(&other).unwrap();
+        if !is_new_disk {
+            cluster.configure(2, "log.dirs", with(&[&disk, &other]));
+            start(&mut cluster, 2);
+            stop(&mut cluster, 2);
+        }
+        assert!(Command::new("cp").arg("-a").arg(disk.join("orders-0")).arg(&other).status().unwrap().success());
+        cluster.configure(2, "log.dirs", with(&[&other]));
+        start(&mut cluster, 2);
+        produce(&cluster);
+        stop(&mut cluster, 2);
+        cluster.configure(2, "log.dirs", with(&[&disk]));
+        start(&mut cluster, 2);
+        assert_offline(&cluster);
+        stop(&mut cluster, 2);
+        cluster.configure(2, "log.dirs", with(&[&other]));
+        start(&mut cluster, 2);
+        assert_records(&cluster, &[2], 2);
+    }
+}
+
+#[test]
+fn old_copy_of_an_only_replica_waits_for_the_disk_of_its_original() {
+    for end_run in [stop, crash] {
+        let (mut cluster, disk, other) = cluster_with_an_old_copy(&[2]);
+        end_run(&mut cluster, 2);
+        for end_wait in [stop, crash, stop] {
+            start_with(&mut cluster, &[&other]);
+            assert_offline(&cluster);
+            cluster.wait_for("the finding", |cluster| doctor(cluster).contains(ABSENT).then_some(()));
+            end_wait(&mut cluster, 2);
+        }
+        start_with(&mut cluster, &[&other, &disk]);
+        assert_records(&cluster, &[2], 2);
+        assert!(!has_loss_report(&cluster, &other) && !has_loss_report(&cluster, &disk));
+    }
+}
+
+#[test]
+fn old_copy_leads_once_an_operator_has_copied_the_original_again() {
+    let (mut cluster, disk, other) = cluster_with_an_old_copy(&[2]);
+    stop(&mut cluster, 2);
+    start_with(&mut cluster, &[&other]);
+    stop(&mut cluster, 2);
+    copy_orders(&disk, &other);
+    start(&mut cluster, 2);
+    assert_records(&cluster, &[2], 2);
+    assert!(!has_loss_report(&cluster, &other));
+    crash(&mut cluster, 2);
+    start_with(&mut cluster, &[&disk]);
+    assert_offline(&cluster);
+}
+
+#[test]
+fn old_copy_that_an_operator_accepts_is_reported() {
+    let (mut cluster, _, other) = cluster_with_an_old_copy(&[2]);
+    stop(&mut cluster, 2);
+    fs::write(other.join("accept-outdated-logs"), "").unwrap();
+    start_with(&mut cluster, &[&other]);
+    assert_records(&cluster, &[2], 1);
+    assert!(has_loss_report(&cluster, &other), "[DATA_LOSS] it is not reported");
+    crash(&mut cluster, 2);
+    start(&mut cluster, 2);
+    assert_records(&cluster, &[2], 2);
+}
+
+#[test]
+fn old_copy_that_replaces_a_log_on_a_disk_that_was_in_use_before_waits() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    let other = disk.with_extension("other");
+    stop(&mut cluster, 2);
+    copy_orders(&disk, &other);
+    start_with(&mut cluster, &[&other]);
+    stop(&mut cluster, 2);
+    copy_orders(&other, &disk);
+    start(&mut cluster, 2);
+    produce(&cluster);
+    stop(&mut cluster, 2);
+    for _ in 0..2 {
+        start_with(&mut cluster, &[&disk]);
+        assert_offline(&cluster);
+        crash(&mut cluster, 2);
+    }
+    start_with(&mut cluster, &[&other]);
+    assert_records(&cluster, &[2], 2);
+}
+
+#[test]
+fn old_copy_on_a_disk_that_has_crashed_is_reported() {
+    let (mut cluster, _, other) = cluster_with_an_old_copy(&[2]);
+    crash(&mut cluster, 2);
+    copy_orders(&other, cluster.data_dir(2));
+    start_with(&mut cluster, &[]);
+    assert_records(&cluster, &[2], 1);
+    assert!(has_loss_report(&cluster, &other), "[DATA_LOSS] it is not reported");
+}
+
+#[test]
+fn old_copy_of_a_deleted_original_does_not_lead_while_another_replica_can_return() {
+    let (mut cluster, disk, other) = cluster_with_an_old_copy(&[2, 3]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=2"]);
+    [3, 2].into_iter().for_each(|id| stop(&mut cluster, id));
+    fs::remove_dir_all(disk.join("orders-0")).unwrap();
+    start_with(&mut cluster, &[&disk, &other]);
+    assert_offline(&cluster);
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3], 2);
+}
