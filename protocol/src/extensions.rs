@@ -185,6 +185,9 @@ pub const POSSIBLE_LOSSES_TAG: i32 = 5;
 /// Internal. The DescribeNode response: the absent log directories that may have the logs of eligible replicas, as UTF-8 text.
 #[doc(hidden)]
 pub const ABSENT_DIRS_TAG: i32 = 6;
+/// Internal. The DescribeNode response: the number of partitions with records that are unreadable because of corruption, 8 bytes.
+#[doc(hidden)]
+pub const CORRUPT_PARTITIONS_TAG: i32 = 7;
 
 /// Bytes of a partition: its topic's id and its index.
 const PARTITION_BYTES: usize = 20;

@@ -316,6 +316,17 @@ impl LogDir {
         self.shared.damaged_ranges()
     }
 
+    /// How many partitions have such a range. Costs nothing if none has. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn corrupt_partitions(&self) -> usize {
+        if !self.has_quarantined_logs() && !self.shared.has_found_corruption() {
+            return 0;
+        }
+        self.damaged_ranges()
+            .chunk_by(|one, other| (&one.topic, one.partition) == (&other.topic, other.partition))
+            .count()
+    }
+
     /// All logs, by topic and partition.
     pub fn logs(&self) -> Vec<Arc<Log>> {
         self.shared.logs.lock().values().cloned().collect()

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
 use jackdaw_protocol::extensions::{
-    ABSENT_DIRS_TAG, DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, write_longs,
+    ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG,
+    UNENFORCED_ACLS_TAG, write_longs,
 };
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, TopicTraffic,
@@ -89,9 +90,11 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, Bytes)> {
     let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
     let acls = if broker.authorizer.is_none() { broker.topics.image().access.acls.len() } else { 0 };
     let rolled_back_ms = broker.lifecycle.rolled_back_to_ms.get().map_or(0, |time| (*time).max(1));
+    let corrupt: usize = broker.flushers().iter().map(|flusher| flusher.dir().corrupt_partitions()).sum();
     let fields = [
         (ROLLED_BACK_TAG, rolled_back_ms),
         (POSSIBLE_LOSSES_TAG, clamp(broker.topics.loss_report().partitions()).into()),
+        (CORRUPT_PARTITIONS_TAG, clamp(corrupt).into()),
         (DELETION_HOLD_TAG, if is_held { until_ms } else { 0 }),
         (UNENFORCED_ACLS_TAG, clamp(acls).into()),
     ];

@@ -49,6 +49,11 @@ pub(super) struct FoundDamage {
 }
 
 impl Shared {
+    /// Whether a read has met corruption since startup.
+    pub(super) fn has_found_corruption(&self) -> bool {
+        !self.found_damage.ranges.lock().is_empty()
+    }
+
     /// What is known, by topic and partition.
     pub(super) fn damaged_ranges(&self) -> Vec<DamagedRange> {
         let mut ranges: Vec<_> = self.found_damage.ranges.lock().values().cloned().collect();

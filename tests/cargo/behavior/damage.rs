@@ -1,10 +1,11 @@
 //! A disk that gave back other bytes than it was given: sound records are served, and the others are reported.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::requests::{self, fetch_request, fetched};
-use jackdaw_test_support::{Broker, Client, Options};
+use jackdaw_test_support::{Broker, Client, Options, broker};
 
 use crate::compaction::facts;
 use crate::retention::metrics;
@@ -117,6 +118,19 @@ fn a_damaged_partition_is_read_up_to_its_damage_and_behind_it_and_refuses_record
         }
         assert_eq!(std::fs::read(&file).unwrap(), bytes, "nothing is cut");
     }
+}
+
+#[test]
+fn doctor_and_health_report_a_corrupt_only_replica() {
+    let mut broker = synced(&[]);
+    std::fs::write(data_files(&broker).pop().unwrap(), "").unwrap();
+    broker.start_again();
+    let address = broker.address().to_string();
+    let output = |args: &[&str]| Command::new(broker::binary()).args(args).args(["-b", &address]).output().unwrap();
+    let (doctor, health) = (output(&["doctor"]), output(&["cluster", "health"]));
+    let findings = String::from_utf8_lossy(&doctor.stdout);
+    assert!(!doctor.status.success() && findings.contains("has corrupt records in 1 partition"), "{findings}");
+    assert!(String::from_utf8_lossy(&[health.stdout, health.stderr].concat()).contains("may have lost records"));
 }
 
 #[test]

@@ -81,11 +81,13 @@ pub fn problems(status: &Status) -> Vec<Problem> {
     problems
 }
 
-/// A warning for each broker that reports lost records. They are no [`problems`], because waiting does not end them. Internal.
+/// A warning for each broker that reports lost or corrupt records. They are no [`problems`], because waiting does not end them. Internal.
 #[doc(hidden)]
 pub fn loss_warnings(status: &Status) -> Vec<String> {
     let reports_loss = |it: &NodeStats| {
-        it.possible_losses.is_some() || !it.unconfirmed_discards.is_empty() || !it.discard_incidents.is_empty()
+        it.possible_losses.or(it.corrupt_partitions).is_some()
+            || !it.unconfirmed_discards.is_empty()
+            || !it.discard_incidents.is_empty()
     };
     let affected = status.nodes.iter().filter(|node| node.stats.as_ref().is_some_and(reports_loss));
     affected.map(|node| format!("broker {} may have lost records; `jackdaw doctor` has the details", node.id)).collect()

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use jackdaw_client::ClientError;
 use jackdaw_protocol::extensions::{
-    ABSENT_DIRS_TAG, DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, read_longs,
+    ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG,
+    UNENFORCED_ACLS_TAG, read_longs,
 };
 use jackdaw_protocol::messages::describe_node_response::{self, ApiStatistics, ListenerCertificate, TopicTraffic};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
@@ -53,6 +54,9 @@ pub struct NodeStats {
     /// The number of partitions in its report of possible losses, if there are any.
     #[serde(skip)]
     pub(crate) possible_losses: Option<i64>,
+    /// The number of its partitions with corrupt records, if there are any.
+    #[serde(skip)]
+    pub(crate) corrupt_partitions: Option<i64>,
     /// The absent log directories that may have the logs of its eligible replicas.
     #[serde(skip)]
     pub(crate) absent_dirs: Option<String>,
@@ -164,6 +168,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         unenforced_acls: tagged(UNENFORCED_ACLS_TAG),
         rolled_back_to_ms: tagged(ROLLED_BACK_TAG),
         possible_losses: tagged(POSSIBLE_LOSSES_TAG),
+        corrupt_partitions: tagged(CORRUPT_PARTITIONS_TAG),
         absent_dirs: response.unknown_tagged_fields.get(&ABSENT_DIRS_TAG).map(|it| String::from_utf8_lossy(it).into()),
     })
 }

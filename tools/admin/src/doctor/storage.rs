@@ -1,4 +1,4 @@
-//! Checks of disks: absent, failed, nearly full, or too small for the retention settings.
+//! Checks of disks: absent, failed, corrupt, nearly full, or too small for the retention settings.
 
 use indicatif::HumanBytes;
 use jackdaw_client::{escape, human};
@@ -28,9 +28,12 @@ fn limit_size(facts: &Facts, topic: &str, bytes: u64) -> String {
 pub(super) fn disks(facts: &Facts) -> Vec<Finding> {
     let absent_dirs =
         facts.status.nodes.iter().filter_map(|it| Some((it.id, it.stats.as_ref()?.absent_dirs.as_ref()?)));
+    let corrupt_partitions =
+        facts.status.nodes.iter().filter_map(|it| Some((it.id, it.stats.as_ref()?.corrupt_partitions?)));
     all_disks(facts)
         .filter_map(|(id, disk)| offline(facts, id, disk).or_else(|| nearly_full(facts, id, disk)))
         .chain(absent_dirs.map(|(id, dirs)| absent(facts, id, dirs)))
+        .chain(corrupt_partitions.map(|(id, partitions)| corrupt(facts, id, partitions)))
         .collect()
 }
 
@@ -45,6 +48,19 @@ fn absent(facts: &Facts, id: i32, dirs: &str) -> Finding {
              case and for a lost disk. An unclean election loses the records that no other replica has.",
         )
         .with_optional_command(facts.restart_command(id))
+}
+
+fn corrupt(facts: &Facts, id: i32, partitions: i64) -> Finding {
+    let dirs = Vec::from_iter(all_disks(facts).filter(|it| it.0 == id).map(|(_, it)| escape::shell_word(&it.path)));
+    let counted = if partitions == 1 { "1 partition".to_owned() } else { format!("{partitions} partitions") };
+    Finding::new(Severity::Critical, "corrupt-log", format!("broker {id} has corrupt records in {counted}"))
+        .with_evidence("the file damage-report.txt in the broker's log directories lists the files and offsets")
+        .with_consequence("Fetches of those offsets from this broker fail, and a quarantined partition rejects writes.")
+        .with_fix(
+            "Check the disk, and follow \"Repair a corrupt partition\" in docs/troubleshooting.md. On the broker's \
+             host, this command finds all corrupt files.",
+        )
+        .with_optional_command((!dirs.is_empty()).then(|| format!("jackdaw log verify {}", dirs.join(" "))))
 }
 
 fn offline(facts: &Facts, id: i32, disk: &Disk) -> Option<Finding> {

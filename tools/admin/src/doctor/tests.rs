@@ -119,6 +119,7 @@ fn each_fault_has_one_finding_whose_command_parses() {
         ("disk-nearly-full", |facts| disk(facts).usable_bytes = Some(8 * GIB)),
         ("offline-log-directory", |facts| (disk(facts).offline, disk(facts).error) = (true, Some("error".to_owned()))),
         ("absent-log-directory", |facts| stats(facts).absent_dirs = Some("/data (id A)".to_owned())),
+        ("corrupt-log", |facts| stats(facts).corrupt_partitions = Some(1)),
         ("retention-exceeds-disk", |facts| {
             facts.status.nodes.truncate(1);
             facts.growth.values_mut().for_each(|rate| *rate = 1e6);
