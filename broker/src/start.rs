@@ -108,6 +108,7 @@ impl From<DirsError> for StartError {
         match error {
             DirsError::Open(error) => StartError::LogDir(error),
             DirsError::Same { first, second } => StartError::SameDirectory { first, second },
+            DirsError::AllNew { .. } => StartError::Refused(Refused { reason: error.to_string() }),
             DirsError::Thread(error) => StartError::Thread(error),
         }
     }

@@ -14,6 +14,7 @@ use uuid::Uuid;
 
 use crate::directory::DirectoryId;
 use crate::disk::Disk;
+use crate::journal::Directory;
 use crate::machine::At;
 use crate::options::{Options, StartError, Voters};
 use crate::store::{JOURNAL, Peer};
@@ -46,6 +47,14 @@ struct Identity {
     /// This node forms the quorum alone, and has not added the other founders yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     seeds: bool,
+}
+
+/// The cluster that the quorum's files in `directory` belong to; none if they are missing or unreadable, which a startup on them
+/// reports. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn stored_cluster_id(directory: &Path) -> Option<String> {
+    let bytes = Directory::unopened(directory).load(IDENTITY).ok()??;
+    serde_json::from_slice::<Identity>(&bytes).ok().map(|identity| identity.cluster)
 }
 
 /// The identity of this node, and of those it heard.

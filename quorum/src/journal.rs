@@ -141,6 +141,11 @@ impl Drop for Journal {
 pub(crate) struct Directory(PathBuf);
 
 impl Directory {
+    /// For reading only: it may not exist.
+    pub(crate) fn unopened(path: &Path) -> Directory {
+        Directory(path.to_owned())
+    }
+
     /// Makes the directory if it is not there, and cleans up after a replacement that did not come to its end.
     pub(crate) fn open(path: &Path) -> io::Result<Directory> {
         if !path.is_dir() {

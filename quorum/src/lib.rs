@@ -63,6 +63,8 @@ mod writer;
 
 pub use directory::DirectoryId;
 pub use disk::{Append, Disk};
+#[doc(hidden)]
+pub use identity::stored_cluster_id;
 pub use journal::JournalError;
 pub use leadership::Leadership;
 pub use machine::{At, Machine, StateMachine};

@@ -115,7 +115,7 @@ pub enum StartError {
     /// The directory is another cluster's.
     #[error(
         "{path} belongs to cluster {stored}, and this node is configured for cluster {configured}: \
-         point log.dirs at this cluster's directory, or empty that one"
+         set log.dirs and metadata.log.dir to the directories of one cluster"
     )]
     OtherCluster {
         /// Where it is stored.

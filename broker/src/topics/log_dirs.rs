@@ -32,6 +32,13 @@ pub(crate) enum DirsError {
     Open(#[from] OpenError),
     #[error("{} and {} in log.dirs are the same directory: list it once", first.display(), second.display())]
     Same { first: PathBuf, second: PathBuf },
+    #[error(
+        "{} has the metadata of cluster {cluster_id}, but no directory in log.dirs has a meta.properties: mount the disks, or \
+         correct log.dirs. If they are lost, start with CLUSTER_ID={cluster_id} in the environment to continue \
+         without their records",
+        metadata.display()
+    )]
+    AllNew { metadata: PathBuf, cluster_id: String },
     #[error(transparent)]
     Thread(#[from] std::io::Error),
 }
@@ -55,6 +62,14 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsEr
         return Err(DirsError::Same { first, second });
     }
     let mut cluster_id = config.cluster_id.clone().or_else(|| known_cluster(&config.log_dirs));
+    // Before a new cluster id is written into them.
+    if cluster_id.is_none()
+        && config.log_dirs.iter().all(|dir| cluster_id_of(dir).is_ok())
+        && let Some(metadata) = config.metadata_log_dir.clone()
+        && let Some(cluster_id) = jackdaw_quorum::stored_cluster_id(&super::quorum::folder(&metadata))
+    {
+        return Err(DirsError::AllNew { metadata, cluster_id });
+    }
     let workers = Workers::start()?;
     let (mut flushers, mut failed, mut mistake) = (Vec::with_capacity(config.log_dirs.len()), Vec::new(), None);
     for (path, opened) in open_all(config, clock, &mut cluster_id) {

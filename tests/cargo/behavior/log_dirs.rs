@@ -255,6 +255,23 @@ fn without_the_directory_of_the_metadata_it_does_not_start() {
 }
 
 #[test]
+fn startup_with_metadata_and_only_new_log_directories_fails_and_leaves_them_usable() {
+    let dirs = Dirs::new();
+    let options = |names: &[&str]| dirs.options(names).set("metadata.log.dir", dirs.path("metadata").display());
+    let mut broker = options(&["a"]).start();
+    requests::create_topic(&mut broker.client(), "t", 1);
+    assert_eq!(produce_error(&mut broker.client(), "t", 0), 0);
+    broker.stop();
+    let properties = std::fs::read_to_string(dirs.path("a").join("meta.properties")).unwrap();
+    let id = properties.lines().find_map(|line| line.strip_prefix("cluster.id=")).unwrap();
+    says(&options(&["b"]).refused(), &["mount the disks", &format!("CLUSTER_ID={id}")]);
+    let mut broker = options(&["a", "b"]).start();
+    assert_eq!(requests::texts(&mut broker.client(), "t", 0), ["x"]);
+    broker.stop();
+    options(&["c"]).environment("CLUSTER_ID", id).start().stop();
+}
+
+#[test]
 fn the_metadata_are_not_begun_anew_where_their_own_folder_is_another_one_or_not_mounted() {
     let dirs = Dirs::new();
     let mut broker = dirs.start(&["a"]);
