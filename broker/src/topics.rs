@@ -142,6 +142,7 @@ impl Topics {
             self.begin_alone(&found)?;
         }
         self.hosting.publish(&mut found, true);
+        self.hosting.sync_new_ids(&found);
         self.hosting.note_offline(&found);
         self.hosting.log_suspects();
         self.hosting.published.wait_for_all_logs(None);

@@ -102,6 +102,7 @@ impl LogDir {
         foreign::check(&disk, options.importing)?;
         let is_fresh = !disk.exists(&path.join(META_PROPERTIES))?;
         let meta = read_meta(&disk, &options)?;
+        disk.directory_id.get_or_init(|| meta.directory_id);
         let clean_marker = path.join(CLEAN_SHUTDOWN);
         let clean = disk.exists(&clean_marker)?;
         let kept_marker = path.join(PREVIOUS_EPOCH);

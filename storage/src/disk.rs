@@ -146,6 +146,8 @@ pub(crate) struct Disk {
     root: PathBuf,
     /// Held open for `syncfs`: it reports the write-back errors that happened since this descriptor was opened.
     root_file: fs::File,
+    /// Of the log directory, once `meta.properties` was read.
+    pub(crate) directory_id: OnceLock<uuid::Uuid>,
     system: Arc<dyn FileSystem>,
     failure: OnceLock<StorageError>,
     /// A read has failed, which may have been after the first failure.
@@ -195,6 +197,7 @@ impl Disk {
             operations: Arc::default(),
             bulk_operations: InFlight::default(),
             root_file,
+            directory_id: OnceLock::new(),
             system,
             failure: OnceLock::new(),
             is_unreadable: AtomicBool::new(false),

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use parking_lot::Mutex;
+use uuid::Uuid;
 
 use crate::checkpoint::{decode_offset_lines, encode_offsets};
 use crate::disk::{Disk, unless_full};
@@ -22,10 +23,11 @@ pub(crate) const POSSIBLE_LOSS: &str = "possible-loss.json";
 /// a line for each missing directory id, or is empty if they are unknown.
 pub(crate) const MISSING_DISK: &str = "missing-disk";
 
-/// A file in a partition's directory, with the id of this copy of the log in decimal. Apache Kafka and earlier releases ignore it.
+/// A file in a partition's directory, with two lines: the id of this copy of the log in decimal, and the id of the log directory
+/// in which the broker has written the file. Apache Kafka and earlier releases ignore it.
 pub(crate) const COPY_ID: &str = "copy-id";
 
-/// Where the logs of all directories ended at the broker's last shutdown. Only the broker interprets it.
+/// The offsets and sizes of the logs of all directories at the broker's last shutdown. Only the broker interprets it.
 pub(crate) const LOG_ENDS: &str = "log-ends.json";
 
 /// An operator creates this file in the root of the directory to give up the later copies of its logs.
@@ -37,10 +39,13 @@ pub(crate) const SUSPENDED_REPLICAS: &str = "suspended-replicas";
 /// Higher numbers are not copy ids, so that a later id always exists.
 const MAX_COPY_ID: i64 = i64::MAX / 2;
 
-/// The id of the log in `directory`. A file that a crash has left incomplete counts as none.
-pub(crate) fn read_copy_id(disk: &Disk, directory: &Path) -> Result<i64, StorageError> {
+/// The two ids of the log in `directory`. A file that a crash has left incomplete counts as none.
+pub(crate) fn read_copy_id(disk: &Disk, directory: &Path) -> Result<(i64, Option<Uuid>), StorageError> {
     let stored = disk.read_file(&directory.join(COPY_ID))?.unwrap_or_default();
-    Ok(String::from_utf8_lossy(&stored).trim().parse().ok().filter(|id| (0..=MAX_COPY_ID).contains(id)).unwrap_or(0))
+    let text = String::from_utf8_lossy(&stored);
+    let mut fields = text.split_whitespace();
+    let id = fields.next().and_then(|id| id.parse().ok()).filter(|id| (0..=MAX_COPY_ID).contains(id));
+    Ok(id.map_or((0, None), |id| (id, fields.next().and_then(|dir| dir.parse().ok()))))
 }
 
 #[derive(Default, Clone, Copy, PartialEq, Eq)]

@@ -404,6 +404,7 @@ fn the_stored_copy_id_is_read() {
         ("1798578000000001\n", 1_798_578_000_000_001),
         ("9223372036854775807\n", 0),
         ("7\r\n", 7),
+        ("7\n67e55044-10b1-426f-9247-bb680e5fe0c8\n", 7),
         ("", 0),
         ("\0\0", 0),
     ] {
@@ -423,14 +424,14 @@ fn the_id_of_an_unfinished_copy_is_known_after_a_restart() {
 }
 
 #[test]
-fn a_log_that_appears_after_a_crash_has_an_unknown_origin_until_that_is_forgotten() {
+fn a_log_that_appears_after_a_crash_has_an_unknown_origin_until_the_suspects_are_cleared() {
     let temp = tempfile::tempdir().unwrap();
     create(&open(temp.path(), &tiny()), &tiny()).flush().unwrap();
-    for (origin, forgets) in [(Some(LogOrigin::Unknown), false), (Some(LogOrigin::Unknown), true), (None, false)] {
+    for (origin, clears) in [(Some(LogOrigin::Unknown), false), (Some(LogOrigin::Unknown), true), (None, false)] {
         let dir = open(temp.path(), &tiny());
         assert_eq!(dir.origin_of(&only_log(&dir)), origin);
-        if forgets {
-            dir.forget_origins(&dir.logs()).unwrap();
+        if clears {
+            dir.clear_suspects().unwrap();
         }
         dir.close().unwrap();
     }

@@ -51,9 +51,9 @@ struct State {
     superseded: HashSet<PartitionId>,
     /// Those of them whose current copy may be in an absent directory.
     outdated: HashSet<PartitionId>,
-    /// By path, the logs that an operator may have copied, and that may lack records of their originals.
-    unverified: HashMap<PathBuf, Verdict>,
-    /// Of the last shutdown, if a directory is absent.
+    /// By path, the logs that an operator may have copied.
+    copied: HashMap<PathBuf, Verdict>,
+    /// Of the last shutdown, if startup has needed them.
     previous_ends: log_ends::LogEnds,
     /// The metadata by which startup has checked the logs, until the registration.
     checked: Option<Arc<Image>>,
@@ -89,8 +89,8 @@ impl CopyIds {
         !self.state.lock().awaited.is_empty()
     }
 
-    pub(super) fn verdict_on_copied(&self, log: &Log) -> Verdict {
-        self.state.lock().unverified.get(log.path()).copied().unwrap_or(Verdict::Current)
+    pub(super) fn verdict_on_copied(&self, log: &Log) -> Option<Verdict> {
+        self.state.lock().copied.get(log.path()).copied()
     }
 
     pub(super) fn is_outdated(&self, id: PartitionId) -> bool {
@@ -125,17 +125,8 @@ impl Hosting {
     /// Gives outdated logs of the `dir`-th directory the ids under which they are in use again.
     pub(super) fn renew_copy_ids(&self, dir: usize, mut logs: Vec<(Arc<Log>, i64)>) {
         logs.retain(|(log, copy_id)| Hosting::write_copy_id(log, *copy_id));
-        self.sync_copy_ids(dir, &Vec::from_iter(logs.into_iter().map(|(log, _)| log)));
-    }
-
-    /// Makes the new ids of these logs durable. Each is then distinct from its original, and no longer needs to be compared with it.
-    fn sync_copy_ids(&self, dir: usize, logs: &[Arc<Log>]) {
-        let dir = self.dirs[dir].dir();
         // A full or failed directory reports itself.
-        let synced = dir.flush_many(logs).into_iter().filter(|(_, result)| result.is_ok());
-        if let Err(error) = dir.forget_origins(&Vec::from_iter(synced.map(|(index, _)| logs[index].clone()))) {
-            tracing::warn!(dir = %dir.path().display(), %error, "cannot update the file lost-logs");
-        }
+        drop(self.dirs[dir].dir().flush_many(&Vec::from_iter(logs.into_iter().map(|(log, _)| log))));
     }
 }
 

@@ -256,7 +256,7 @@ fn remove_copy(log: &Arc<Log>, dir: &LogDir) {
 }
 
 /// A log without an id is from before ids, and known by its name.
-fn is_of(log: &Log, topic: &TopicImage) -> bool {
+pub(super) fn is_of(log: &Log, topic: &TopicImage) -> bool {
     log.topic_id() == topic.id || log.topic_id().is_nil()
 }
 

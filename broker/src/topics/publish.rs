@@ -93,7 +93,6 @@ impl Hosting {
         if at_startup {
             // Before the suspects are cleared and empty logs are created, which erases the evidence.
             self.report_losses(std::mem::take(&mut found.unreplicated));
-            self.sync_new_ids(found);
         }
         if at_startup || was_withholding {
             update.clear_suspects();

@@ -106,8 +106,8 @@ impl Hosting {
             if !outdated.is_empty() {
                 tracing::error!(
                     topic = %topic.name(), partitions = ?outdated, absent = %self.absent_dirs(&registry.image).join(", "),
-                    "these partitions are offline, because an absent log directory may have newer logs; mount or repair it and \
-                     restart the broker. If it is lost, create the file accept-outdated-logs in the log directory of the older \
+                    "these partitions are offline, because an absent log directory may have newer logs; mount or repair it, or repeat \
+                     a copy by hand, and restart the broker. If it is lost, create the file accept-outdated-logs in the log directory of the older \
                      logs and restart; then run `jackdaw topic elect --unclean` for partitions with other replicas"
                 );
             }

@@ -250,7 +250,7 @@ pub(super) fn remove_unfinished(shared: &Shared) -> Result<InterruptedMoves, Ope
         let Some(name) = entry.name.strip_suffix(FUTURE) else { continue };
         let partition = name.rsplit_once('.').and_then(|(name, _)| partition_of(name));
         let path = disk.root().join(&entry.name);
-        let copy_id = read_copy_id(disk, &path).unwrap_or(0);
+        let copy_id = read_copy_id(disk, &path).map_or(0, |(id, _)| id);
         discard_unfinished_move(disk, &shared.discarded, &path, partition.unwrap_or((name, 0)))?;
         if let Some(key) = partition.map(|(topic, partition)| (topic.to_owned(), partition)) {
             moves.copy_ids.extend((copy_id > 0).then(|| (key.clone(), copy_id)));

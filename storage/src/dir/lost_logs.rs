@@ -5,7 +5,6 @@
 //! logs. They include logs that were moved just before a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use parking_lot::Mutex;
 
@@ -59,20 +58,15 @@ impl Changes {
         Ok(changes)
     }
 
-    /// Replaces the file durably, or removes it.
     fn write(&self, disk: &Disk) -> Result<(), StorageError> {
         let gained = self.gained.iter().map(|((topic, partition), origin)| {
             let prefix = if *origin == LogOrigin::Copied { COPIED } else { UNKNOWN };
             (format!("{prefix}{topic}"), *partition, 0)
         });
         let lost = self.lost.iter().map(|((topic, partition), offset)| (topic.clone(), *partition, *offset));
-        let (lines, path) = (Vec::from_iter(lost.chain(gained)), disk.root().join(LOST_LOGS));
-        if lines.is_empty() {
-            disk.remove_file(&path)?;
-        } else {
-            let lines = lines.iter().map(|(name, partition, offset)| (name.as_str(), *partition, *offset));
-            disk.replace_file(&path, &encode_offsets(lines))?;
-        }
+        let lines = Vec::from_iter(lost.chain(gained));
+        let bytes = encode_offsets(lines.iter().map(|(name, partition, offset)| (name.as_str(), *partition, *offset)));
+        disk.replace_file(&disk.root().join(LOST_LOGS), &bytes)?;
         disk.sync_dir(disk.root())
     }
 }
@@ -82,10 +76,6 @@ fn offsets_of(disk: &Disk, file: &str) -> Result<BTreeMap<Name, i64>, StorageErr
     let bytes = disk.read_file(&disk.root().join(file))?;
     let lines = bytes.and_then(|bytes| decode_offset_lines(&bytes).ok()).unwrap_or_default();
     Ok(lines.into_iter().map(|(topic, partition, offset)| ((topic, partition), offset)).collect())
-}
-
-fn name_of(log: &Log) -> Name {
-    (log.topic().to_owned(), log.partition())
 }
 
 pub(crate) struct LostLogs(Mutex<Changes>);
@@ -126,16 +116,13 @@ impl LostLogs {
         Ok(LostLogs(Mutex::new(changes)))
     }
 
-    /// A failed write leaves the change in memory.
-    fn update(&self, disk: &Disk, change: impl FnOnce(&mut Changes)) -> Result<(), StorageError> {
-        let mut changes = self.0.lock();
-        let before = changes.clone();
-        change(&mut changes);
-        if *changes == before { Ok(()) } else { changes.write(disk) }
-    }
-
+    /// Durably, because a gained name that returned after a crash would make its log wait for an absent directory.
     pub(crate) fn clear(&self, disk: &Disk) -> Result<(), StorageError> {
-        self.update(disk, |changes| *changes = Changes::default())
+        if std::mem::take(&mut *self.0.lock()) == Changes::default() {
+            return Ok(());
+        }
+        disk.remove_file(&disk.root().join(LOST_LOGS))?;
+        disk.sync_dir(disk.root())
     }
 }
 
@@ -161,25 +148,6 @@ impl LogDir {
     /// The origin of `log`, if it is one of those. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn origin_of(&self, log: &Log) -> Option<LogOrigin> {
-        self.lost_logs.0.lock().gained.get(&name_of(log)).copied()
-    }
-
-    /// Durably counts these logs as copied by an operator. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn mark_as_copied(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
-        let copied = logs.iter().map(|log| (name_of(log), LogOrigin::Copied));
-        self.lost_logs.update(&self.shared.disk, |changes| changes.gained.extend(copied))
-    }
-
-    /// Durably stops counting as gained these logs, and those that the directory no longer has. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn forget_origins(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
-        self.lost_logs.update(&self.shared.disk, |changes| {
-            for log in logs {
-                changes.gained.remove(&name_of(log));
-            }
-            let present = self.shared.logs.lock();
-            changes.gained.retain(|(topic, partition), _| present.contains_key(&(Arc::from(&**topic), *partition)));
-        })
+        self.lost_logs.0.lock().gained.get(&(log.topic().to_owned(), log.partition())).copied()
     }
 }

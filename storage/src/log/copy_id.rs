@@ -2,6 +2,8 @@
 //!
 //! It is stored in the partition's directory, so it survives a move by hand. The first copy has no file, and the id 0.
 
+use uuid::Uuid;
+
 use super::Log;
 use crate::error::StorageError;
 use crate::suspects::{COPY_ID, read_copy_id};
@@ -10,13 +12,23 @@ impl Log {
     /// Reads the id. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn read_copy_id(&self) -> Result<i64, StorageError> {
+        read_copy_id(&self.disk, &self.path).map(|(id, _)| id)
+    }
+
+    /// Reads the id, with the log directory in which it was written. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn read_copy_id_and_directory(&self) -> Result<(i64, Option<Uuid>), StorageError> {
         read_copy_id(&self.disk, &self.path)
+    }
+
+    fn encode_copy_id(&self, id: i64) -> Vec<u8> {
+        format!("{id}\n{}\n", self.disk.directory_id.get().copied().unwrap_or_default()).into_bytes()
     }
 
     /// Stores the id durably. After a failure or a crash, the log has this one or its previous one. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn replace_copy_id(&self, id: i64) -> Result<(), StorageError> {
-        self.disk.replace_file(&self.path.join(COPY_ID), format!("{id}\n").as_bytes())?;
+        self.disk.replace_file(&self.path.join(COPY_ID), &self.encode_copy_id(id))?;
         self.disk.sync_dir(&self.path)
     }
 
@@ -26,7 +38,7 @@ impl Log {
         if self.is_deleted() || self.is_moved() {
             return Err(self.deleted_error());
         }
-        self.disk.write_expendable(&self.path.join(COPY_ID), format!("{id}\n").as_bytes())?;
+        self.disk.write_expendable(&self.path.join(COPY_ID), &self.encode_copy_id(id))?;
         let mut writer = self.writer.lock();
         (writer.fresh, writer.names_dirty) = (true, true);
         Ok(())

@@ -20,19 +20,19 @@ impl Hosting {
         found: &mut FoundLogs,
     ) -> bool {
         let (recorded, lacks_dir) = (copy_ids::of(image, self.node_id, id), !found.absent.is_empty());
-        let here = self.dirs[dir].dir();
+        let (here, on_copied) = (self.dirs[dir].dir(), self.copy_ids.verdict_on_copied(log));
         // An operator may have copied it from the absent directory. A disk that returns looks the same as a copy of a whole one.
-        let is_gained = lacks_dir && here.origin_of(log).is_some();
+        let is_gained = lacks_dir && on_copied.is_some();
         let may_be_duplicate = is_gained || (lacks_dir && !self.was_registered(image, here));
         // With several directories, an id without an entry is recorded again.
         if recorded.is_none() && !may_be_duplicate && self.dirs.len() == 1 {
             return true;
         }
-        let stored = log.read_copy_id().inspect_err(|error| tracing::error!(path = %log.path().display(), %error, "cannot read the copy id; fix the cause and restart the broker"));
+        let stored = log.read_copy_id_and_directory().inspect_err(|error| tracing::error!(path = %log.path().display(), %error, "cannot read the copy id; fix the cause and restart the broker"));
         let mut verdict = match (&stored, recorded) {
             (Err(_), _) => Verdict::Outdated,
             (Ok(_), None) => Verdict::Current,
-            (&Ok(kept), Some(recorded)) => {
+            (&Ok((kept, _)), Some(recorded)) => {
                 let mut others = found.other_copies(id).to_vec();
                 others.extend(
                     self.dirs.iter().filter_map(|it| it.dir().interrupted_copy_id(log.topic(), log.partition())),
@@ -41,11 +41,10 @@ impl Hosting {
                 recorded.verdict(Findings { kept, others: &others, lacks_dir, has_lost_log })
             }
         };
-        let on_copied = self.copy_ids.verdict_on_copied(log);
-        if verdict == Verdict::Current || on_copied == Verdict::Outdated {
+        if let Some(on_copied) = on_copied.filter(|it| verdict == Verdict::Current || *it == Verdict::Outdated) {
             verdict = on_copied;
         }
-        let mut kept = stored.unwrap_or(0);
+        let (mut kept, written_in) = stored.unwrap_or((0, None));
         self.copy_ids.note_id(kept);
         if verdict == Verdict::Current && may_be_duplicate {
             let new_id = self.new_copy_id(image, id);
@@ -54,7 +53,7 @@ impl Hosting {
             match if is_replaced { log.replace_copy_id(new_id) } else { log.write_copy_id(new_id) } {
                 Ok(()) => {
                     kept = new_id;
-                    found.with_new_ids.extend((is_gained || !is_replaced).then(|| (dir, log.clone())));
+                    found.with_new_ids.extend((!is_replaced).then(|| (dir, log.clone())));
                 }
                 Err(error) if is_gained => {
                     tracing::error!(path = %log.path().display(), %error, "cannot give a copied log its own id; fix the cause and restart the broker");
@@ -63,6 +62,11 @@ impl Hosting {
                 // A disk that has returned must serve, even if it is full.
                 Err(error) => tracing::debug!(path = %log.path().display(), %error, "cannot renew the copy id"),
             }
+        } else if verdict == Verdict::Current
+            && written_in.is_some_and(|it| it != here.directory_id())
+            && let Err(error) = log.replace_copy_id(kept)
+        {
+            tracing::warn!(path = %log.path().display(), %error, "cannot record the new directory of a moved log; the next startup retries");
         }
         if verdict != Verdict::Current {
             let mut state = self.copy_ids.state.lock();
@@ -79,7 +83,7 @@ impl Hosting {
         true
     }
 
-    pub(super) fn was_registered(&self, image: &Image, dir: &LogDir) -> bool {
+    fn was_registered(&self, image: &Image, dir: &LogDir) -> bool {
         image
             .brokers
             .get(&self.node_id)
@@ -88,9 +92,10 @@ impl Hosting {
 
     /// Makes the ids durable that [`Hosting::check_copy`] has written. Must precede their requests.
     pub(in crate::topics) fn sync_new_ids(&self, found: &FoundLogs) {
-        for index in 0..self.dirs.len() {
+        for (index, flusher) in self.dirs.iter().enumerate() {
             let here = found.with_new_ids.iter().filter(|(dir, _)| *dir == index).map(|(_, log)| log.clone());
-            self.sync_copy_ids(index, &Vec::from_iter(here));
+            // A full or failed directory reports itself.
+            drop(flusher.dir().flush_many(&Vec::from_iter(here)));
         }
     }
 

@@ -4,52 +4,91 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use jackdaw_broker_core::controller::log_election::LogEnd;
-use jackdaw_broker_core::metadata::copy_ids::Verdict;
-use jackdaw_storage::{Log, LogDir, LogOrigin};
+use jackdaw_broker_core::controller::log_election::PartitionId;
+use jackdaw_broker_core::metadata::copy_ids::{self, Verdict};
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_storage::{DeleteRecordsError, Log, LogDir, LogOrigin};
 
-use super::log_ends::epoch_before;
+use super::log_ends::{Extent, LogEnds};
 use crate::topics::Topics;
+use crate::topics::found_logs::is_of;
 use crate::topics::hosting::Hosting;
 
-/// Whether `log` has the record with which a log ended at `end`.
-fn reaches(log: &Log, end: LogEnd) -> bool {
-    log.log_end_offset() >= end.end_offset
-        && epoch_before(log, end.end_offset).zip(end.last_epoch).is_none_or(|(one, other)| one == other)
+struct CopiedLog {
+    id: PartitionId,
+    log: Arc<Log>,
+    origin: LogOrigin,
 }
 
-/// The verdict on a log whose original may be in an absent directory, with its reason; none if the log can be trusted. `last_end` is
-/// the end of the original at the last shutdown.
-fn compare_with_absent(
-    log: &Log,
-    origin: Option<LogOrigin>,
-    last_end: Option<LogEnd>,
-    has_other_disks: bool,
-) -> Option<(Verdict, &'static str)> {
-    const UNVERIFIED: &str = "the end of its original is unknown, as after a crash or a disk failure";
-    match (last_end, origin) {
-        (Some(end), _) if reaches(log, end) => None,
-        (Some(_), _) => Some((Verdict::Outdated, "it lacks records that its original had at the last shutdown")),
-        // Its disk has returned, and the copy id decides.
-        (None, None) => None,
-        (None, Some(LogOrigin::Copied)) if !has_other_disks => Some((Verdict::Outdated, UNVERIFIED)),
-        (None, Some(_)) => Some((Verdict::Suspect, UNVERIFIED)),
+/// Which of the broker's directories startup has found.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PresentDirs {
+    All,
+    Some,
+    /// Only others than those of its last run.
+    None,
+}
+
+/// Durably deletes the records that the original has lost to DeleteRecords or retention since it was copied.
+fn delete_before(log: &Log, offset: i64) -> Result<(), DeleteRecordsError> {
+    if offset <= log.log_start_offset() {
+        return Ok(());
     }
+    // They were committed.
+    log.delete_records_before(offset.min(log.set_high_watermark(offset)))?;
+    log.sync_log_start().map_err(DeleteRecordsError::Storage)
 }
 
 impl Hosting {
-    /// The same for a gained log whose original has disappeared from a directory that is present.
-    fn compare_with_lost(&self, log: &Log) -> Option<(Verdict, &'static str)> {
+    /// The logs of `dir` that an operator may have put there. While a directory is absent, that includes those which have replaced
+    /// an older log of their name.
+    fn copied_logs(&self, image: &Image, dir: &LogDir, present: PresentDirs) -> Vec<CopiedLog> {
+        if present == PresentDirs::All && !dir.has_gained_logs() {
+            return Vec::new();
+        }
+        let as_copied = |log: Arc<Log>| {
+            let topic = image.topic(log.topic()).filter(|topic| is_of(&log, topic))?;
+            let (id, gained) = ((topic.id, log.partition()), dir.origin_of(&log));
+            if present == PresentDirs::All && gained.is_none() {
+                return None;
+            }
+            let recorded = copy_ids::of(image, self.node_id, id).map(|it| it.id);
+            // The check of the copy id reports an error.
+            let origin = match log.read_copy_id_and_directory() {
+                Ok((_, Some(written_in))) if written_in != dir.directory_id() => LogOrigin::Copied,
+                Ok((copy_id, Some(_))) if Some(copy_id) == recorded => return None,
+                _ => gained?,
+            };
+            Some(CopiedLog { id, log, origin })
+        };
+        dir.logs().into_iter().filter_map(as_copied).collect()
+    }
+
+    /// Why a copy cannot be trusted, with the verdict; none if it can. `original` is from the last shutdown.
+    fn verify(
+        &self,
+        CopiedLog { log, origin, .. }: &CopiedLog,
+        original: Option<Extent>,
+        present: PresentDirs,
+    ) -> Option<(Verdict, &'static str)> {
+        let of_old_copy = if present == PresentDirs::All { Verdict::Suspect } else { Verdict::Outdated };
+        if let Some(original) = original {
+            let is_complete = original.is_in(log);
+            if let Err(error) = delete_before(log, original.start_offset) {
+                tracing::error!(path = %log.path().display(), %error, "cannot advance the log start offset of a copied log");
+                return Some((of_old_copy, "it has records that were deleted from its original"));
+            }
+            return (!is_complete)
+                .then_some((of_old_copy, "it lacks records that its original had at the last shutdown"));
+        }
+        if present != PresentDirs::All {
+            let awaits_disk = present == PresentDirs::Some && *origin == LogOrigin::Copied;
+            let verdict = if awaits_disk { Verdict::Outdated } else { Verdict::Suspect };
+            return Some((verdict, "the end of its original is unknown, as after a crash or a disk failure"));
+        }
         let lost = self.dirs.iter().filter_map(|it| it.dir().lost_high_watermark(log.topic(), log.partition()));
         let is_shorter = lost.max().is_some_and(|high_watermark| log.log_end_offset() < high_watermark);
         is_shorter.then_some((Verdict::Suspect, "it ends below the checkpointed high watermark of its original"))
-    }
-}
-
-/// Keeps the verdict for the next startup, at which the directory is no longer new to the broker.
-fn remember(dir: &LogDir, outdated: &[Arc<Log>]) {
-    if let Err(error) = dir.mark_as_copied(outdated) {
-        tracing::error!(dir = %dir.path().display(), %error, "cannot record the outdated logs of this directory; fix the cause before you restart the broker");
     }
 }
 
@@ -58,43 +97,31 @@ impl Topics {
     pub(crate) fn verify_copied_logs(&self) {
         let (hosting, catalog) = (&self.hosting, self.quorum().catalog());
         let image = catalog.image();
-        let (lacks_dir, has_other_disks) =
-            (!hosting.absent_dirs(image).is_empty(), hosting.has_no_registered_dir(image));
-        let (ends, mut verdicts) =
-            (if lacks_dir { hosting.read_log_ends(image) } else { HashMap::new() }, HashMap::new());
-        for dir in hosting.dirs.iter().map(|it| it.dir()) {
-            // A copy can replace an older log of its name there.
-            let has_returned = lacks_dir && !hosting.was_registered(image, dir);
-            if !has_returned && !dir.has_gained_logs() {
-                continue;
+        let present = match hosting.absent_dirs(image).is_empty() {
+            true => PresentDirs::All,
+            false if hosting.has_no_registered_dir(image) => PresentDirs::None,
+            false => PresentDirs::Some,
+        };
+        let copies = Vec::from_iter(hosting.dirs.iter().flat_map(|it| hosting.copied_logs(image, it.dir(), present)));
+        let needs_ends = present != PresentDirs::All || !copies.is_empty();
+        let ends = if needs_ends { hosting.read_log_ends(image) } else { LogEnds::new() };
+        let (mut verdicts, mut by_reason) = (HashMap::new(), BTreeMap::new());
+        for copy in &copies {
+            let finding = hosting.verify(copy, ends.get(&copy.id).copied(), present);
+            verdicts.insert(copy.log.path().to_owned(), finding.map_or(Verdict::Current, |(verdict, _)| verdict));
+            if let Some((_, reason)) = finding {
+                by_reason.entry(reason).or_insert((copy.log.path(), 0)).1 += 1;
             }
-            let (mut outdated, mut by_reason) = (Vec::new(), BTreeMap::new());
-            for log in dir.logs() {
-                let origin = dir.origin_of(&log);
-                let Some(topic) = image.topic(log.topic()).filter(|_| has_returned || origin.is_some()) else {
-                    continue;
-                };
-                let last_end = ends.get(&(topic.id, log.partition())).copied();
-                let finding = lacks_dir.then(|| compare_with_absent(&log, origin, last_end, has_other_disks)).flatten();
-                let Some((verdict, reason)) = finding.or_else(|| origin.and_then(|_| hosting.compare_with_lost(&log)))
-                else {
-                    continue;
-                };
-                by_reason.entry(reason).or_insert((log.clone(), 0)).1 += 1;
-                verdicts.insert(log.path().to_owned(), verdict);
-                outdated.extend((verdict == Verdict::Outdated).then_some(log));
-            }
-            for (reason, (first, logs)) in by_reason {
-                tracing::warn!(logs, first = %first.path().display(), reason, "a log may be an old copy from another log directory");
-            }
-            remember(dir, &outdated);
+        }
+        for (reason, (first, logs)) in by_reason {
+            tracing::warn!(logs, first = %first.display(), reason, "a log may be an old copy from another log directory");
         }
         let mut state = hosting.copy_ids.state.lock();
-        (state.previous_ends, state.unverified) = (ends, verdicts);
+        (state.previous_ends, state.copied) = (ends, verdicts);
     }
 
     /// Whether [`Topics::verify_copied_logs`] has found that `log` may lack records of its original.
     pub(crate) fn is_unverified_copy(&self, log: &Log) -> bool {
-        self.hosting.copy_ids.verdict_on_copied(log) != Verdict::Current
+        self.hosting.copy_ids.verdict_on_copied(log).is_some_and(|verdict| verdict != Verdict::Current)
     }
 }

@@ -1,11 +1,11 @@
-//! The file `log-ends.json`: where each log of the broker ended at its last shutdown.
+//! The file `log-ends.json`: the offsets and the size of each log of the broker at its last shutdown.
 //!
 //! Every log directory gets the whole list, so a copy of a log can be verified while the directory of its original is absent. The
 //! list counts only until the broker registers again.
 
 use std::collections::{BTreeMap, HashMap};
 
-use jackdaw_broker_core::controller::log_election::{LogEnd, PartitionId};
+use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_storage::{Log, LogDir};
 use serde::{Deserialize, Serialize};
@@ -14,14 +14,38 @@ use uuid::Uuid;
 use crate::topics::Topics;
 use crate::topics::hosting::Hosting;
 
-pub(super) type LogEnds = HashMap<PartitionId, LogEnd>;
+/// What a copy must have of a log.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Extent {
+    pub(super) start_offset: i64,
+    end_offset: i64,
+    /// The leader epoch of the last record.
+    last_epoch: Option<i32>,
+    bytes: u64,
+}
+
+impl Extent {
+    fn of(log: &Log) -> Extent {
+        let (start_offset, end_offset) = (log.log_start_offset(), log.log_end_offset());
+        Extent { start_offset, end_offset, last_epoch: epoch_before(log, end_offset), bytes: log.size_bytes() }
+    }
+
+    /// Whether `copy` has the last record, and lacks no segment before it. Compaction and retention only shrink the original.
+    pub(super) fn is_in(self, copy: &Log) -> bool {
+        copy.log_end_offset() >= self.end_offset
+            && epoch_before(copy, self.end_offset).zip(self.last_epoch).is_none_or(|(one, other)| one == other)
+            && copy.size_bytes() >= self.bytes
+    }
+}
+
+pub(super) type LogEnds = HashMap<PartitionId, Extent>;
 
 #[derive(Serialize, Deserialize)]
 struct Content {
     /// Of the process that has written the file.
     incarnation_id: Uuid,
-    /// By topic id: the partition, the leader epoch of its last record, and its end offset.
-    topics: BTreeMap<Uuid, Vec<(i32, Option<i32>, i64)>>,
+    /// By topic id and partition.
+    topics: BTreeMap<Uuid, BTreeMap<i32, Extent>>,
 }
 
 fn read(dir: &LogDir) -> Option<Content> {
@@ -33,7 +57,7 @@ fn read(dir: &LogDir) -> Option<Content> {
 }
 
 /// The leader epoch of the record before `offset`, if the log knows it.
-pub(super) fn epoch_before(log: &Log, offset: i64) -> Option<i32> {
+fn epoch_before(log: &Log, offset: i64) -> Option<i32> {
     log.epoch_at(offset.saturating_sub(1)).filter(|epoch| *epoch >= 0)
 }
 
@@ -44,9 +68,7 @@ impl Hosting {
         let content = self.dirs.iter().filter_map(|it| read(it.dir())).find(|it| Some(it.incarnation_id) == registered);
         let mut ends = LogEnds::new();
         for (topic, partitions) in content.into_iter().flat_map(|it| it.topics) {
-            for (index, last_epoch, end_offset) in partitions {
-                ends.insert((topic, index), LogEnd { last_epoch, end_offset });
-            }
+            ends.extend(partitions.into_iter().map(|(index, extent)| ((topic, index), extent)));
         }
         ends
     }
@@ -60,20 +82,18 @@ impl Topics {
         unopened.retain(|(topic, index), _| {
             registry.topic_by_id(*topic).is_some_and(|topic| topic.partition(*index).is_err())
         });
-        if hosting.dirs.len() == 1 && unopened.is_empty() {
-            return;
-        }
         let mut content = Content { incarnation_id: hosting.view.incarnation(), topics: BTreeMap::new() };
-        for ((topic, index), end) in unopened {
-            content.topics.entry(topic).or_default().push((index, end.last_epoch, end.end_offset));
+        for ((topic, index), extent) in unopened {
+            content.topics.entry(topic).or_default().insert(index, extent);
         }
         for topic in registry.topics() {
             // A directory that has failed or hangs may not have stored the end of its logs.
             for partition in topic.partitions().filter(|it| it.flusher().is_available()) {
-                let end_offset = partition.log().log_end_offset();
-                let entry = (partition.index(), epoch_before(&partition.log(), end_offset), end_offset);
-                content.topics.entry(topic.id()).or_default().push(entry);
+                content.topics.entry(topic.id()).or_default().insert(partition.index(), Extent::of(&partition.log()));
             }
+        }
+        if content.topics.is_empty() {
+            return;
         }
         let bytes = serde_json::to_vec(&content).expect("the list has ids and numbers");
         for dir in hosting.dirs.iter().filter(|it| it.is_available()).map(|it| it.dir()) {

@@ -4,8 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use jackdaw_test_support::Cluster;
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::{Cluster, requests};
 
+use super::COUNT;
 use super::missing_disks::{
     ABSENT, add_disk, assert_no_loss, assert_offline, cluster_with_orders_on_a_second_disk, doctor, move_orders,
 };
@@ -130,28 +132,96 @@ fn old_copy_that_an_operator_accepts_is_reported() {
 
 #[test]
 fn old_copy_that_replaces_a_log_on_a_disk_that_was_in_use_before_waits() {
-    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
-    let other = disk.with_extension("other");
-    stop(&mut cluster, 2);
-    copy_orders(&disk, &other);
-    start_with(&mut cluster, &[&other]);
-    stop(&mut cluster, 2);
-    copy_orders(&other, &disk);
-    start(&mut cluster, 2);
-    produce(&cluster);
-    stop(&mut cluster, 2);
-    for _ in 0..2 {
-        start_with(&mut cluster, &[&disk]);
-        assert_offline(&cluster);
-        crash(&mut cluster, 2);
+    for end_run in [stop, crash] {
+        let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+        let other = disk.with_extension("other");
+        stop(&mut cluster, 2);
+        copy_orders(&disk, &other);
+        start_with(&mut cluster, &[&other]);
+        stop(&mut cluster, 2);
+        copy_orders(&other, &disk);
+        start(&mut cluster, 2);
+        produce(&cluster);
+        for _ in 0..2 {
+            end_run(&mut cluster, 2);
+            start_with(&mut cluster, &[&disk]);
+            assert_offline(&cluster);
+        }
+        stop(&mut cluster, 2);
+        start_with(&mut cluster, &[&other]);
+        assert_records(&cluster, &[2], 2);
     }
-    start_with(&mut cluster, &[&other]);
-    assert_records(&cluster, &[2], 2);
 }
 
 #[test]
-fn old_copy_on_a_disk_that_has_crashed_is_reported() {
-    let (mut cluster, _, other) = cluster_with_an_old_copy(&[2]);
+fn moved_log_is_not_taken_for_a_copy_at_a_later_startup_without_another_disk() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    stop(&mut cluster, 2);
+    fs::rename(disk.join("orders-0"), cluster.data_dir(2).join("orders-0")).unwrap();
+    start(&mut cluster, 2);
+    crash(&mut cluster, 2);
+    start_with(&mut cluster, &[]);
+    assert_no_loss(&cluster, &disk);
+}
+
+#[test]
+fn copy_does_not_expose_records_that_were_deleted_from_its_original() {
+    for keeps_disk in [false, true] {
+        let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+        let other = disk.with_extension("other");
+        stop(&mut cluster, 2);
+        copy_orders(&disk, &other);
+        start(&mut cluster, 2);
+        cluster.wait_isr("orders", 0, &[2]);
+        cluster.jackdaw(&["topic", "trim", "orders", "-o", "4", "--yes"]);
+        stop(&mut cluster, 2);
+        fs::remove_dir_all(disk.join("orders-0")).unwrap();
+        for _ in 0..2 {
+            start_with(&mut cluster, &[&*other, &disk][..=usize::from(keeps_disk)]);
+            cluster.wait_isr("orders", 0, &[2]);
+            assert_eq!(requests::list_offset(&mut cluster.client(2), "orders", 0, -2), 4);
+            crash(&mut cluster, 2);
+        }
+        assert!(!has_loss_report(&cluster, &other));
+    }
+}
+
+#[test]
+fn copy_that_lacks_a_segment_waits_for_its_original() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "segment.bytes=1048576"]);
+    for _ in 0..4 {
+        cluster.produce("orders", 0, &Batch::of(["x".repeat(600_000)]));
+    }
+    stop(&mut cluster, 2);
+    let other = disk.with_extension("other");
+    copy_orders(&disk, &other);
+    let second_segment = format!("{:020}.", COUNT + 1);
+    for entry in fs::read_dir(other.join("orders-0")).unwrap().map(Result::unwrap) {
+        let name = entry.file_name().into_string().unwrap();
+        if name.starts_with(&second_segment) || name.starts_with("segment-list") {
+            fs::remove_file(entry.path()).unwrap();
+        }
+    }
+    start_with(&mut cluster, &[&other]);
+    assert_offline(&cluster);
+    stop(&mut cluster, 2);
+    start_with(&mut cluster, &[&other, &disk]);
+    cluster.wait_isr("orders", 0, &[2]);
+    assert_eq!(requests::texts(&mut cluster.client(2), "orders", 0).len(), COUNT + 4, "[DATA_LOSS]");
+    assert!(!has_loss_report(&cluster, &other) && !has_loss_report(&cluster, &disk));
+}
+
+#[test]
+fn old_copy_without_an_id_on_a_disk_that_has_crashed_is_reported() {
+    let mut cluster = cluster_of(&[2]);
+    let disk = add_disk(&mut cluster, &[2]);
+    let (first, other) = (cluster.data_dir(2).to_owned(), disk.with_extension("other"));
+    stop(&mut cluster, 2);
+    copy_orders(&first, &other);
+    fs::rename(first.join("orders-0"), disk.join("orders-0")).unwrap();
+    start(&mut cluster, 2);
+    produce(&cluster);
     crash(&mut cluster, 2);
     copy_orders(&other, cluster.data_dir(2));
     start_with(&mut cluster, &[]);
@@ -161,12 +231,17 @@ fn old_copy_on_a_disk_that_has_crashed_is_reported() {
 
 #[test]
 fn old_copy_of_a_deleted_original_does_not_lead_while_another_replica_can_return() {
-    let (mut cluster, disk, other) = cluster_with_an_old_copy(&[2, 3]);
-    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=2"]);
-    [3, 2].into_iter().for_each(|id| stop(&mut cluster, id));
-    fs::remove_dir_all(disk.join("orders-0")).unwrap();
-    start_with(&mut cluster, &[&disk, &other]);
-    assert_offline(&cluster);
-    start(&mut cluster, 3);
-    assert_records(&cluster, &[2, 3], 2);
+    for has_log_ends in [true, false] {
+        let (mut cluster, disk, other) = cluster_with_an_old_copy(&[2, 3]);
+        cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=2"]);
+        [3, 2].into_iter().for_each(|id| stop(&mut cluster, id));
+        fs::remove_dir_all(disk.join("orders-0")).unwrap();
+        if !has_log_ends {
+            [cluster.data_dir(2), &disk].iter().for_each(|dir| fs::remove_file(dir.join("log-ends.json")).unwrap());
+        }
+        start_with(&mut cluster, &[&disk, &other]);
+        assert_offline(&cluster);
+        start(&mut cluster, 3);
+        assert_records(&cluster, &[2, 3], 2);
+    }
 }

@@ -204,7 +204,7 @@ fn copy_that_is_later_than_the_recovered_metadata_is_current() {
     produce(&cluster);
     stop(&mut cluster, 2);
     fs::rename(disk.with_extension("saved"), old).unwrap();
-    let recorded: i64 = fs::read_to_string(new.join("copy-id")).unwrap().trim().parse().unwrap();
+    let recorded: i64 = fs::read_to_string(new.join("copy-id")).unwrap().lines().next().unwrap().parse().unwrap();
     fs::write(new.join("copy-id"), (recorded + 1).to_string()).unwrap();
     start(&mut cluster, 2);
     assert_records(&cluster, &[2], 2);
