@@ -371,6 +371,14 @@ impl Log {
         self.segments.load().iter().map(|s| u64::from(s.end().size)).sum()
     }
 
+    /// The same without the segments that are entirely below the local start offset. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn readable_size_bytes(&self) -> u64 {
+        let (segments, start) = (self.segments.load(), self.local_start_offset());
+        let first = segments.partition_point(|segment| segment.base() <= start).saturating_sub(1);
+        segments[first..].iter().map(|segment| u64::from(segment.end().size)).sum()
+    }
+
     /// How many segments there are, the active one included.
     pub fn segment_count(&self) -> usize {
         self.segments.load().len()

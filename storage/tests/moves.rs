@@ -438,17 +438,33 @@ fn a_log_that_appears_after_a_crash_has_an_unknown_origin_until_the_suspects_are
 }
 
 #[test]
-fn the_high_watermark_of_a_lost_log_outlasts_its_checkpoint() {
+fn a_start_that_only_the_checkpoint_has_is_in_the_partition_directory_after_a_shutdown() {
+    let temp = tempfile::tempdir().unwrap();
+    let two = open_two(temp.path(), None);
+    let log = create(&two.from, &tiny());
+    append(&log, &batch(&["a", "b"])).unwrap();
+    log.set_high_watermark(2);
+    log.delete_records_before(1).unwrap();
+    std::fs::remove_file(log.path().join("log-start.tmp")).unwrap();
+    [&two.from, &two.to].iter().for_each(|dir| dir.close().unwrap());
+    drop(two);
+    std::fs::rename(log.path(), temp.path().join("to").join(log.path().file_name().unwrap())).unwrap();
+    assert_eq!(only_log(&open_two(temp.path(), None).to).log_start_offset(), 1);
+}
+
+#[test]
+fn the_offsets_of_a_lost_log_outlast_its_checkpoints() {
     let temp = tempfile::tempdir().unwrap();
     let dir = open(temp.path(), &tiny());
     let log = create(&dir, &tiny());
     append(&log, &batch(&["a", "b"])).unwrap();
     log.set_high_watermark(2);
+    log.delete_records_before(1).unwrap();
     dir.close().unwrap();
     drop(dir);
     std::fs::remove_dir_all(log.path()).unwrap();
     for _ in 0..2 {
-        assert_eq!(open(temp.path(), &tiny()).lost_high_watermark(log.topic(), log.partition()), Some(2));
+        assert_eq!(open(temp.path(), &tiny()).lost_offsets(log.topic(), log.partition()), Some(1..2));
     }
 }
 

@@ -4,6 +4,7 @@ use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::{Config, TopicConfig};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::{copy_ids, losses, names};
@@ -138,7 +139,8 @@ impl FoundLogs {
 
     /// Takes out what no partition of `image` accounts for, and a second copy of what one does. Before any log is made:
     /// a stray may stand in its place.
-    pub(super) fn set_strays_aside(&mut self, image: &Image, node_id: i32, dirs: &[Arc<Flusher>]) {
+    pub(super) fn set_strays_aside(&mut self, image: &Image, config: &Config, dirs: &[Arc<Flusher>]) {
+        let node_id = config.node_id;
         for logs in self.logs.chunk_by_mut(|one, other| one.name() == other.name()) {
             let (topic, partition) = logs[0].name();
             let topic = image.topic(topic);
@@ -172,7 +174,12 @@ impl FoundLogs {
             for Found { dir, log, is_settled, .. } in logs.iter_mut().filter(|found| !found.is_settled) {
                 match &kept {
                     Some(kept) if Arc::ptr_eq(kept, log) => continue,
-                    Some(kept) if is_its(log) && truncate_diverged(log, kept, image) && is_covered(log, kept) => {
+                    Some(kept)
+                        if is_its(log)
+                            && truncate_diverged(log, kept, image)
+                            && is_covered(log, kept)
+                            && topic.is_some_and(|topic| discard_passed(log, kept, topic, config)) =>
+                    {
                         remove_copy(log, dirs[*dir].dir())
                     }
                     _ => set_aside(log, dirs[*dir].dir()),
@@ -238,6 +245,21 @@ fn truncate_diverged(log: &Log, kept: &Log, image: &Image) -> bool {
     let last_uncertain = losses::last_uncertain_election(image, kept.topic_id(), log.partition());
     // A quarantined log becomes a stray instead.
     log.quarantine().is_none() && log.truncate_for(end, divergence_reason(log, end, last_uncertain)).is_ok()
+}
+
+/// If `kept` starts after the end of `log`, nothing shows that they had the same records. `retention.bytes` may have counted only others,
+/// so this sets them aside as a follower would. Returns false if that failed.
+fn discard_passed(log: &Log, kept: &Log, topic: &TopicImage, config: &Config) -> bool {
+    let start = kept.log_start_offset();
+    if log.log_end_offset() > start || log.size_bytes() == 0 || log.quarantine().is_some() {
+        return true;
+    }
+    let config = TopicConfig::resolve(&topic.configs, config).shared_log();
+    if !config.delete || config.retention_bytes < 0 {
+        return true;
+    }
+    log.update_config(config);
+    log.restart_at(start, start).is_ok()
 }
 
 /// Whether nothing is lost without `log`, which does not diverge from `kept`.

@@ -34,8 +34,8 @@ pub(crate) enum DirsError {
     Same { first: PathBuf, second: PathBuf },
     #[error(
         "{} has the metadata of cluster {cluster_id}, but no directory in log.dirs has a meta.properties: mount the disks, or \
-         correct log.dirs. If they are lost, start with CLUSTER_ID={cluster_id} in the environment to continue \
-         without their records",
+         correct log.dirs. If they are lost, start with CLUSTER_ID={cluster_id} in the environment, and \
+         recreate the topics that stay offline",
         metadata.display()
     )]
     AllNew { metadata: PathBuf, cluster_id: String },

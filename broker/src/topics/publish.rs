@@ -43,7 +43,7 @@ impl Hosting {
         self.view.learn(&image);
         if at_startup {
             // By this very image: the logs of a topic that was deleted just now would block the next one of its name.
-            found.set_strays_aside(&image, self.node_id, &self.dirs);
+            found.set_strays_aside(&image, &self.config.load(), &self.dirs);
             found.absent = self.absent_dirs(&image);
             found.lacks_disk = self.dirs.iter().any(|flusher| !flusher.dir().missing_disks().is_empty());
             self.copy_ids.begin_checks(&image);

@@ -385,6 +385,30 @@ async fn partitions_that_were_added_do_not_fail_for_one_that_failed_before() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn records_of_a_remounted_disk_that_retention_by_size_has_passed_are_kept() {
+    use jackdaw_storage::discard::{Reason, Severity};
+    use jackdaw_storage::{Append, LogConfig, Origin};
+    let (test, _) = TestBroker::with_two_dirs(&[]).await;
+    test.create("t", 1, &[("retention.bytes", "1000000")]);
+    let (topics, batch) = (&test.broker().topics, crate::testing::batch(&[1]));
+    let (topic_id, mut found) = (topics.topic("t").unwrap().id(), FoundLogs::default());
+    for (index, (leader_epoch, start, end)) in [(0, 0, 2), (1, 3, 4)].into_iter().enumerate() {
+        let dir = topics.dirs()[index].dir();
+        let log = dir.logs().pop().unwrap_or_else(|| dir.create("t", topic_id, 0, LogConfig::default()).unwrap());
+        for _ in 0..end {
+            log.append(&[Append { batch: &batch, leader_epoch, origin: Origin::Client }], 1, &mut Vec::new());
+        }
+        log.set_high_watermark(end);
+        log.delete_records_before(start).unwrap();
+        found.add(index, vec![log]);
+    }
+    found.set_strays_aside(&topics.image(), &test.broker().config(), topics.dirs());
+    let entries = topics.dirs()[0].dir().discarded();
+    let found = Vec::from_iter(entries.iter().map(|it| (it.entry.end_offset, it.entry.reason, it.entry.severity)));
+    assert_eq!(found, [(2, Reason::Retention, Severity::Unconfirmed)], "[DATA_LOSS]");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn committed_records_that_only_a_remounted_disk_has_are_an_incident() {
     use jackdaw_storage::discard::{Kept, Reason, Severity};
     use jackdaw_storage::{Append, LogConfig, Origin};
@@ -403,7 +427,7 @@ async fn committed_records_that_only_a_remounted_disk_has_are_an_incident() {
             log.set_high_watermark(log.log_end_offset());
         }
         (0..2).for_each(|dir| found.add(dir, topics.dirs()[dir].dir().logs()));
-        found.set_strays_aside(&topics.image(), test.broker().node_id(), topics.dirs());
+        found.set_strays_aside(&topics.image(), &test.broker().config(), topics.dirs());
         let describe =
             |it: &Arc<Kept>| (it.entry.first_offset, it.entry.end_offset, it.entry.reason, it.entry.severity);
         let mut entries: Vec<_> = topics.dirs()[0].dir().discarded().iter().map(describe).collect();

@@ -5,21 +5,23 @@
 //! logs. They include logs that were moved just before a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use parking_lot::Mutex;
 
 use super::LogDir;
 use super::startup::partition_of;
-use crate::checkpoint::{HIGH_WATERMARK, RECOVERY_POINT, decode_offset_lines, encode_offsets};
+use crate::checkpoint::{HIGH_WATERMARK, LOG_START, RECOVERY_POINT, decode_offset_lines, encode_offsets};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
 use crate::log::Log;
 
 /// The file, in the root of the directory, in the format of an offset checkpoint. Apache Kafka and earlier releases ignore it.
-/// A lost log has its last checkpointed high watermark there, and a gained one a prefix.
+/// A lost log has a line with its high watermark, and one with a prefix and its log start offset. A gained one has another prefix.
 pub(crate) const LOST_LOGS: &str = "lost-logs";
 
 /// The prefixes. No topic name has a colon.
+const START: &str = "start:";
 const COPIED: &str = "copied:";
 const UNKNOWN: &str = "gained:";
 
@@ -38,8 +40,8 @@ pub enum LogOrigin {
 
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Changes {
-    /// With their high watermarks.
-    lost: BTreeMap<Name, i64>,
+    /// With their committed offsets, by the last checkpoints.
+    lost: BTreeMap<Name, Range<i64>>,
     gained: BTreeMap<Name, LogOrigin>,
 }
 
@@ -51,8 +53,10 @@ impl Changes {
                 changes.gained.insert((topic.to_owned(), partition), LogOrigin::Copied);
             } else if let Some(topic) = name.strip_prefix(UNKNOWN) {
                 changes.gained.insert((topic.to_owned(), partition), LogOrigin::Unknown);
+            } else if let Some(topic) = name.strip_prefix(START) {
+                changes.lost.entry((topic.to_owned(), partition)).or_default().start = offset;
             } else {
-                changes.lost.insert((name, partition), offset);
+                changes.lost.entry((name, partition)).or_default().end = offset;
             }
         }
         Ok(changes)
@@ -63,7 +67,9 @@ impl Changes {
             let prefix = if *origin == LogOrigin::Copied { COPIED } else { UNKNOWN };
             (format!("{prefix}{topic}"), *partition, 0)
         });
-        let lost = self.lost.iter().map(|((topic, partition), offset)| (topic.clone(), *partition, *offset));
+        let lost = self.lost.iter().flat_map(|((topic, partition), offsets)| {
+            [(topic.clone(), *partition, offsets.end), (format!("{START}{topic}"), *partition, offsets.start)]
+        });
         let lines = Vec::from_iter(lost.chain(gained));
         let bytes = encode_offsets(lines.iter().map(|(name, partition, offset)| (name.as_str(), *partition, *offset)));
         disk.replace_file(&disk.root().join(LOST_LOGS), &bytes)?;
@@ -90,7 +96,11 @@ impl LostLogs {
     ) -> Result<LostLogs, StorageError> {
         let stored = Changes::read(disk)?;
         let Some(found) = found else { return Ok(LostLogs(Mutex::new(stored))) };
-        let (mut changes, named) = (stored.clone(), offsets_of(disk, RECOVERY_POINT)?);
+        let (mut changes, mut named) = (stored.clone(), offsets_of(disk, RECOVERY_POINT)?);
+        if named.is_empty() {
+            // An operator may have deleted that file.
+            named = offsets_of(disk, HIGH_WATERMARK)?;
+        }
         let mut missing: BTreeSet<&Name> = named.keys().filter(|name| !found.contains(*name)).collect();
         if !missing.is_empty() {
             // A log that was deleted since the checkpoint may have a successor of its name in the metadata.
@@ -100,9 +110,10 @@ impl LostLogs {
                     missing.remove(&(topic.to_owned(), partition));
                 }
             }
-            let high_watermarks = offsets_of(disk, HIGH_WATERMARK)?;
+            let (starts, high_watermarks) = (offsets_of(disk, LOG_START)?, offsets_of(disk, HIGH_WATERMARK)?);
             for name in missing {
-                changes.lost.entry(name.clone()).or_insert(high_watermarks.get(name).copied().unwrap_or(0));
+                let [start, end] = [&starts, &high_watermarks].map(|offsets| offsets.get(name).copied().unwrap_or(0));
+                changes.lost.entry(name.clone()).or_insert(start..end);
             }
         }
         let origin = if is_fresh || was_closed { LogOrigin::Copied } else { LogOrigin::Unknown };
@@ -130,13 +141,13 @@ impl LogDir {
     /// Whether the directory had a log of this name that startup did not find. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
-        self.lost_high_watermark(topic, partition).is_some()
+        self.lost_offsets(topic, partition).is_some()
     }
 
-    /// The last checkpointed high watermark of that log. Internal to Jackdaw.
+    /// The checkpointed log start offset and high watermark of that log. Internal to Jackdaw.
     #[doc(hidden)]
-    pub fn lost_high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
-        self.lost_logs.0.lock().lost.get(&(topic.to_owned(), partition)).copied()
+    pub fn lost_offsets(&self, topic: &str, partition: i32) -> Option<Range<i64>> {
+        self.lost_logs.0.lock().lost.get(&(topic.to_owned(), partition)).cloned()
     }
 
     /// Whether startup has found a log that the directory is not known to have had. Internal to Jackdaw.

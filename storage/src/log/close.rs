@@ -23,6 +23,7 @@ impl Log {
         let mut writer = self.writer.lock();
         self.forget_next(&mut writer)?;
         self.extend_segment_list();
+        self.add_missing_start_file()?;
         let end = writer.end.offset;
         let before = writer.closed_at.replace(end);
         if before == Some(end) && !writer.active.has_unwritten_times() {

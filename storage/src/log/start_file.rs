@@ -51,6 +51,16 @@ impl Log {
         Ok(())
     }
 
+    /// Lets a copy of the partition's directory keep the start. After a move or a restart, or from an earlier release, only the
+    /// checkpoint has it. The caller holds the flush lock.
+    pub(super) fn add_missing_start_file(&self) -> Result<(), StorageError> {
+        let is_within_segment = self.log_start_offset() > self.segments.load()[0].base();
+        if is_within_segment && !self.disk.exists(&self.path.join(LOG_START_FILE))? {
+            unless_full(self.write_start_file())?;
+        }
+        Ok(())
+    }
+
     /// Precedes a restart of the log, which may lower its start.
     pub(super) fn remove_start_file(&self) -> Result<(), StorageError> {
         self.synced_start.store(0, Ordering::Release);

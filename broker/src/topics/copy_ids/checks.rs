@@ -46,7 +46,9 @@ impl Hosting {
         }
         let (mut kept, written_in) = stored.unwrap_or((0, None));
         self.copy_ids.note_id(kept);
-        if verdict == Verdict::Current && may_be_duplicate {
+        // An operator who has moved it here may have kept the original.
+        let is_foreign = written_in.is_some_and(|it| it != here.directory_id());
+        if verdict == Verdict::Current && (may_be_duplicate || is_foreign) {
             let new_id = self.new_copy_id(image, id);
             // Before it is recorded, so that a crash leaves the log current: it has the recorded id, or a later one.
             let is_replaced = kept != 0 || log.quarantine().is_some();
@@ -62,11 +64,6 @@ impl Hosting {
                 // A disk that has returned must serve, even if it is full.
                 Err(error) => tracing::debug!(path = %log.path().display(), %error, "cannot renew the copy id"),
             }
-        } else if verdict == Verdict::Current
-            && written_in.is_some_and(|it| it != here.directory_id())
-            && let Err(error) = log.replace_copy_id(kept)
-        {
-            tracing::warn!(path = %log.path().display(), %error, "cannot record the new directory of a moved log; the next startup retries");
         }
         if verdict != Verdict::Current {
             let mut state = self.copy_ids.state.lock();

@@ -1,5 +1,5 @@
 //! Verifies the logs that an operator has copied or moved between directories. Such a log has the copy id of its original, however
-//! old it is, so it is compared with what is known of that original's end.
+//! old it is, so it is compared with what is known of that original. It is never changed, because it may be the only copy left.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -7,9 +7,9 @@ use std::sync::Arc;
 use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::metadata::copy_ids::{self, Verdict};
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_storage::{DeleteRecordsError, Log, LogDir, LogOrigin};
+use jackdaw_storage::{Log, LogDir, LogOrigin};
 
-use super::log_ends::{Extent, LogEnds};
+use super::log_ends::{Extent, HAS_DELETED_RECORDS, LogEnds};
 use crate::topics::Topics;
 use crate::topics::found_logs::is_of;
 use crate::topics::hosting::Hosting;
@@ -29,23 +29,10 @@ enum PresentDirs {
     None,
 }
 
-/// Durably deletes the records that the original has lost to DeleteRecords or retention since it was copied.
-fn delete_before(log: &Log, offset: i64) -> Result<(), DeleteRecordsError> {
-    if offset <= log.log_start_offset() {
-        return Ok(());
-    }
-    // They were committed.
-    log.delete_records_before(offset.min(log.set_high_watermark(offset)))?;
-    log.sync_log_start().map_err(DeleteRecordsError::Storage)
-}
-
 impl Hosting {
     /// The logs of `dir` that an operator may have put there. While a directory is absent, that includes those which have replaced
     /// an older log of their name.
-    fn copied_logs(&self, image: &Image, dir: &LogDir, present: PresentDirs) -> Vec<CopiedLog> {
-        if present == PresentDirs::All && !dir.has_gained_logs() {
-            return Vec::new();
-        }
+    fn copied_logs(&self, image: &Image, dir: &LogDir, present: PresentDirs, ends: &LogEnds) -> Vec<CopiedLog> {
         let as_copied = |log: Arc<Log>| {
             let topic = image.topic(log.topic()).filter(|topic| is_of(&log, topic))?;
             let (id, gained) = ((topic.id, log.partition()), dir.origin_of(&log));
@@ -56,7 +43,7 @@ impl Hosting {
             // The check of the copy id reports an error.
             let origin = match log.read_copy_id_and_directory() {
                 Ok((_, Some(written_in))) if written_in != dir.directory_id() => LogOrigin::Copied,
-                Ok((copy_id, Some(_))) if Some(copy_id) == recorded => return None,
+                Ok((copy_id, Some(_))) if Some(copy_id) == recorded && !ends.contains_key(&id) => return None,
                 _ => gained?,
             };
             Some(CopiedLog { id, log, origin })
@@ -71,24 +58,21 @@ impl Hosting {
         original: Option<Extent>,
         present: PresentDirs,
     ) -> Option<(Verdict, &'static str)> {
-        let of_old_copy = if present == PresentDirs::All { Verdict::Suspect } else { Verdict::Outdated };
         if let Some(original) = original {
-            let is_complete = original.is_in(log);
-            if let Err(error) = delete_before(log, original.start_offset) {
-                tracing::error!(path = %log.path().display(), %error, "cannot advance the log start offset of a copied log");
-                return Some((of_old_copy, "it has records that were deleted from its original"));
-            }
-            return (!is_complete)
-                .then_some((of_old_copy, "it lacks records that its original had at the last shutdown"));
+            let verdict = if present == PresentDirs::All { Verdict::Suspect } else { Verdict::Outdated };
+            return original.difference(log).map(|reason| (verdict, reason));
         }
         if present != PresentDirs::All {
             let awaits_disk = present == PresentDirs::Some && *origin == LogOrigin::Copied;
             let verdict = if awaits_disk { Verdict::Outdated } else { Verdict::Suspect };
             return Some((verdict, "the end of its original is unknown, as after a crash or a disk failure"));
         }
-        let lost = self.dirs.iter().filter_map(|it| it.dir().lost_high_watermark(log.topic(), log.partition()));
-        let is_shorter = lost.max().is_some_and(|high_watermark| log.log_end_offset() < high_watermark);
-        is_shorter.then_some((Verdict::Suspect, "it ends below the checkpointed high watermark of its original"))
+        let mut lost = self.dirs.iter().filter_map(|it| it.dir().lost_offsets(log.topic(), log.partition()));
+        let reason = lost.find_map(|offsets| match log.log_end_offset() < offsets.end {
+            true => Some("it ends below the checkpointed high watermark of its original"),
+            false => (log.local_start_offset() < offsets.start).then_some(HAS_DELETED_RECORDS),
+        });
+        reason.map(|reason| (Verdict::Suspect, reason))
     }
 }
 
@@ -102,9 +86,12 @@ impl Topics {
             false if hosting.has_no_registered_dir(image) => PresentDirs::None,
             false => PresentDirs::Some,
         };
-        let copies = Vec::from_iter(hosting.dirs.iter().flat_map(|it| hosting.copied_logs(image, it.dir(), present)));
-        let needs_ends = present != PresentDirs::All || !copies.is_empty();
-        let ends = if needs_ends { hosting.read_log_ends(image) } else { LogEnds::new() };
+        let dirs = || hosting.dirs.iter().map(|it| it.dir());
+        if present == PresentDirs::All && !dirs().any(|dir| dir.has_gained_logs()) {
+            return;
+        }
+        let ends = hosting.read_log_ends(image);
+        let copies = Vec::from_iter(dirs().flat_map(|dir| hosting.copied_logs(image, dir, present, &ends)));
         let (mut verdicts, mut by_reason) = (HashMap::new(), BTreeMap::new());
         for copy in &copies {
             let finding = hosting.verify(copy, ends.get(&copy.id).copied(), present);

@@ -14,10 +14,11 @@ use uuid::Uuid;
 use crate::topics::Topics;
 use crate::topics::hosting::Hosting;
 
-/// What a copy must have of a log.
+/// What a copy must have in common with a log.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Extent {
-    pub(super) start_offset: i64,
+    /// Of the local records: the metadata has the log start offset of a tiered partition.
+    start_offset: i64,
     end_offset: i64,
     /// The leader epoch of the last record.
     last_epoch: Option<i32>,
@@ -26,17 +27,27 @@ pub(super) struct Extent {
 
 impl Extent {
     fn of(log: &Log) -> Extent {
-        let (start_offset, end_offset) = (log.log_start_offset(), log.log_end_offset());
-        Extent { start_offset, end_offset, last_epoch: epoch_before(log, end_offset), bytes: log.size_bytes() }
+        let (start_offset, end_offset) = (log.local_start_offset(), log.log_end_offset());
+        let last_epoch = log.epoch_at(end_offset - 1).filter(|epoch| *epoch >= 0);
+        Extent { start_offset, end_offset, last_epoch, bytes: log.readable_size_bytes() }
     }
 
-    /// Whether `copy` has the last record, and lacks no segment before it. Compaction and retention only shrink the original.
-    pub(super) fn is_in(self, copy: &Log) -> bool {
-        copy.log_end_offset() >= self.end_offset
-            && epoch_before(copy, self.end_offset).zip(self.last_epoch).is_none_or(|(one, other)| one == other)
-            && copy.size_bytes() >= self.bytes
+    /// How `copy` differs, if it does.
+    pub(super) fn difference(self, copy: &Log) -> Option<&'static str> {
+        let copy = Extent::of(copy);
+        let diverges = copy.last_epoch.zip(self.last_epoch).is_some_and(|(one, other)| one != other);
+        if copy.end_offset != self.end_offset || diverges {
+            Some("it ends with another record than its original did at the last shutdown")
+        } else if copy.start_offset < self.start_offset {
+            Some(HAS_DELETED_RECORDS)
+        } else {
+            let lacks_records = copy.start_offset > self.start_offset || copy.bytes != self.bytes;
+            lacks_records.then_some("its segments differ from those of its original at the last shutdown")
+        }
     }
 }
+
+pub(super) const HAS_DELETED_RECORDS: &str = "it has records that were deleted from its original";
 
 pub(super) type LogEnds = HashMap<PartitionId, Extent>;
 
@@ -54,11 +65,6 @@ fn read(dir: &LogDir) -> Option<Content> {
         .and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string()))
         .inspect_err(|error| tracing::warn!(dir = %dir.path().display(), error, "ignoring the file log-ends.json"))
         .ok()
-}
-
-/// The leader epoch of the record before `offset`, if the log knows it.
-fn epoch_before(log: &Log, offset: i64) -> Option<i32> {
-    log.epoch_at(offset.saturating_sub(1)).filter(|epoch| *epoch >= 0)
 }
 
 impl Hosting {
@@ -87,8 +93,10 @@ impl Topics {
             content.topics.entry(topic).or_default().insert(index, extent);
         }
         for topic in registry.topics() {
-            // A directory that has failed or hangs may not have stored the end of its logs.
-            for partition in topic.partitions().filter(|it| it.flusher().is_available()) {
+            // A directory that has failed or hangs may not have stored the end of its logs, and a corrupt log is no model for a copy.
+            for partition in
+                topic.partitions().filter(|it| it.flusher().is_available() && it.log().quarantine().is_none())
+            {
                 content.topics.entry(topic.id()).or_default().insert(partition.index(), Extent::of(&partition.log()));
             }
         }

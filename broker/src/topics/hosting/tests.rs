@@ -174,7 +174,7 @@ fn of_two_logs_of_a_partition_the_one_of_the_later_leader_epoch_is_kept_though_t
     let mut catalog = Catalog::default();
     let (name, assignments) = ("t".to_owned(), vec![vec![1]]);
     catalog.apply(&Record::TopicCreated { name, id, assignments, configs: Default::default() }).unwrap();
-    FoundLogs::scan(&dirs).set_strays_aside(catalog.image(), 1, &dirs);
+    FoundLogs::scan(&dirs).set_strays_aside(catalog.image(), &Config::default(), &dirs);
     assert_eq!(dirs.each_ref().map(|flusher| flusher.dir().logs().len()), [0, 1]);
     dirs.iter().for_each(|flusher| flusher.stop());
 }
@@ -211,7 +211,7 @@ fn a_damaged_log_of_a_partition_gives_way_to_one_that_lacks_records_only_where_o
         let (replicas, isr) = (vec![1, 2], vec![in_sync]);
         let state = PartitionState { replicas, isr, leader: in_sync, partition_epoch: 1, ..PartitionState::default() };
         catalog.apply(&Record::PartitionChanged { id, partition: 0, state }).unwrap();
-        FoundLogs::scan(&dirs).set_strays_aside(catalog.image(), 1, &dirs);
+        FoundLogs::scan(&dirs).set_strays_aside(catalog.image(), &Config::default(), &dirs);
         assert_eq!(dirs.each_ref().map(|flusher| flusher.dir().logs().len()), kept);
         dirs.iter().for_each(|flusher| flusher.stop());
     }

@@ -32,6 +32,11 @@ fn has_loss_report(cluster: &Cluster, disk: &Path) -> bool {
     [cluster.data_dir(2), disk].iter().any(|dir| dir.join("possible-loss.json").exists())
 }
 
+/// As after a shutdown of an earlier release.
+fn remove_log_ends(cluster: &Cluster, disk: &Path) {
+    [cluster.data_dir(2), disk].iter().for_each(|dir| fs::remove_file(dir.join("log-ends.json")).unwrap());
+}
+
 /// Broker 2 runs with two rounds on the first of the returned disks. The second is not in use, and has a copy of one round.
 fn cluster_with_an_old_copy(replicas: &[i32]) -> (Cluster, PathBuf, PathBuf) {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(replicas);
@@ -164,32 +169,82 @@ fn moved_log_is_not_taken_for_a_copy_at_a_later_startup_without_another_disk() {
     assert_no_loss(&cluster, &disk);
 }
 
+/// Broker 2 is down. Four records were deleted on the first of the returned disks, and the second has a copy from before that.
+fn cluster_with_a_copy_of_deleted_records() -> (Cluster, PathBuf, PathBuf) {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    let other = disk.with_extension("other");
+    stop(&mut cluster, 2);
+    copy_orders(&disk, &other);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2]);
+    cluster.jackdaw(&["topic", "trim", "orders", "-o", "4", "--yes"]);
+    stop(&mut cluster, 2);
+    (cluster, disk, other)
+}
+
+fn log_start_offset(cluster: &Cluster) -> i64 {
+    // Waits for the leader.
+    produce(cluster);
+    requests::list_offset(&mut cluster.client(2), "orders", 0, -2)
+}
+
 #[test]
-fn copy_does_not_expose_records_that_were_deleted_from_its_original() {
-    for keeps_disk in [false, true] {
-        let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
-        let other = disk.with_extension("other");
-        stop(&mut cluster, 2);
-        copy_orders(&disk, &other);
-        start(&mut cluster, 2);
-        cluster.wait_isr("orders", 0, &[2]);
-        cluster.jackdaw(&["topic", "trim", "orders", "-o", "4", "--yes"]);
-        stop(&mut cluster, 2);
+fn copy_with_records_that_were_deleted_from_its_original_waits() {
+    let (mut cluster, disk, other) = cluster_with_a_copy_of_deleted_records();
+    start_with(&mut cluster, &[&other]);
+    assert_offline(&cluster);
+    stop(&mut cluster, 2);
+    copy_orders(&disk, &other);
+    start(&mut cluster, 2);
+    assert_eq!((log_start_offset(&cluster), has_loss_report(&cluster, &other)), (4, false));
+}
+
+#[test]
+fn copy_that_restores_the_first_records_of_a_deleted_original_keeps_them_and_is_reported() {
+    for has_log_ends in [true, false] {
+        let (mut cluster, disk, other) = cluster_with_a_copy_of_deleted_records();
         fs::remove_dir_all(disk.join("orders-0")).unwrap();
-        for _ in 0..2 {
-            start_with(&mut cluster, &[&*other, &disk][..=usize::from(keeps_disk)]);
-            cluster.wait_isr("orders", 0, &[2]);
-            assert_eq!(requests::list_offset(&mut cluster.client(2), "orders", 0, -2), 4);
-            crash(&mut cluster, 2);
+        if !has_log_ends {
+            remove_log_ends(&cluster, &disk);
         }
-        assert!(!has_loss_report(&cluster, &other));
+        start_with(&mut cluster, &[&other, &disk]);
+        assert_eq!(log_start_offset(&cluster), 0, "[DATA_LOSS]");
+        assert!(has_loss_report(&cluster, &other) || has_loss_report(&cluster, &disk));
     }
+}
+
+#[test]
+fn original_of_a_log_that_was_moved_by_hand_is_outdated_when_it_returns() {
+    let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
+    let (other, saved) = (disk.with_extension("other"), disk.with_extension("saved"));
+    stop(&mut cluster, 2);
+    copy_orders(&disk, &other);
+    fs::rename(disk.join("orders-0"), &saved).unwrap();
+    start_with(&mut cluster, &[&disk, &other]);
+    produce(&cluster);
+    crash(&mut cluster, 2);
+    fs::rename(saved, disk.join("orders-0")).unwrap();
+    start_with(&mut cluster, &[&disk]);
+    assert_offline(&cluster);
+}
+
+#[test]
+fn log_without_its_recovery_point_checkpoint_is_not_taken_for_a_copy() {
+    let mut cluster = cluster_of(&[2]);
+    let disk = add_disk(&mut cluster, &[2]);
+    crash(&mut cluster, 2);
+    fs::remove_file(cluster.data_dir(2).join("recovery-point-offset-checkpoint")).unwrap();
+    start_with(&mut cluster, &[]);
+    assert_no_loss(&cluster, &disk);
 }
 
 #[test]
 fn copy_that_lacks_a_segment_waits_for_its_original() {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2]);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "segment.bytes=1048576"]);
+    // The command does not wait for broker 2.
+    stop(&mut cluster, 2);
+    start(&mut cluster, 2);
     for _ in 0..4 {
         cluster.produce("orders", 0, &Batch::of(["x".repeat(600_000)]));
     }
@@ -207,8 +262,8 @@ fn copy_that_lacks_a_segment_waits_for_its_original() {
     assert_offline(&cluster);
     stop(&mut cluster, 2);
     start_with(&mut cluster, &[&other, &disk]);
-    cluster.wait_isr("orders", 0, &[2]);
-    assert_eq!(requests::texts(&mut cluster.client(2), "orders", 0).len(), COUNT + 4, "[DATA_LOSS]");
+    produce(&cluster);
+    assert_eq!(requests::texts(&mut cluster.client(2), "orders", 0).len(), 2 * COUNT + 4, "[DATA_LOSS]");
     assert!(!has_loss_report(&cluster, &other) && !has_loss_report(&cluster, &disk));
 }
 
@@ -237,7 +292,7 @@ fn old_copy_of_a_deleted_original_does_not_lead_while_another_replica_can_return
         [3, 2].into_iter().for_each(|id| stop(&mut cluster, id));
         fs::remove_dir_all(disk.join("orders-0")).unwrap();
         if !has_log_ends {
-            [cluster.data_dir(2), &disk].iter().for_each(|dir| fs::remove_file(dir.join("log-ends.json")).unwrap());
+            remove_log_ends(&cluster, &disk);
         }
         start_with(&mut cluster, &[&disk, &other]);
         assert_offline(&cluster);
