@@ -64,7 +64,7 @@ impl FoundLogs {
         for (dir, flusher) in dirs.iter().enumerate() {
             let here = flusher.dir().logs().into_iter().filter(|log| !store::is_metadata(log));
             let has_gained = flusher.dir().has_gained_logs();
-            let is_gained = |log: &Log| has_gained && flusher.dir().origin_of(log).is_some();
+            let is_gained = |log: &Log| has_gained && may_be_copied(flusher.dir(), log);
             logs.extend(here.map(|log| Found { dir, is_gained: is_gained(&log), log, is_settled: false }));
         }
         // Stable: of two under one name, that of the earlier directory comes first.
@@ -170,10 +170,17 @@ impl FoundLogs {
                 self.copies.insert((topic.id, partition), ids.into_iter().flatten().collect());
             }
             let kept = of_it.into_iter().max_by(|one, other| by_reach(one, other, is_held_by_others));
+            let is_kept_gained = kept.is_some_and(|found| found.is_gained);
             let kept = kept.map(|found| found.log.clone());
-            for Found { dir, log, is_settled, .. } in logs.iter_mut().filter(|found| !found.is_settled) {
+            for Found { dir, log, is_settled, is_gained } in logs.iter_mut().filter(|found| !found.is_settled) {
                 match &kept {
                     Some(kept) if Arc::ptr_eq(kept, log) => continue,
+                    // A copy by hand may be incomplete, or restore lost records: nothing shows that the first ones were deleted.
+                    Some(kept)
+                        if (*is_gained || is_kept_gained) && log.local_start_offset() < kept.local_start_offset() =>
+                    {
+                        set_aside(log, dirs[*dir].dir())
+                    }
                     Some(kept)
                         if is_its(log)
                             && truncate_diverged(log, kept, image)
@@ -193,8 +200,8 @@ impl FoundLogs {
 /// Which of two logs under one name is the partition: both are there if a move to another directory was interrupted
 /// just when the copy took over, or if the old one's directory had failed. The one that reaches further was appended to
 /// last: into a later leader epoch, whatever its end, since the other may end with records that no other replica had;
-/// else to a later offset. If both reach as far, they hold the same but for what was deleted at the front; then an original
-/// goes before an operator's copy, and then the one of which more is known to be on the disk.
+/// else to a later offset. If both reach as far, an original goes before an operator's copy. Otherwise they hold the same
+/// but for what was deleted at the front; then the one goes first of which more is known to be on the disk.
 ///
 /// A damaged log gives way to a sound one that reaches as far. To one that lacks records it does so only where others have
 /// them.
@@ -207,10 +214,16 @@ fn by_reach(one: &Found, other: &Found, is_held_by_others: bool) -> Ordering {
     let by_end = one.log.log_end_offset().cmp(&other.log.log_end_offset());
     let by_records = by_epoch.then(by_end);
     let rest = |Found { dir, log, is_gained, .. }: &Found| {
-        (log.log_start_offset(), !is_gained, log.flushed_offset(), Reverse(*dir))
+        (!is_gained, log.log_start_offset(), log.flushed_offset(), Reverse(*dir))
     };
     let first = if is_held_by_others { by_soundness.then(by_records) } else { by_records.then(by_soundness) };
     first.then_with(|| rest(one).cmp(&rest(other)))
+}
+
+/// Whether `log` is new in `dir`, and not by a move of the broker.
+fn may_be_copied(dir: &LogDir, log: &Log) -> bool {
+    dir.origin_of(log).is_some()
+        && !log.read_copy_id_and_directory().is_ok_and(|(_, written_in)| written_in == Some(dir.directory_id()))
 }
 
 /// Whether `log` has more records than `other`, and does not diverge from it.

@@ -14,6 +14,8 @@ use crate::topics::Topics;
 use crate::topics::found_logs::is_of;
 use crate::topics::hosting::Hosting;
 
+const UNKNOWN_END: &str = "the end of its original is unknown, as after a crash or a disk failure";
+
 struct CopiedLog {
     id: PartitionId,
     log: Arc<Log>,
@@ -65,12 +67,18 @@ impl Hosting {
         if present != PresentDirs::All {
             let awaits_disk = present == PresentDirs::Some && *origin == LogOrigin::Copied;
             let verdict = if awaits_disk { Verdict::Outdated } else { Verdict::Suspect };
-            return Some((verdict, "the end of its original is unknown, as after a crash or a disk failure"));
+            return Some((verdict, UNKNOWN_END));
         }
-        let mut lost = self.dirs.iter().filter_map(|it| it.dir().lost_offsets(log.topic(), log.partition()));
-        let reason = lost.find_map(|offsets| match log.log_end_offset() < offsets.end {
-            true => Some("it ends below the checkpointed high watermark of its original"),
-            false => (log.local_start_offset() < offsets.start).then_some(HAS_DELETED_RECORDS),
+        let reason = self.dirs.iter().map(|it| it.dir()).find_map(|dir| {
+            let lost = dir.lost_offsets(log.topic(), log.partition())?;
+            if dir.previous_broker_epoch() < 0 {
+                // Its checkpoints lag.
+                Some(UNKNOWN_END)
+            } else if log.log_end_offset() < lost.end {
+                Some("it ends below the checkpointed high watermark of its original")
+            } else {
+                (log.local_start_offset() < lost.start).then_some(HAS_DELETED_RECORDS)
+            }
         });
         reason.map(|reason| (Verdict::Suspect, reason))
     }

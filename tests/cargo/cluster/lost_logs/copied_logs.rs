@@ -7,11 +7,11 @@ use std::process::Command;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::{Cluster, requests};
 
-use super::COUNT;
 use super::missing_disks::{
     ABSENT, add_disk, assert_no_loss, assert_offline, cluster_with_orders_on_a_second_disk, doctor, move_orders,
 };
 use super::snapshots::{assert_records, cluster_of, crash, produce, start, stop};
+use super::{COUNT, forget_high_watermarks};
 
 fn copy_orders(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
@@ -211,6 +211,38 @@ fn copy_that_restores_the_first_records_of_a_deleted_original_keeps_them_and_is_
         assert_eq!(log_start_offset(&cluster), 0, "[DATA_LOSS]");
         assert!(has_loss_report(&cluster, &other) || has_loss_report(&cluster, &disk));
     }
+}
+
+#[test]
+fn copy_with_earlier_records_than_its_present_original_becomes_a_stray() {
+    let (mut cluster, disk, other) = cluster_with_a_copy_of_deleted_records();
+    start_with(&mut cluster, &[&other, &disk]);
+    assert_eq!(log_start_offset(&cluster), 4);
+    let mut names = fs::read_dir(&other).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    assert!(names.any(|name| name.starts_with("orders-0.") && name.ends_with("-stray")), "[DATA_LOSS]");
+}
+
+#[test]
+fn copy_that_starts_later_does_not_replace_its_present_original() {
+    let (mut cluster, disk, other) = cluster_with_a_copy_of_deleted_records();
+    // Startup then takes the complete log for the original, and the other for an incomplete copy.
+    let incomplete = disk.with_extension("incomplete");
+    copy_orders(&disk, &incomplete);
+    copy_orders(&other, &disk);
+    fs::remove_file(disk.join("log-start-offset-checkpoint")).unwrap();
+    start_with(&mut cluster, &[&incomplete, &disk]);
+    assert_eq!(log_start_offset(&cluster), 0, "[DATA_LOSS]");
+}
+
+#[test]
+fn copy_that_reaches_the_checkpoint_of_an_original_that_has_crashed_is_reported() {
+    let (mut cluster, disk, other) = cluster_with_an_old_copy(&[2]);
+    crash(&mut cluster, 2);
+    forget_high_watermarks(&disk);
+    fs::remove_dir_all(disk.join("orders-0")).unwrap();
+    start_with(&mut cluster, &[&disk, &other]);
+    produce(&cluster);
+    assert!(has_loss_report(&cluster, &other) || has_loss_report(&cluster, &disk), "[DATA_LOSS] it is not reported");
 }
 
 #[test]
