@@ -188,15 +188,21 @@ fn unread_list_responses_are_limited_over_all_connections() {
     for client in &mut not_reading {
         client.send(0, &ListTransactionsRequest::default());
     }
-    // This client's own response may have held the memory while those requests arrived, so each try adds another.
+    // The broker closes the connection of a reader that is starved of CPU, too.
+    let try_list = || {
+        let mut reader = broker.client();
+        let id = reader.send(0, &ListTransactionsRequest::default());
+        reader.try_recv::<ListTransactionsRequest>(0, id)
+    };
+    // The reader's own response may have held the memory while those requests arrived, so each try adds another.
     broker.wait_for("a rejection", || {
         let mut other = broker.client();
         other.send(0, &ListTransactionsRequest::default());
         not_reading.push(other);
-        list_transactions(&mut client).error_code == THROTTLING_QUOTA_EXCEEDED
+        try_list().is_some_and(|response| response.error_code == THROTTLING_QUOTA_EXCEEDED)
     });
     drop(not_reading);
-    broker.wait_for("the whole list", || list_transactions(&mut client).transaction_states.len() == 301);
+    broker.wait_for("the whole list", || try_list().is_some_and(|response| response.transaction_states.len() == 301));
     set(&mut client, "admin.response.max.bytes", MIB);
     assert_eq!(list_transactions(&mut client).error_code, POLICY_VIOLATION);
     serves(&mut broker);
