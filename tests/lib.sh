@@ -17,6 +17,7 @@ start_broker() { # DIR [LISTEN] [--OPTION=VALUE...] [KEY=VALUE...]: start on DIR
     esac
   done
   mkdir -p "$dir"
+  : >"$dir/out" # the new process may truncate it only after the loop below has read the previous address
   "$jackdaw" serve --data-dir "$dir/data" --listen "$listen" "${overrides[@]}" >"$dir/out" 2>>"$dir/log" </dev/null &
   broker_pid[$dir]=$!
   address=''
