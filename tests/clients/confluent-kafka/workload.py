@@ -13,6 +13,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from lifecycle import Checks, expect, wait_for
 
 PARTITIONS = 6
+LONGEST_LOAD_SECONDS = 3
 
 
 class Workload(Checks):
@@ -107,6 +108,7 @@ class Member(threading.Thread):
         super().__init__(daemon=True)
         self.workload, self.assigned, self.changes = workload, set(), 0
         self.commits = []  # librdkafka retries a failed commit with its old offsets, possibly after newer ones
+        self.loading_since = None
         self.start()
 
     def moved(self, assigned):
@@ -120,6 +122,13 @@ class Member(threading.Thread):
 
     def committed(self, error, partitions):
         self.commits.append((error and error.name(), [at.offset for at in partitions]))
+        # A new coordinator responds with this until it has read its partition, as in Kafka. librdkafka retries a commit only twice.
+        if not error:
+            self.loading_since = None
+        elif error.code() == KafkaError.COORDINATOR_LOAD_IN_PROGRESS:
+            self.loading_since = self.loading_since or time.monotonic()
+            if time.monotonic() - self.loading_since < LONGEST_LOAD_SECONDS:
+                return
         # What is worth another try is tried with the next commit, also when the coordinator was not found yet.
         # With KIP-848, a commit also times out if it delays a heartbeat by one interval, as it does while a killed broker is in the ISR.
         if error and error.code() == KafkaError._TIMED_OUT and self.workload.protocol == "consumer" and self.workload.crashing:
