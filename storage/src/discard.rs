@@ -81,7 +81,7 @@ pub(crate) fn discard<T>(
     }
     let result = remove(&permit);
     match permit.outcome.get() {
-        Outcome::Unchanged if matches!(records, Records::Files(_)) => store::remove_unlisted(disk, &entry, &path),
+        Outcome::Unchanged if matches!(records, Records::Files(_)) => store::remove_unlisted(disk, &path),
         // A directory of a container's image is renamed file by file, so some may be under the new name.
         Outcome::Unchanged => {}
         outcome => {
@@ -103,7 +103,7 @@ impl Request<'_> {
         let severity = match self.reason.may_lose_records() {
             true if first_offset.max(self.restart_offset) < self.high_watermark => Severity::Incident,
             true if first_offset < self.unconfirmed_end.max(self.restart_offset) => Severity::Unconfirmed,
-            _ if self.reason == Reason::Displaced => Severity::Unconfirmed,
+            _ if matches!(self.reason, Reason::Displaced | Reason::Restored) => Severity::Unconfirmed,
             _ => Severity::Ordinary,
         };
         Entry {
@@ -131,6 +131,12 @@ fn report(entry: &Entry, path: &Path, failure: Option<String>) {
             %topic, partition, reason, first_offset, last_offset, high_watermark, kept_in,
             "discarded committed records (below this replica's high watermark); `jackdaw log discarded` lists and prints \
              those that are kept"
+        );
+    } else if entry.has_records() && entry.reason == Reason::Restored {
+        tracing::warn!(
+            %topic, partition, reason, first_offset, last_offset, kept_in,
+            "a restored log has records below the partition's log start offset, so they are set aside; \
+             `jackdaw log discarded` prints them"
         );
     } else if entry.has_records() && entry.reason != Reason::Stray {
         tracing::info!(%topic, partition, reason, first_offset, last_offset, kept_in, "set discarded records aside");
@@ -172,6 +178,11 @@ impl Permit<'_> {
         file.set_len(self.request.disk, len)?;
         // Before the next append: a crash must not mix the removed records with those in their place.
         file.sync(self.request.disk)
+    }
+
+    /// Gives up records without changing a file: they are below the log start offset, or only in the journal.
+    pub(crate) fn give_up(&self) {
+        self.outcome.set(Outcome::Removed);
     }
 
     /// Replaces a segment's file by `copy`, which has the part that stays.

@@ -14,6 +14,7 @@
 mod file;
 mod frame;
 pub mod fuzzing;
+mod orphans;
 mod policy;
 mod replay;
 mod scan;

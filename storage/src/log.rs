@@ -16,6 +16,7 @@ mod discard;
 mod fence;
 mod flush;
 mod follow;
+mod front;
 mod journaled;
 mod keys;
 mod listed;
@@ -84,6 +85,8 @@ pub struct Log {
     tiering: ArcSwapOption<Tiering>,
     /// Never empty; by base offset. The last one is the active one.
     segments: ArcSwap<Vec<Arc<Segment>>>,
+    /// The segments before those whose files are not removed yet, oldest first. Changed under the flush lock.
+    pending_removal: ArcSwapOption<Vec<Arc<Segment>>>,
     start: AtomicI64,
     /// At least `start`. The records between the two are only in tiered storage.
     local_start: AtomicI64,
@@ -256,6 +259,7 @@ impl Log {
             synced_start: AtomicI64::new(0),
             marked_base: AtomicI64::new(parts.segments[0].base()),
             segments: ArcSwap::from_pointee(parts.segments),
+            pending_removal: ArcSwapOption::empty(),
             start: AtomicI64::new(start),
             local_start: AtomicI64::new(local_start),
             end: AtomicI64::new(end),

@@ -25,10 +25,27 @@ pub(crate) fn base_of(name: &str, suffix: &str) -> Option<i64> {
     base.filter(|base| *base <= BASE_MAX)
 }
 
+/// Splits `<topic>-<partition>`.
+pub(crate) fn partition_of(name: &str) -> Option<(&str, i32)> {
+    let (topic, number) = name.rsplit_once('-')?;
+    let partition = number.parse().ok().filter(|p: &i32| *p >= 0 && p.to_string() == number)?;
+    (!topic.is_empty()).then_some((topic, partition))
+}
+
 /// A directory name that is no partition's, made from one that is.
 pub(crate) fn set_aside_name(topic: &str, partition: i32, fate: &str) -> String {
     let suffix = format!("-{partition}.{}-{fate}", Uuid::new_v4().simple());
     format!("{}{suffix}", &topic[..topic.floor_char_boundary(NAME_MAX - suffix.len())])
+}
+
+/// The name of a temporary directory, which startup deletes. It names no partition, which would then count as deleted.
+pub(crate) fn temporary_name() -> String {
+    format!("{}-delete", Uuid::new_v4().simple())
+}
+
+/// The partition whose deleted log has this directory name. Its topic may be shortened.
+pub(crate) fn deleted_partition_of(name: &str) -> Option<(&str, i32)> {
+    partition_of(name.strip_suffix("-delete")?.rsplit_once('.')?.0)
 }
 
 /// The name that a deleted file waits under.

@@ -16,6 +16,7 @@ mod lost;
 mod progress;
 mod quarantine;
 mod remote;
+mod restored;
 mod resume;
 mod segments;
 mod torn;
@@ -73,6 +74,8 @@ pub(crate) struct LoadRequest<'a> {
     pub(crate) high_watermark: i64,
     /// The last broker closed the directory in order.
     pub(crate) clean: bool,
+    /// Segments below the checkpointed log start offset can only have been restored by hand.
+    pub(crate) detects_restore: bool,
     /// A log without a start marker gets one from other evidence.
     pub(crate) infers_start: bool,
     pub(crate) watch: &'a Watch<'a>,
@@ -90,6 +93,9 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let disk = request.disk;
     let checkpointed_start = request.log_start.unwrap_or(0);
     let mut listing = list(disk, &request.path)?;
+    if request.detects_restore && !listing.was_quarantined {
+        restored::set_aside_below_start(&request, &mut listing)?;
+    }
     if listing.log_start > request.log_start && !listing.logs.is_empty() {
         request.log_start = listing.log_start;
         disk.checkpoint_due.store(true, Ordering::SeqCst);

@@ -17,6 +17,9 @@ use uuid::Uuid;
 use crate::support::faulty::Faulty;
 use crate::support::*;
 
+mod journal;
+mod restored;
+
 const DAY_MS: i64 = 86_400_000;
 
 fn value(offset: i64) -> Vec<u8> {

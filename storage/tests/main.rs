@@ -26,6 +26,7 @@ mod quarantine;
 mod read_errors;
 mod rebuild;
 mod recovery;
+mod removal;
 mod reserve;
 mod retain;
 mod roll;

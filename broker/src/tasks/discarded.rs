@@ -101,8 +101,9 @@ async fn deletions(
         if topic.id == entry.topic_id {
             known_topics.insert(topic.id);
         }
-        // A stray may be taken back whole, and the offsets of a recreated mirror topic are those of other records.
-        if is_stray || entry.reason == Reason::MirrorRecreated {
+        // A stray may be taken back whole, the offsets of a recreated mirror topic are those of other records, and restored
+        // records have returned after their deletion.
+        if is_stray || matches!(entry.reason, Reason::MirrorRecreated | Reason::Restored) {
             continue;
         }
         if entry.severity > Severity::Ordinary && may_be_trimmed_by_size(broker, topic, entry.partition) {

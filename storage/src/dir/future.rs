@@ -19,11 +19,10 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::LogDir;
-use super::startup::partition_of;
 use crate::discard::Reason;
 use crate::error::{OpenError, StorageError};
 use crate::log::{Directory, Log};
-use crate::names::NAME_MAX;
+use crate::names::{NAME_MAX, partition_of};
 use crate::recovery::discard_unfinished_move;
 use crate::suspects::read_copy_id;
 

@@ -10,11 +10,11 @@ use std::ops::Range;
 use parking_lot::Mutex;
 
 use super::LogDir;
-use super::startup::partition_of;
 use crate::checkpoint::{HIGH_WATERMARK, LOG_START, RECOVERY_POINT, decode_offset_lines, encode_offsets};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
 use crate::log::Log;
+use crate::names::deleted_partition_of;
 
 /// The file, in the root of the directory, in the format of an offset checkpoint. Apache Kafka and earlier releases ignore it.
 /// A lost log has a line with its high watermark, and one with a prefix and its log start offset. A gained one has another prefix.
@@ -105,8 +105,7 @@ impl LostLogs {
         if !missing.is_empty() {
             // A log that was deleted since the checkpoint may have a successor of its name in the metadata.
             for name in disk.directories()? {
-                let deleted = name.strip_suffix("-delete").and_then(|it| partition_of(it.rsplit_once('.')?.0));
-                if let Some((topic, partition)) = deleted {
+                if let Some((topic, partition)) = deleted_partition_of(&name) {
                     missing.remove(&(topic.to_owned(), partition));
                 }
             }

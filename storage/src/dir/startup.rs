@@ -22,6 +22,7 @@ use crate::disk::{Disk, Stamp, unless_full};
 use crate::error::{OpenError, StorageError};
 use crate::journal::{Place, replay};
 use crate::log::Directory;
+use crate::names::partition_of;
 use crate::recovery::{LoadRequest, Loaded, Watch, load, unchecked_bytes};
 use crate::segment_list::HAS_SEGMENT_LISTS;
 use crate::suspects::Suspects;
@@ -52,13 +53,6 @@ pub struct LoadedLog {
     pub checked_bytes: u64,
     /// Bytes cut off as torn.
     pub cut_bytes: u64,
-}
-
-/// Splits `<topic>-<partition>`.
-pub(super) fn partition_of(name: &str) -> Option<(&str, i32)> {
-    let (topic, number) = name.rsplit_once('-')?;
-    let partition = number.parse().ok().filter(|p: &i32| *p >= 0 && p.to_string() == number)?;
-    (!topic.is_empty()).then_some((topic, partition))
 }
 
 pub(super) fn read_meta(disk: &Disk, options: &LogDirOptions) -> Result<Meta, OpenError> {
@@ -284,6 +278,8 @@ pub(super) fn load_all(
         checkpoints: &checkpoints,
         policies: Policies { config_for, by_topic: Mutex::default() },
         clean,
+        // A crash can undo a removal, and Kafka removes such segments only at its next retention check.
+        detects_restore: clean && !options.importing,
         infers_start,
         watch: &watch,
     };
@@ -330,6 +326,7 @@ struct Loading<'a> {
     checkpoints: &'a Checkpoints,
     policies: Policies<'a>,
     clean: bool,
+    detects_restore: bool,
     infers_start: bool,
     watch: &'a Watch<'a>,
 }
@@ -351,6 +348,7 @@ impl Loading<'_> {
             log_start: self.checkpoints.log_starts.get(key).copied(),
             high_watermark: self.checkpoints.high_watermarks.get(key).copied().unwrap_or(0),
             clean: self.clean,
+            detects_restore: self.detects_restore,
             infers_start: self.infers_start,
             watch: self.watch,
         })?;

@@ -8,7 +8,6 @@ use uuid::Uuid;
 
 use super::LogDir;
 use super::flush::flush_many;
-use super::startup::partition_of;
 use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epoch_lines, decode_partition_metadata};
 use crate::config::LogConfig;
 use crate::discard::{DESCRIPTION, Entry, Reason};
@@ -16,7 +15,7 @@ use crate::disk::Disk;
 use crate::error::{OpenError, StorageError};
 use crate::local_start::LOCAL_START;
 use crate::log::{Directory, Log};
-use crate::names::base_of;
+use crate::names::{base_of, partition_of};
 use crate::recovery::{LoadRequest, Watch, load};
 
 /// An empty file in a stray: a later log of its partition was created, so it must not be taken back.
@@ -194,6 +193,7 @@ impl LogDir {
             log_start: log_start.filter(|start| *start > 0),
             high_watermark,
             clean: false,
+            detects_restore: false,
             infers_start: false,
             watch: &Watch::new(&|_| {}),
         });

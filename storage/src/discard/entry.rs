@@ -50,9 +50,13 @@ pub enum Reason {
     Moved,
     /// As `Diverged`, above the high watermark, after an election whose leader may lack committed records.
     Displaced,
+    /// The journal has them, and their segment is lost.
+    Journal,
+    /// An operator has restored them below the partition's log start offset.
+    Restored,
 }
 
-const REASONS: [(Reason, &str); 14] = [
+const REASONS: [(Reason, &str); 16] = [
     (Reason::Diverged, "diverged"),
     (Reason::Recovery, "recovery"),
     (Reason::MirrorRewind, "mirror-rewind"),
@@ -67,6 +71,8 @@ const REASONS: [(Reason, &str); 14] = [
     (Reason::Deleted, "deleted"),
     (Reason::Moved, "moved"),
     (Reason::Displaced, "displaced"),
+    (Reason::Journal, "journal"),
+    (Reason::Restored, "restored"),
 ];
 
 impl Reason {
@@ -87,6 +93,7 @@ impl Reason {
             Reason::Diverged
                 | Reason::Displaced
                 | Reason::Recovery
+                | Reason::Journal
                 | Reason::Retention
                 | Reason::MirrorRewind
                 | Reason::MirrorRecreated

@@ -11,7 +11,7 @@ use super::entry::{DESCRIPTION, Entry, Reason};
 use super::store::{Store, remove_unlisted};
 use crate::disk::Disk;
 use crate::error::StorageError;
-use crate::names::{base_of, file_name, set_aside_name};
+use crate::names::{base_of, file_name, temporary_name};
 
 pub(super) const FULL: &str = "the disk is full";
 const COPY_CHUNK: u64 = 1 << 20;
@@ -62,13 +62,13 @@ pub(super) fn files(
     if let Some(cause) = store.rejection(disk) {
         return Ok(Some(cause.to_owned()));
     }
-    let staging = disk.root().join(set_aside_name(&entry.topic, entry.partition, "delete"));
+    let staging = disk.root().join(temporary_name());
     let failure = match build(disk, store, parts, entry, &staging, path) {
         Ok(cause) => Ok(cause),
         Err(error) => {
             entry.kept_from = entry.end_offset;
-            remove_unlisted(disk, entry, &staging);
-            remove_unlisted(disk, entry, path);
+            remove_unlisted(disk, &staging);
+            remove_unlisted(disk, path);
             Failure::Storage(error).tolerated(disk).map(Some)
         }
     };

@@ -12,7 +12,7 @@ use super::entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
 use super::keep::{FULL, describe};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
-use crate::names::set_aside_name;
+use crate::names::temporary_name;
 
 /// Bounds the memory and the inodes that small entries take.
 const MAX_ENTRIES: usize = 10_000;
@@ -143,7 +143,7 @@ impl Store {
             let is_on_disk = disk.exists(&path).unwrap_or(true);
             self.put(Kept { name: name.into(), entry, bytes, is_on_disk });
         } else if entry.reason != Reason::Stray {
-            remove_unlisted(disk, &entry, &path);
+            remove_unlisted(disk, &path);
         }
     }
 
@@ -312,22 +312,22 @@ impl Store {
     }
 
     fn remove(&self, disk: &Disk, kept: &Kept) -> Result<(), StorageError> {
-        erase(disk, &kept.entry, &disk.root().join(&*kept.name))?;
+        erase(disk, &disk.root().join(&*kept.name))?;
         self.entries.lock().remove(&kept.name);
         Ok(())
     }
 }
 
 /// Removes the directory of an entry that is not listed, if it exists. After a failure, the next startup finds it.
-pub(super) fn remove_unlisted(disk: &Disk, entry: &Entry, path: &Path) {
-    if let Err(error) = erase(disk, entry, path) {
+pub(super) fn remove_unlisted(disk: &Disk, path: &Path) {
+    if let Err(error) = erase(disk, path) {
         tracing::debug!(path = %path.display(), %error, "cannot remove an unused entry of discarded records");
     }
 }
 
 /// Renames the directory first, so that a crash leaves no incomplete entry.
-fn erase(disk: &Disk, entry: &Entry, path: &Path) -> Result<(), StorageError> {
-    let deleted = disk.root().join(set_aside_name(&entry.topic, entry.partition, "delete"));
+fn erase(disk: &Disk, path: &Path) -> Result<(), StorageError> {
+    let deleted = disk.root().join(temporary_name());
     if disk.exists(path)? && disk.set_dir_deleted(path, &deleted)? {
         disk.remove_dir_all(&deleted)?;
     }

@@ -1,15 +1,16 @@
 //! After a crash: what the journal holds goes to its places in the segments, before any log is loaded.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 
 use super::frame::{BLOCK, FORMAT, Place};
+use super::orphans::Orphans;
 use super::scan::{JournalFlaw, Scanned, scan};
 use super::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
 use crate::disk::{DataFile, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
-use crate::names::{base_of, file_name};
+use crate::names::file_name;
 
 /// From so many segments on, syncing the file system is cheaper, though a killed broker may have left much more in it.
 const SYNC_TOGETHER_MIN: usize = 128;
@@ -20,10 +21,7 @@ struct Restored {
     segments: BTreeSet<PathBuf>,
     entries: u64,
     bytes: u64,
-    /// Entries of segments or partitions that were deleted.
-    deleted_entries: u64,
-    /// The base offset of the last such segment of each partition directory.
-    missing: BTreeMap<String, i64>,
+    orphans: Orphans,
 }
 
 /// Durably records that acknowledged records may be lost: in this partition directory, or with `None` in any.
@@ -58,15 +56,13 @@ pub(crate) fn replay(disk: &Disk, lost: Lost<'_>, is_wanted: &dyn Fn(Place<'_>) 
         return Ok(());
     }
     sync(disk, &restored.segments)?;
-    let Restored { segments, entries, bytes, deleted_entries, missing } = restored;
+    let Restored { segments, entries, bytes, orphans } = restored;
+    let deleted_entries = orphans.deleted_entries();
     tracing::info!(
         dir = %disk.root().display(), entries, bytes, segments = segments.len(), deleted_entries, "replayed the journal"
     );
-    for (directory, base) in missing {
-        if lacks_last_segment(disk, &disk.root().join(&directory), base)? {
-            lost(Some(&directory))?;
-        }
-    }
+    orphans.directories_without_last_segment().try_for_each(|directory| lost(Some(directory)))?;
+    orphans.set_aside(disk)?;
     for (at, path, flaw) in files {
         if flaw.is_some_and(|flaw| flaw.may_lose_records()) {
             lost(None)?;
@@ -91,10 +87,7 @@ impl Restored {
         let segment = partition.join(file_name(place.base, "log"));
         if !self.segments.contains(&segment) && !disk.exists(&segment)? {
             disk.check_link(&partition)?;
-            self.deleted_entries += 1;
-            let last = self.missing.entry(place.folder.to_owned()).or_default();
-            *last = place.base.max(*last);
-            return Ok(());
+            return self.orphans.add(disk, place, bytes);
         }
         restore(disk, &disk.open_data(&segment, false)?, place, bytes)?;
         self.segments.insert(segment);
@@ -102,15 +95,6 @@ impl Restored {
         self.bytes += bytes.len() as u64;
         Ok(())
     }
-}
-
-/// Whether the directory exists and has no segment after the missing one at `base`. Retention leaves a later segment, and a
-/// truncated log has left the journal.
-fn lacks_last_segment(disk: &Disk, directory: &Path, base: i64) -> Result<bool, StorageError> {
-    if !disk.exists(directory)? {
-        return Ok(false);
-    }
-    Ok(disk.list(directory)?.iter().all(|file| base_of(&file.name, "log").is_none_or(|other| other < base)))
 }
 
 /// Reports a file with an unreadable frame, and gives it a name that no startup replays.

@@ -23,7 +23,7 @@ impl Log {
         let mut writer = self.writer.lock();
         self.forget_next(&mut writer)?;
         self.extend_segment_list();
-        self.add_missing_start_file()?;
+        self.update_start_file()?;
         let end = writer.end.offset;
         let before = writer.closed_at.replace(end);
         if before == Some(end) && !writer.active.has_unwritten_times() {
@@ -62,6 +62,7 @@ impl Log {
             && !self.is_moved()
             && self.quarantine().is_none()
             && !self.has_remote_part()
+            && !self.has_pending_removal()
             && writer.closed_at == Some(writer.end.offset)
             && self.flushed_offset() == writer.end.offset
             && self.first_unstable.load(Ordering::Acquire) == i64::MAX

@@ -48,12 +48,9 @@ impl Log {
                 self.mark_remote_part(&segments[0])?;
             }
         }
-        let mut writer = self.writer.lock();
+        let writer = self.writer.lock();
         self.local_start.fetch_max(base, Ordering::SeqCst);
-        let gone = self.drop_front(&mut writer, count);
-        let _flushing = self.flush_before_removal(writer, flushing, &gone)?;
-        let delay_ms = self.config.load().file_delete_delay_ms;
-        gone.iter().try_for_each(|segment| segment.remove(delay_ms))?;
+        let _flushing = self.remove_front(writer, flushing, count)?;
         Ok(self.local_start_offset())
     }
 

@@ -1,9 +1,8 @@
 //! Retention: drop from the front of a log what its policy does not keep any longer.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
-use super::{Log, Writer};
+use super::Log;
 use crate::config::LogConfig;
 use crate::disk::unless_full;
 use crate::error::StorageError;
@@ -72,7 +71,7 @@ impl Log {
             goes_at_ms = (plan.near > plan.start).then(|| newest_ms.saturating_add(config.retention_ms));
             look_at_ms = newest_ms.saturating_add(near_ms(config.retention_ms));
         }
-        Ok(Outlook { is_due: plan.due > 0, near_until, goes_at_ms, look_at_ms })
+        Ok(Outlook { is_due: plan.due > 0 || self.has_pending_removal(), near_until, goes_at_ms, look_at_ms })
     }
 
     /// Drops the segments that are past `retention.ms`, `retention.bytes` or below the log start, as far as `hold` lets
@@ -90,6 +89,7 @@ impl Log {
         let ahead = self.plan(&self.segments.load(), &self.config.load(), now_ms, &hold)?;
         self.warn_of_future(ahead, now_ms)?;
         if ahead.drop == 0 {
+            self.retry_removal()?;
             return Ok(Retained { dropped: Vec::new(), held_bytes: ahead.held_bytes });
         }
         // Flushes and truncation use the files' names too.
@@ -104,14 +104,7 @@ impl Log {
             // The active segment stays until there is room for the next one: the others make some.
             dropped.pop();
         }
-        let gone = self.drop_front(&mut writer, plan.drop);
-        let _flushing = self.flush_before_removal(writer, flushing, &gone)?;
-        for segment in gone {
-            if let Err(error) = segment.remove(config.file_delete_delay_ms) {
-                tracing::warn!(%error, "cannot remove files that retention deleted; they stay until the next startup");
-                break; // a later one without its predecessors would be a gap to that start
-            }
-        }
+        let _flushing = self.remove_front(writer, flushing, plan.drop)?;
         Ok(Retained { dropped, held_bytes: plan.held_bytes })
     }
 
@@ -156,29 +149,6 @@ impl Log {
             Ok(Dropped { base_offset: segment.base(), end_offset: end.offset, bytes: end.size, reason })
         };
         dropped.iter().enumerate().map(describe).collect()
-    }
-
-    /// Takes the first segments off the log, and raises the local start offset to the next one; the log start offset too,
-    /// unless the log has a remote part. The caller removes their files after [`Log::flush_before_removal`]. The last segment always stays.
-    pub(super) fn drop_front(&self, writer: &mut Writer, count: usize) -> Vec<Arc<Segment>> {
-        let segments = self.segments.load_full();
-        let (dropped, kept) = segments.split_at(count.min(segments.len() - 1));
-        if dropped.is_empty() {
-            return Vec::new();
-        }
-        // Before the segments go: a reader of what they held must find itself out of range, not further on.
-        if !self.has_remote_part() {
-            self.start.fetch_max(kept[0].base(), Ordering::SeqCst);
-        }
-        self.local_start.fetch_max(kept[0].base(), Ordering::SeqCst);
-        self.checkpoint_is_due();
-        if writer.epochs.truncate_start(self.log_start_offset()) {
-            writer.epochs_dirty = true;
-        }
-        self.segments.store(Arc::new(kept.to_vec()));
-        // Those of them that wait to be synced go on waiting: see `flush_before_removal`.
-        writer.names_dirty = true;
-        dropped.to_vec()
     }
 
     /// A segment with timestamps well in the future stays longer than its policy says: told once.

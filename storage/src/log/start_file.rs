@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use super::Log;
 use crate::disk::unless_full;
 use crate::error::StorageError;
-use crate::log_start::{LOG_START_FILE, encode_log_start};
+use crate::log_start::{LOG_START_FILE, decode_log_start, encode_log_start};
 
 impl Log {
     /// Records below this offset stay deleted after a power failure. It reaches the log start offset with the next checkpoint
@@ -39,11 +39,10 @@ impl Log {
         Ok(())
     }
 
-    /// Stores a start that neither the first segment's name nor the head of a tiered partition shows, without a sync. The caller
-    /// holds the flush lock.
+    /// Stores the log start offset if the log needs the file, without a sync. The caller holds the flush lock.
     pub(super) fn write_start_file(&self) -> Result<(), StorageError> {
         let (start, path) = (self.log_start_offset(), self.path.join(LOG_START_FILE));
-        if start > self.segments.load()[0].base() && !self.has_remote_part() {
+        if self.needs_start_file() {
             // In place, so that a power failure leaves the previous start or this one.
             let file = self.disk.open_data(&path, !self.disk.exists(&path)?)?;
             file.write_all_at(&self.disk, &mut [IoSlice::new(&encode_log_start(start))], 0)?;
@@ -53,12 +52,19 @@ impl Log {
 
     /// Lets a copy of the partition's directory keep the start. After a move or a restart, or from an earlier release, only the
     /// checkpoint has it. The caller holds the flush lock.
-    pub(super) fn add_missing_start_file(&self) -> Result<(), StorageError> {
-        let is_within_segment = self.log_start_offset() > self.segments.load()[0].base();
-        if is_within_segment && !self.disk.exists(&self.path.join(LOG_START_FILE))? {
+    pub(super) fn update_start_file(&self) -> Result<(), StorageError> {
+        let start = self.log_start_offset();
+        let stored = || self.disk.read_file(&self.path.join(LOG_START_FILE));
+        if self.needs_start_file() && stored()?.and_then(|bytes| decode_log_start(&bytes)) != Some(start) {
             unless_full(self.write_start_file())?;
         }
         Ok(())
+    }
+
+    /// Whether neither the name of the first segment's file nor the head of a tiered partition shows the log start offset.
+    fn needs_start_file(&self) -> bool {
+        let is_within_segment = self.log_start_offset() > self.segments.load()[0].base();
+        (is_within_segment || self.has_pending_removal()) && !self.has_remote_part()
     }
 
     /// Precedes a restart of the log, which may lower its start.

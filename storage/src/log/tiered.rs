@@ -111,7 +111,7 @@ impl Log {
             Some(next) => self.local_age_from(next)?.saturating_add(tiering.local_retention_ms),
             None => i64::MAX,
         };
-        let is_due = local.delete > 0 || local.rolls;
+        let is_due = local.delete > 0 || local.rolls || self.has_pending_removal();
         Ok(Outlook { is_due, near_until: self.log_start_offset(), goes_at_ms: None, look_at_ms })
     }
 
@@ -123,6 +123,8 @@ impl Log {
         if let Some(last) = dropped.last() {
             let local_start = self.delete_local_before(last.end_offset)?;
             dropped.retain(|segment| segment.end_offset <= local_start);
+        } else {
+            self.retry_removal()?;
         }
         if rolls {
             let mut writer = self.writer.lock();

@@ -80,9 +80,10 @@ impl Log {
         if wanted < 0 || wanted > high_watermark {
             return Err(DeleteRecordsError::OutOfRange { offset, high_watermark });
         }
-        if wanted <= self.log_start_offset() {
+        if wanted <= self.log_start_offset() && !self.has_pending_removal() {
             return Ok(self.log_start_offset());
         }
+        let wanted = wanted.max(self.log_start_offset());
         if self.has_remote_part() && wanted >= self.local_start_offset() {
             self.remove_local_start()?;
         }
@@ -94,12 +95,7 @@ impl Log {
             writer.epochs_dirty = true;
         }
         let keep_from = self.segments.load().partition_point(|s| s.end().offset <= wanted);
-        let gone = self.drop_front(&mut writer, keep_from);
-        let delay_ms = self.config.load().file_delete_delay_ms;
-        let _flushing = self.flush_before_removal(writer, flushing, &gone)?;
-        for segment in gone {
-            segment.remove(delay_ms)?;
-        }
+        let _flushing = self.remove_front(writer, flushing, keep_from)?;
         // A deletion must succeed on a full disk, because it frees space.
         unless_full(self.write_start_file())?;
         Ok(wanted)
@@ -244,7 +240,8 @@ impl Log {
         }
         writer.epochs.truncate_end(offset);
         writer.epochs_dirty = true;
-        writer.sealed.retain(|sealed| segments.iter().any(|s| Arc::ptr_eq(s, &sealed.segment)));
+        let pending = self.pending_segments();
+        writer.sealed.retain(|sealed| pending.iter().chain(&*segments).any(|s| Arc::ptr_eq(s, &sealed.segment)));
         remove_snapshots_above(&self.disk, &self.path, offset)?;
         writer.producers = match producers {
             Some(producers) => producers,
@@ -319,6 +316,7 @@ impl Log {
 
     /// Nothing is kept: one new segment at `offset`.
     fn start_over(&self, permit: &Permit<'_>, offset: i64, empty: PathBuf) -> Result<(), StorageError> {
+        self.remove_pending_files()?;
         for segment in self.segments.load().iter().rev() {
             permit.remove_segment(segment, self.config.load().file_delete_delay_ms)?;
         }

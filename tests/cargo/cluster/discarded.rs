@@ -65,6 +65,16 @@ fn wait_entries(cluster: &Cluster, fields: &[&str], expected: &Value) {
     });
 }
 
+/// The round that removes that entry of broker 2 has also compared the others with their log start offsets.
+fn delete_another_entry(cluster: &Cluster) {
+    cluster.create_topic("probe", 1, 3, &[]);
+    cluster.produce("probe", 0, &numbered(0, 1));
+    cluster.wait_isr("probe", 0, &[1, 2, 3]);
+    cluster.jackdaw(&["topic", "reassign", "probe", "--partition", "0", "--replicas", "1,3", "--yes"]);
+    cluster.wait_for("the probe's entry", |cluster| (entries(cluster).last()?["topic"] == "probe").then_some(()));
+    requests::delete_topic(&mut cluster.client(1), "probe");
+}
+
 fn doctor(cluster: &Cluster) -> String {
     cluster.try_jackdaw(&["doctor"]).unwrap_or_else(|findings| findings)
 }
@@ -149,19 +159,36 @@ fn size_based_retention_of_the_records_in_their_place_does_not_remove_lost_ones(
         cluster.produce(TOPIC, 0, &numbered(0, 10));
         (requests::list_offset(&mut cluster.client(cluster.leader(TOPIC, 0)), TOPIC, 0, -2) > 20).then_some(())
     });
-    // The round that removes this entry has also seen that log start offset.
-    cluster.create_topic("probe", 1, 3, &[]);
-    cluster.produce("probe", 0, &numbered(0, 1));
-    cluster.wait_isr("probe", 0, &[1, 2, 3]);
-    cluster.jackdaw(&["topic", "reassign", "probe", "--partition", "0", "--replicas", "1,3", "--yes"]);
-    cluster.wait_for("the probe's entry", |cluster| (entries(cluster).last()?["topic"] == "probe").then_some(()));
-    requests::delete_topic(&mut cluster.client(1), "probe");
+    delete_another_entry(&cluster);
     wait_entries(&cluster, &["topic", "kept_from"], &json!([[TOPIC, 3]]));
 
     let mut leader = cluster.client(cluster.leader(TOPIC, 0));
     let end = requests::list_offset(&mut leader, TOPIC, 0, -1);
     requests::delete_records(&mut leader, TOPIC, 0, end);
     wait_entries(&cluster, &["incident", "kept_from"], &json!([[true, null]]));
+}
+
+#[test]
+fn deleted_records_that_a_backup_restores_are_kept_but_not_served() {
+    let mut cluster = start(|options| options, &[("segment.bytes", "1048576")]);
+    for _ in 0..2 {
+        cluster.produce(TOPIC, 0, &Batch::of(["x".repeat(600_000)]));
+    }
+    let log = cluster.data_dir(2).join("orders-0");
+    let backup = cluster.data_dir(2).with_extension("backup");
+    assert!(Command::new("cp").arg("-a").arg(&log).arg(&backup).status().unwrap().success());
+    requests::delete_records(&mut cluster.client(2), TOPIC, 0, 4);
+    cluster.stop(2);
+    std::fs::remove_dir_all(&log).unwrap();
+    std::fs::rename(backup, log).unwrap();
+    cluster.start_node(2);
+    cluster.wait_isr(TOPIC, 0, &[2, 3]);
+    assert_eq!(requests::list_offset(&mut cluster.client(cluster.leader(TOPIC, 0)), TOPIC, 0, -2), 4);
+    assert!(cluster.said(2).contains("a restored log has records below the partition's log start offset"));
+    delete_another_entry(&cluster);
+    wait_entries(&cluster, &["reason", "kept_from", "end_offset"], &json!([["restored", 0, 4]]));
+    let entry = entries(&cluster)[0]["path"].as_str().unwrap().to_owned();
+    assert_eq!(jackdaw(&["log", "discarded", "--records", &entry], "").expect(0).out.lines().count(), 4, "[DATA_LOSS]");
 }
 
 #[test]

@@ -23,9 +23,7 @@ const LOG_PATHS: &[&str] = &["\"log\")", "active_path()", "log.path(),", "log.pa
 
 /// The other functions that use one, each with its reason. This list does not grow.
 const ALLOWED: &[(&str, &str, &str)] = &[
-    ("log/retain.rs", "retain", "retention"),
-    ("log/local.rs", "delete_local_before", "local retention of tiered records"),
-    ("log/truncate.rs", "delete_records_before", "DeleteRecords"),
+    ("log/front.rs", "remove_pending_files", "retention, also of tiered records, and DeleteRecords"),
     ("log/replace.rs", "swap_in", "compaction"),
     ("segment.rs", "remove", "defines the operation"),
     ("segment.rs", "remove_replaced", "defines the operation"),
@@ -105,7 +103,7 @@ fn the_broker_gives_a_reason_for_each_log_that_it_removes() {
 #[test]
 fn another_way_to_shorten_or_remove_a_log_is_found() {
     let found = |function: &str, statement: &str| {
-        findings(&uses("storage/src/log/truncate.rs", &format!("fn {function}() {{\n    {statement}\n}}"))).len()
+        findings(&uses("storage/src/log/front.rs", &format!("fn {function}() {{\n    {statement}\n}}"))).len()
     };
     for statement in [
         "file.set_len(disk, 0)?;",
@@ -115,7 +113,7 @@ fn another_way_to_shorten_or_remove_a_log_is_found() {
         "disk.remove_file(&segment.path(\"log\"))?;",
         "disk.rename(&copy, &path.join(file_name(base, \"log\")))?;",
     ] {
-        assert_eq!((found("shorten", statement), found("delete_records_before", statement)), (1, 0), "{statement}");
+        assert_eq!((found("shorten", statement), found("remove_pending_files", statement)), (1, 0), "{statement}");
     }
     assert_eq!(found("shorten", "permit.shorten(file, 0)?; map.remove(&key); // segment.remove(0)"), 0);
 }

@@ -1,0 +1,185 @@
+//! The journal entries whose segment does not exist. Unless the broker has deleted it, they may be the only copy of acknowledged
+//! records, so they are [set aside](crate::discard).
+
+use std::collections::{BTreeMap, HashSet};
+use std::io::IoSlice;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use jackdaw_protocol::records::Header;
+use uuid::Uuid;
+
+use super::frame::Place;
+use crate::checkpoint::{PARTITION_METADATA, decode_partition_metadata};
+use crate::discard::{Part, Reason, Records, Request, discard};
+use crate::disk::{Disk, unless_full};
+use crate::error::StorageError;
+use crate::names::{base_of, deleted_partition_of, partition_of, temporary_name};
+use crate::segment_list::start_marker_base;
+
+/// Why a segment does not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Absence {
+    /// Retention or a user has deleted its records.
+    Deleted,
+    /// It is lost, with its directory or before a later segment.
+    Lost,
+    /// It is lost, and its log ends early.
+    LostLast,
+}
+
+/// Adjacent entries.
+struct Extent {
+    bytes: Range<u64>,
+    offsets: Range<i64>,
+}
+
+/// A missing segment, and what the journal has of it.
+struct Orphan {
+    absence: Absence,
+    /// A sparse file with the entries at their positions.
+    copy: PathBuf,
+    extents: Vec<Extent>,
+    /// The disk was too full for an entry.
+    is_incomplete: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Orphans {
+    /// By partition directory and base offset.
+    segments: BTreeMap<(String, i64), Orphan>,
+    /// Read at the first orphan.
+    deleted_logs: Option<HashSet<String>>,
+    /// Has the copies.
+    temporary: Option<PathBuf>,
+    deleted_entries: u64,
+}
+
+impl Orphans {
+    /// Copies an entry, unless its segment was deleted.
+    pub(super) fn add(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
+        let key = (place.folder.to_owned(), place.base);
+        let mut orphan = match self.segments.remove(&key) {
+            Some(orphan) => orphan,
+            None => {
+                let (absence, name) = (self.absence(disk, place)?, self.segments.len().to_string());
+                let copy = self.temporary.get_or_insert_with(|| disk.root().join(temporary_name())).join(name);
+                Orphan { absence, copy, extents: Vec::new(), is_incomplete: false }
+            }
+        };
+        if orphan.absence == Absence::Deleted {
+            self.deleted_entries += 1;
+        } else {
+            orphan.is_incomplete |= !unless_full(orphan.write(disk, place, bytes))?;
+        }
+        self.segments.insert(key, orphan);
+        Ok(())
+    }
+
+    fn absence(&mut self, disk: &Disk, place: Place<'_>) -> Result<Absence, StorageError> {
+        let directory = disk.root().join(place.folder);
+        if !disk.exists(&directory)? {
+            if self.deleted_logs.is_none() {
+                let names = disk.directories()?;
+                let deleted = names.iter().filter_map(|name| deleted_partition_of(name));
+                self.deleted_logs = Some(deleted.map(|(topic, partition)| format!("{topic}-{partition}")).collect());
+            }
+            // The broker removes the entry of a deleted topic whose directory has gone already.
+            let is_deleted = self.deleted_logs.as_ref().is_some_and(|deleted| deleted.contains(place.folder));
+            return Ok(if is_deleted { Absence::Deleted } else { Absence::Lost });
+        }
+        let files = disk.list(&directory)?;
+        // Retention leaves a later segment, and a truncated or compacted log has left the journal.
+        if files.iter().filter_map(|file| base_of(&file.name, "log")).all(|base| base < place.base) {
+            return Ok(Absence::LostLast);
+        }
+        let mut starts = files.iter().filter_map(|file| base_of(&file.name, "log").or(start_marker_base(&file.name)));
+        Ok(if starts.any(|start| start <= place.base) { Absence::Lost } else { Absence::Deleted })
+    }
+
+    /// The number of entries that were not copied, because their records are deleted.
+    pub(super) fn deleted_entries(&self) -> u64 {
+        self.deleted_entries
+    }
+
+    /// The partition directories that exist, and end before a segment of the journal.
+    pub(super) fn directories_without_last_segment(&self) -> impl Iterator<Item = &str> {
+        let last = self.segments.iter().filter(|(_, orphan)| orphan.absence == Absence::LostLast);
+        last.map(|((directory, _), _)| directory.as_str())
+    }
+
+    /// Turns the copies into entries of discarded records. Startup deletes the temporary directory afterwards.
+    pub(super) fn set_aside(self, disk: &Disk) -> Result<(), StorageError> {
+        let mut lost = self.segments.into_iter().filter(|(_, orphan)| orphan.absence != Absence::Deleted);
+        lost.try_for_each(|((directory, _), orphan)| orphan.set_aside(disk, &directory))
+    }
+}
+
+impl Orphan {
+    fn write(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
+        if let Some(temporary) = self.copy.parent()
+            && !disk.exists(temporary)?
+        {
+            disk.create_dir(temporary)?;
+        }
+        let position = u64::from(place.position);
+        let copy = disk.open_data(&self.copy, !disk.exists(&self.copy)?)?;
+        copy.write_all_at(disk, &mut [IoSlice::new(bytes)], position)?;
+        let first_offset = Header::parse(bytes).map_or(place.base, |header| header.base_offset());
+        let (bytes, offsets) = (position..position + bytes.len() as u64, first_offset..place.end_offset);
+        self.extents.push(Extent { bytes, offsets });
+        Ok(())
+    }
+
+    fn set_aside(self, disk: &Disk, directory: &str) -> Result<(), StorageError> {
+        let Some((topic, partition)) = partition_of(directory) else { return Ok(()) };
+        if self.is_incomplete {
+            tracing::error!(topic, partition, cause = "the disk is full", "could not keep discarded records");
+        }
+        let extents = merged(self.extents);
+        let (Some(first), Some(last)) = (extents.first(), extents.last()) else { return Ok(()) };
+        let request = Request {
+            disk,
+            topic: &Arc::from(topic),
+            partition,
+            topic_id: topic_id(disk, &disk.root().join(directory))?,
+            reason: Reason::Journal,
+            offsets: first.offsets.start..last.offsets.end,
+            restart_offset: 0,
+            high_watermark: 0,
+            unconfirmed_end: i64::MAX,
+        };
+        let part = |extent: &Extent| Part {
+            path: self.copy.clone(),
+            base: extent.offsets.start,
+            bytes: extent.bytes.clone(),
+            is_whole: false,
+            is_settled: false,
+        };
+        let parts = extents.iter().map(part).collect();
+        discard(None, &request, Records::Files(parts), |permit| {
+            permit.give_up();
+            disk.remove_file(&self.copy)
+        })
+    }
+}
+
+/// Entries may overlap, and either journal file may have the earlier ones. A flush between two entries leaves a gap.
+fn merged(mut extents: Vec<Extent>) -> Vec<Extent> {
+    extents.sort_by_key(|extent| extent.bytes.start);
+    extents.dedup_by(|next, previous| {
+        let is_adjacent = next.bytes.start <= previous.bytes.end;
+        if is_adjacent && next.bytes.end > previous.bytes.end {
+            (previous.bytes.end, previous.offsets.end) = (next.bytes.end, next.offsets.end);
+        }
+        is_adjacent
+    });
+    extents
+}
+
+/// Nil if the directory or its file is lost too.
+fn topic_id(disk: &Disk, directory: &Path) -> Result<Uuid, StorageError> {
+    let bytes = disk.read_file(&directory.join(PARTITION_METADATA))?;
+    Ok(bytes.and_then(|bytes| decode_partition_metadata(&bytes).ok()).unwrap_or_default())
+}

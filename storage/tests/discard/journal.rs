@@ -1,0 +1,92 @@
+//! After a crash, the journal has records of a segment that does not exist.
+
+use std::ops::Range;
+
+use jackdaw_storage::LogConfig;
+
+use super::*;
+
+/// Appends these records one by one, and makes each durable by the journal.
+fn journal(dir: &LogDir, log: &Arc<Log>, offsets: Range<i64>) {
+    for offset in offsets {
+        append(log, &batch(&[std::str::from_utf8(&value(offset)).unwrap()])).unwrap();
+        assert!(dir.journal(std::slice::from_ref(log)).left.is_empty());
+    }
+}
+
+/// A directory whose journal has the records from 1 to 3 and from 5 to 7 of its only log.
+fn journaled(root: &Path) -> (LogDir, Arc<Log>) {
+    let dir = open(root, &LogConfig::default());
+    dir.tend_journal().unwrap();
+    let log = create(&dir, &LogConfig::default());
+    for flushed in [0, 4] {
+        append(&log, &batch(&["flushed"])).unwrap();
+        log.flush().unwrap();
+        if flushed == 0 {
+            dir.checkpoint().unwrap();
+        }
+        journal(&dir, &log, flushed + 1..flushed + 4);
+    }
+    (dir, log)
+}
+
+const JOURNALED: [i64; 6] = [1, 2, 3, 5, 6, 7];
+
+#[test]
+fn records_of_a_lost_directory_or_segment_are_set_aside() {
+    let directory: fn(&Path) = |partition| std::fs::remove_dir_all(partition).unwrap();
+    let segment: fn(&Path) = |partition| std::fs::remove_file(&data_files(partition)[0]).unwrap();
+    for (lose, topic_id) in [(directory, Uuid::nil()), (segment, Uuid::from_u128(7))] {
+        let temp = fast_temp();
+        drop(journaled(temp.path()));
+        lose(&partition_path(temp.path()));
+        let dir = open(temp.path(), &LogConfig::default());
+        assert_eq!(all_kept(&dir), expected(JOURNALED), "[DATA_LOSS]");
+        let entry = &only_entry(&dir).entry;
+        assert_eq!((entry.reason.name(), entry.severity, entry.topic_id), ("journal", Severity::Unconfirmed, topic_id));
+        assert_eq!((&*entry.topic, entry.first_offset, entry.kept_from, entry.end_offset), (TOPIC, 1, 1, 8));
+    }
+}
+
+#[test]
+fn a_power_failure_during_that_startup_loses_neither_the_records_nor_the_report() {
+    for operations in 0.. {
+        let temp = fast_temp();
+        drop(journaled(temp.path()));
+        std::fs::remove_dir_all(partition_path(temp.path())).unwrap();
+        let disk = Arc::new(Faulty::new(temp.path()));
+        disk.cut_power_after(operations);
+        let mut options = jackdaw_storage::LogDirOptions::new(1);
+        options.faults = Some(disk.clone());
+        drop(LogDir::open(temp.path(), options, &|_| LogConfig::default(), &|_| {}));
+        for seed in 0..3 {
+            let after = fast_temp();
+            disk.materialize(after.path(), &mut StdRng::seed_from_u64(seed));
+            let dir = open(after.path(), &LogConfig::default());
+            assert_eq!(all_kept(&dir), expected(JOURNALED), "[DATA_LOSS] after {operations} operations");
+            assert!(dir.has_lost_log(TOPIC, 0), "[DATA_LOSS] not reported after {operations} operations");
+        }
+        if !disk.is_off() {
+            break;
+        }
+    }
+}
+
+#[test]
+fn records_that_a_user_has_deleted_are_not_kept() {
+    let topic: fn(&LogDir, &Arc<Log>) = |dir, log| dir.delete(log).unwrap();
+    let records: fn(&LogDir, &Arc<Log>) = |_, log| {
+        log.update_config(tiny());
+        append(log, &batch(&["in the next segment"])).unwrap();
+        log.set_high_watermark(9);
+        log.delete_records_before(8).unwrap();
+        assert_eq!(log.segment_count(), 1);
+    };
+    for delete in [topic, records] {
+        let temp = fast_temp();
+        let (dir, log) = journaled(temp.path());
+        delete(&dir, &log);
+        drop((log, dir));
+        assert_eq!(open(temp.path(), &LogConfig::default()).discarded(), []);
+    }
+}

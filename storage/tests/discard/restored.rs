@@ -1,0 +1,59 @@
+//! An operator restores a backup of a partition in its original's place, after the log start offset has advanced.
+
+use super::*;
+
+fn copy(from: &Path, to: &Path) {
+    std::fs::create_dir(to).unwrap();
+    for file in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
+        std::fs::copy(file.path(), to.join(file.file_name())).unwrap();
+    }
+}
+
+/// Restores a backup that has the offsets from `backup_start` to 19, after the log start offset has become `start`.
+fn restore(root: &Path, backup_start: i64, start: i64) -> LogDir {
+    let (temp, partition) = (fast_temp(), partition_path(root));
+    let (backup, dir) = (temp.path().join("backup"), open(root, &tiny()));
+    filled(&dir, 0, 20).delete_records_before(backup_start).unwrap();
+    copy(&partition, &backup);
+    let log = only_log(&dir);
+    if start > 20 {
+        fill(&log);
+        log.set_high_watermark(40);
+    }
+    log.delete_records_before(start).unwrap();
+    dir.close().unwrap();
+    drop((log, dir));
+    std::fs::remove_dir_all(&partition).unwrap();
+    copy(&backup, &partition);
+    open(root, &tiny())
+}
+
+#[test]
+fn records_below_the_log_start_offset_are_set_aside_once() {
+    for (backup_start, start) in [(0, 10), (0, 12), (2, 17), (0, 30), (16, 30)] {
+        let temp = fast_temp();
+        let dir = restore(temp.path(), backup_start, start);
+        let kept = only_entry(&dir);
+        let (entry, end) = (&kept.entry, start.min(20));
+        assert_eq!((entry.reason.name(), entry.kept_from, entry.end_offset), ("restored", backup_start, end));
+        assert_eq!(in_files(&dir, &kept).split_off(&backup_start), expected(backup_start..end), "[DATA_LOSS]");
+        let log = only_log(&dir);
+        assert_eq!(log.quarantine().is_some(), start > 20, "whether it ends below its recovery point");
+        assert_eq!((log.log_start_offset(), BTreeMap::from_iter(read_all(&log))), (end, expected(start..20)));
+        dir.close().unwrap();
+        drop((log, dir));
+        assert_eq!(only_entry(&open(temp.path(), &tiny())), kept);
+    }
+}
+
+#[test]
+fn a_shutdown_corrects_the_start_in_the_partitions_directory() {
+    let temp = fast_temp();
+    let dir = restore(temp.path(), 6, 8);
+    assert_eq!(dir.discarded(), []);
+    dir.close().unwrap();
+    drop(dir);
+    let other = fast_temp();
+    copy(&partition_path(temp.path()), &partition_path(other.path()));
+    assert_eq!(only_log(&open(other.path(), &tiny())).log_start_offset(), 8);
+}
