@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use uuid::Uuid;
+use uuid::fmt::Simple;
 
 /// Longest name of a file on Linux.
 pub(crate) const NAME_MAX: usize = 255;
@@ -34,18 +35,29 @@ pub(crate) fn partition_of(name: &str) -> Option<(&str, i32)> {
 
 /// A directory name that is no partition's, made from one that is.
 pub(crate) fn set_aside_name(topic: &str, partition: i32, fate: &str) -> String {
-    let suffix = format!("-{partition}.{}-{fate}", Uuid::new_v4().simple());
-    format!("{}{suffix}", &topic[..topic.floor_char_boundary(NAME_MAX - suffix.len())])
+    format!("{}.{}-{fate}", set_aside_stem(topic, partition, fate), Uuid::new_v4().simple())
 }
 
-/// The name of a temporary directory, which startup deletes. It names no partition, which would then count as deleted.
+/// The part of such a name before its id. A long topic is shortened.
+fn set_aside_stem(topic: &str, partition: i32, fate: &str) -> String {
+    let suffix = format!("-{partition}");
+    let room = NAME_MAX - suffix.len() - ".-".len() - Simple::LENGTH - fate.len();
+    format!("{}{suffix}", &topic[..topic.floor_char_boundary(room)])
+}
+
+/// What the directories of a partition's deleted logs have in common. They show startup that a missing log is not lost.
+pub(crate) fn deleted_stem(topic: &str, partition: i32) -> String {
+    set_aside_stem(topic, partition, "delete")
+}
+
+/// The [`deleted_stem`] in a directory's name.
+pub(crate) fn deleted_stem_of(name: &str) -> Option<&str> {
+    Some(name.strip_suffix("-delete")?.rsplit_once('.')?.0)
+}
+
+/// The name of a directory that startup deletes, also Kafka's. No topic has this name, so it stands for no deleted log.
 pub(crate) fn temporary_name() -> String {
-    format!("{}-delete", Uuid::new_v4().simple())
-}
-
-/// The partition whose deleted log has this directory name. Its topic may be shortened.
-pub(crate) fn deleted_partition_of(name: &str) -> Option<(&str, i32)> {
-    partition_of(name.strip_suffix("-delete")?.rsplit_once('.')?.0)
+    set_aside_name("~", 0, "delete")
 }
 
 /// The name that a deleted file waits under.

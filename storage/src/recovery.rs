@@ -93,12 +93,12 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let disk = request.disk;
     let checkpointed_start = request.log_start.unwrap_or(0);
     let mut listing = list(disk, &request.path)?;
-    if request.detects_restore && !listing.was_quarantined {
-        restored::set_aside_below_start(&request, &mut listing)?;
-    }
     if listing.log_start > request.log_start && !listing.logs.is_empty() {
         request.log_start = listing.log_start;
         disk.checkpoint_due.store(true, Ordering::SeqCst);
+    }
+    if request.detects_restore && !listing.was_quarantined {
+        restored::set_aside_below_start(&request, &listing)?;
     }
     if listing.logs.is_empty() {
         disk.remove_file(&request.path.join(LOG_START_FILE))?; // the log may begin again at a lower offset

@@ -200,8 +200,8 @@ impl FoundLogs {
 /// Which of two logs under one name is the partition: both are there if a move to another directory was interrupted
 /// just when the copy took over, or if the old one's directory had failed. The one that reaches further was appended to
 /// last: into a later leader epoch, whatever its end, since the other may end with records that no other replica had;
-/// else to a later offset. If both reach as far, an original goes before an operator's copy. Otherwise they hold the same
-/// but for what was deleted at the front; then the one goes first of which more is known to be on the disk.
+/// else to a later offset. If both reach as far, an original is preferred to an operator's copy. Otherwise they differ only
+/// in what was deleted at the front, and the later start is preferred, and then the higher recovery point.
 ///
 /// A damaged log gives way to a sound one that reaches as far. To one that lacks records it does so only where others have
 /// them.

@@ -82,13 +82,15 @@ pub(crate) struct Filter {
     pub(crate) records_without_key: u64,
     /// The offset after the last batch that lost an expired tombstone or marker, until the round takes it.
     pub(crate) removed_below: Option<i64>,
+    /// The last offset of the first batch whose tombstones got their delete horizon in this round.
+    pub(crate) first_new_horizon: Option<i64>,
 }
 
 impl Filter {
     /// Counts from 0 again.
     pub(crate) fn reset(&mut self) {
         (self.records_in, self.records_out, self.records_without_key) = (0, 0, 0);
-        self.removed_below = None;
+        (self.removed_below, self.first_new_horizon) = (None, None);
     }
 
     /// Lets go of memory that only an uncommonly large batch needed.
@@ -164,7 +166,12 @@ impl Filter {
         if kept == records && !sets_horizon && !header.is_unlabelled() {
             return Ok(BatchRetention::Keep);
         }
-        self.replace(bytes, &header, if sets_horizon { Some(new_horizon(&rules)) } else { horizon }, out)
+        let replaced =
+            self.replace(bytes, &header, if sets_horizon { Some(new_horizon(&rules)) } else { horizon }, out)?;
+        if sets_horizon {
+            self.first_new_horizon.get_or_insert(header.last_offset());
+        }
+        Ok(replaced)
     }
 
     /// The keys and offsets of the batch's records from offset `from` on, into `keys`. An error says what is wrong with

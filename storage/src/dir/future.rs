@@ -174,6 +174,7 @@ impl FutureLog {
             // The entries of a former log of this name would be taken for the new one's.
             self.to.checkpoint()?;
         }
+        self.to.disk.rename_deleted_logs(source.topic(), source.partition())?;
         let path: Arc<Path> = Arc::from(self.to.disk.root().join(format!("{}-{}", source.topic(), source.partition())));
         self.to.disk.rename(self.log.path(), &path)?;
         let log = self.named(&path).inspect_err(|_| {

@@ -13,8 +13,9 @@ use super::LogDir;
 use crate::checkpoint::{HIGH_WATERMARK, LOG_START, RECOVERY_POINT, decode_offset_lines, encode_offsets};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
+use crate::journal::Key;
 use crate::log::Log;
-use crate::names::deleted_partition_of;
+use crate::names::deleted_stem;
 
 /// The file, in the root of the directory, in the format of an offset checkpoint. Apache Kafka and earlier releases ignore it.
 /// A lost log has a line with its high watermark, and one with a prefix and its log start offset. A gained one has another prefix.
@@ -104,11 +105,8 @@ impl LostLogs {
         let mut missing: BTreeSet<&Name> = named.keys().filter(|name| !found.contains(*name)).collect();
         if !missing.is_empty() {
             // A log that was deleted since the checkpoint may have a successor of its name in the metadata.
-            for name in disk.directories()? {
-                if let Some((topic, partition)) = deleted_partition_of(&name) {
-                    missing.remove(&(topic.to_owned(), partition));
-                }
-            }
+            let deleted = disk.deleted_stems()?;
+            missing.retain(|(topic, partition)| !deleted.contains(&deleted_stem(topic, *partition)));
             let (starts, high_watermarks) = (offsets_of(disk, LOG_START)?, offsets_of(disk, HIGH_WATERMARK)?);
             for name in missing {
                 let [start, end] = [&starts, &high_watermarks].map(|offsets| offsets.get(name).copied().unwrap_or(0));
@@ -124,6 +122,10 @@ impl LostLogs {
             unless_full(changes.write(disk))?;
         }
         Ok(LostLogs(Mutex::new(changes)))
+    }
+
+    pub(super) fn gained(&self) -> Vec<Key> {
+        self.0.lock().gained.keys().map(|(topic, partition)| (topic.as_str().into(), *partition)).collect()
     }
 
     /// Durably, because a gained name that returned after a crash would make its log wait for an absent directory.

@@ -100,6 +100,7 @@ impl Shared {
         // A start would write the records of a deleted log of that name into the new one.
         self.leave_journal(&key)?;
         self.settle_cleaned()?;
+        self.disk.rename_deleted_logs(topic, partition)?;
         let mut logs = self.logs.lock();
         if logs.contains_key(&key) || self.disk.exists(&path)? {
             return Err(StorageError::Exists { path });
@@ -193,6 +194,12 @@ impl Shared {
         }
         if renamed {
             self.disk.sync_dir(self.disk.root())?;
+        }
+        // Once their directories are purged, a startup would set aside what the journal has of them.
+        if !reason.is_kept()
+            && let Err(error) = logs.iter().try_for_each(|log| self.leave_journal(&log.key()))
+        {
+            tracing::debug!(dir = %self.disk.root().display(), %error, "cannot empty the journal after a deletion");
         }
         forgotten
     }

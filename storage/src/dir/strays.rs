@@ -128,10 +128,12 @@ impl LogDir {
             }
             shared.suspects.add(disk, topic, *partition, "it is taken back from a stray directory")?;
             shared.leave_journal(&(Arc::clone(topic), *partition))?;
+            disk.rename_deleted_logs(topic, *partition)?;
             checked.push(self.load_stray(path, (topic, *partition), config, None)?);
         }
         let intact: Vec<_> = checked.iter().filter(|log| log.quarantine().is_none()).cloned().collect();
         flush_many(disk, &intact).into_iter().try_for_each(|(_, result)| result.map(drop))?;
+        shared.assume_removals(&checked)?;
         // The checkpoints must list them before the renames: without a recovery point, recovery takes the gaps of a compacted
         // log for a lost tail.
         shared.logs.lock().extend(checked.iter().map(|log| (log.key(), Arc::clone(log))));

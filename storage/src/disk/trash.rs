@@ -3,6 +3,7 @@
 //!
 //! The crate has no clock: an entry's time begins when [`Trash::take_due`] first sees it.
 
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,12 +12,14 @@ use rustix::io::Errno;
 
 use super::{Disk, Operation};
 use crate::error::StorageError;
-use crate::names::{SEGMENT_FILES, deleted_path};
+use crate::names::{SEGMENT_FILES, deleted_path, deleted_stem, deleted_stem_of, temporary_name};
 
 /// What waits for its time.
 #[derive(Default)]
 pub(crate) struct Trash {
     waiting: Mutex<Vec<Deleted>>,
+    /// The waiting directories by their [`deleted_stem`]. Locked after `waiting`.
+    directories: Mutex<HashMap<String, HashSet<PathBuf>>>,
 }
 
 /// One thing that was deleted.
@@ -34,10 +37,22 @@ pub(crate) enum What {
     Directory(PathBuf),
 }
 
+impl What {
+    /// The [`deleted_stem`] and the path of a directory.
+    fn directory(&self) -> Option<(&str, &Path)> {
+        let What::Directory(path) = self else { return None };
+        Some((deleted_stem_of(path.file_name()?.to_str()?)?, path))
+    }
+}
+
 impl Trash {
     /// Adds something that was renamed.
     pub(crate) fn add(&self, what: What, delay_ms: i64) {
-        self.waiting.lock().push(Deleted { what, delay_ms, since_ms: None });
+        let mut waiting = self.waiting.lock();
+        if let Some((stem, path)) = what.directory() {
+            self.directories.lock().entry(stem.to_owned()).or_default().insert(path.to_owned());
+        }
+        waiting.push(Deleted { what, delay_ms, since_ms: None });
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -64,6 +79,17 @@ impl Trash {
                 waiting.push(deleted);
             }
         }
+        let mut directories = self.directories.lock();
+        // A directory that was renamed again has another entry.
+        due.retain(|what| {
+            let Some((stem, path)) = what.directory() else { return true };
+            let Some(paths) = directories.get_mut(stem) else { return false };
+            let has_name = paths.remove(path);
+            if paths.is_empty() {
+                directories.remove(stem);
+            }
+            has_name
+        });
         due
     }
 }
@@ -77,6 +103,24 @@ impl Disk {
             Err(error) if Errno::from_io_error(&error).is_some_and(|errno| UNSUPPORTED.contains(&errno)) => Ok(false),
             linked => linked.map(|()| true),
         })
+    }
+
+    /// The [`deleted_stem`] of each directory of a deleted log.
+    pub(crate) fn deleted_stems(&self) -> Result<HashSet<String>, StorageError> {
+        Ok(self.directories()?.iter().filter_map(|name| Some(deleted_stem_of(name)?.to_owned())).collect())
+    }
+
+    /// Renames the directories of a partition's deleted logs before it gets a new one, whose loss they would hide. The next purge
+    /// removes them.
+    pub(crate) fn rename_deleted_logs(&self, topic: &str, partition: i32) -> Result<(), StorageError> {
+        let paths = self.trash.directories.lock().remove(&deleted_stem(topic, partition));
+        for path in paths.into_iter().flatten() {
+            let renamed = self.root().join(temporary_name());
+            if self.exists(&path)? && self.set_dir_deleted(&path, &renamed)? {
+                self.trash.add(What::Directory(renamed), 0);
+            }
+        }
+        Ok(())
     }
 
     /// Removes what is due; `None` takes all. See [`crate::LogDir::purge`].

@@ -11,11 +11,11 @@ use jackdaw_protocol::records::Header;
 use uuid::Uuid;
 
 use super::frame::Place;
-use crate::checkpoint::{PARTITION_METADATA, decode_partition_metadata};
+use crate::checkpoint::{LOG_START, Offsets, PARTITION_METADATA, decode_offsets, decode_partition_metadata};
 use crate::discard::{Part, Reason, Records, Request, discard};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
-use crate::names::{base_of, deleted_partition_of, partition_of, temporary_name};
+use crate::names::{base_of, deleted_stem, partition_of, temporary_name};
 use crate::segment_list::start_marker_base;
 
 /// Why a segment does not exist.
@@ -49,44 +49,49 @@ struct Orphan {
 pub(super) struct Orphans {
     /// By partition directory and base offset.
     segments: BTreeMap<(String, i64), Orphan>,
-    /// Read at the first orphan.
-    deleted_logs: Option<HashSet<String>>,
-    /// Has the copies.
+    /// Read at the first missing directory.
+    deleted_stems: Option<HashSet<String>>,
+    /// The directory of the copies.
     temporary: Option<PathBuf>,
     deleted_entries: u64,
 }
 
 impl Orphans {
-    /// Copies an entry, unless its segment was deleted.
-    pub(super) fn add(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
+    /// Notes an entry whose segment does not exist.
+    pub(super) fn add(&mut self, disk: &Disk, place: Place<'_>) -> Result<(), StorageError> {
         let key = (place.folder.to_owned(), place.base);
-        let mut orphan = match self.segments.remove(&key) {
-            Some(orphan) => orphan,
-            None => {
-                let (absence, name) = (self.absence(disk, place)?, self.segments.len().to_string());
-                let copy = self.temporary.get_or_insert_with(|| disk.root().join(temporary_name())).join(name);
-                Orphan { absence, copy, extents: Vec::new(), is_incomplete: false }
-            }
-        };
-        if orphan.absence == Absence::Deleted {
-            self.deleted_entries += 1;
-        } else {
+        if !self.segments.contains_key(&key) {
+            let (absence, name) = (self.absence(disk, place)?, self.segments.len().to_string());
+            let copy = self.temporary.get_or_insert_with(|| disk.root().join(temporary_name())).join(name);
+            self.segments.insert(key.clone(), Orphan { absence, copy, extents: Vec::new(), is_incomplete: false });
+        }
+        self.deleted_entries += u64::from(self.segments[&key].absence == Absence::Deleted);
+        Ok(())
+    }
+
+    /// Whether any segment is lost.
+    pub(super) fn has_lost(&self) -> bool {
+        self.segments.values().any(|orphan| orphan.absence != Absence::Deleted)
+    }
+
+    /// Copies an entry if its segment is lost.
+    pub(super) fn copy(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
+        let orphan = self.segments.get_mut(&(place.folder.to_owned(), place.base));
+        if let Some(orphan) = orphan.filter(|orphan| orphan.absence != Absence::Deleted) {
             orphan.is_incomplete |= !unless_full(orphan.write(disk, place, bytes))?;
         }
-        self.segments.insert(key, orphan);
         Ok(())
     }
 
     fn absence(&mut self, disk: &Disk, place: Place<'_>) -> Result<Absence, StorageError> {
         let directory = disk.root().join(place.folder);
         if !disk.exists(&directory)? {
-            if self.deleted_logs.is_none() {
-                let names = disk.directories()?;
-                let deleted = names.iter().filter_map(|name| deleted_partition_of(name));
-                self.deleted_logs = Some(deleted.map(|(topic, partition)| format!("{topic}-{partition}")).collect());
+            if self.deleted_stems.is_none() {
+                self.deleted_stems = Some(disk.deleted_stems()?);
             }
-            // The broker removes the entry of a deleted topic whose directory has gone already.
-            let is_deleted = self.deleted_logs.as_ref().is_some_and(|deleted| deleted.contains(place.folder));
+            // A deleted log leaves the journal right after its directory is renamed.
+            let stem = partition_of(place.folder).map(|(topic, partition)| deleted_stem(topic, partition));
+            let is_deleted = self.deleted_stems.as_ref().zip(stem).is_some_and(|(stems, stem)| stems.contains(&stem));
             return Ok(if is_deleted { Absence::Deleted } else { Absence::Lost });
         }
         let files = disk.list(&directory)?;
@@ -111,8 +116,10 @@ impl Orphans {
 
     /// Turns the copies into entries of discarded records. Startup deletes the temporary directory afterwards.
     pub(super) fn set_aside(self, disk: &Disk) -> Result<(), StorageError> {
-        let mut lost = self.segments.into_iter().filter(|(_, orphan)| orphan.absence != Absence::Deleted);
-        lost.try_for_each(|((directory, _), orphan)| orphan.set_aside(disk, &directory))
+        // A corrupt file is reported when the logs are loaded.
+        let stored = disk.read_file(&disk.root().join(LOG_START))?;
+        let starts = stored.and_then(|bytes| decode_offsets(&bytes).ok()).unwrap_or_default();
+        self.segments.into_iter().try_for_each(|((directory, _), orphan)| orphan.set_aside(disk, &directory, &starts))
     }
 }
 
@@ -132,12 +139,13 @@ impl Orphan {
         Ok(())
     }
 
-    fn set_aside(self, disk: &Disk, directory: &str) -> Result<(), StorageError> {
+    fn set_aside(self, disk: &Disk, directory: &str, log_starts: &Offsets) -> Result<(), StorageError> {
         let Some((topic, partition)) = partition_of(directory) else { return Ok(()) };
         if self.is_incomplete {
             tracing::error!(topic, partition, cause = "the disk is full", "could not keep discarded records");
         }
-        let extents = merged(self.extents);
+        let start = log_starts.get(&(topic.to_owned(), partition)).copied().unwrap_or(0);
+        let extents = merged(self.extents.into_iter().filter(|extent| extent.offsets.end > start).collect());
         let (Some(first), Some(last)) = (extents.first(), extents.last()) else { return Ok(()) };
         let request = Request {
             disk,
@@ -145,7 +153,7 @@ impl Orphan {
             partition,
             topic_id: topic_id(disk, &disk.root().join(directory))?,
             reason: Reason::Journal,
-            offsets: first.offsets.start..last.offsets.end,
+            offsets: first.offsets.start.max(start)..last.offsets.end,
             restart_offset: 0,
             high_watermark: 0,
             unconfirmed_end: i64::MAX,

@@ -50,20 +50,30 @@ pub(crate) fn replay(disk: &Disk, lost: Lost<'_>, is_wanted: &dyn Fn(Place<'_>) 
             Scanned::Flawed(flaw) => Some(flaw),
             Scanned::OtherFormat(found) => return Err(OpenError::OtherFormat { path, found, known: FORMAT }),
         };
-        files.push((at, path, flaw));
+        files.push((at, file, flaw));
     }
     if files.is_empty() {
         return Ok(());
     }
     sync(disk, &restored.segments)?;
-    let Restored { segments, entries, bytes, orphans } = restored;
+    let Restored { segments, entries, bytes, mut orphans } = restored;
     let deleted_entries = orphans.deleted_entries();
     tracing::info!(
         dir = %disk.root().display(), entries, bytes, segments = segments.len(), deleted_entries, "replayed the journal"
     );
     orphans.directories_without_last_segment().try_for_each(|directory| lost(Some(directory)))?;
-    orphans.set_aside(disk)?;
-    for (at, path, flaw) in files {
+    // In a second pass, so that their copies cannot take the space that the segments need.
+    if orphans.has_lost() {
+        for (_, file, _) in &files {
+            let copy = |place: Place<'_>, bytes: &[u8]| {
+                if is_wanted(place) { orphans.copy(disk, place, bytes) } else { Ok(()) }
+            };
+            scan(file.len()?, |buffer, position| file.read_at(buffer, position), copy)?;
+        }
+        orphans.set_aside(disk)?;
+    }
+    for (at, file, flaw) in files {
+        let path = file.path().to_owned();
         if flaw.is_some_and(|flaw| flaw.may_lose_records()) {
             lost(None)?;
         }
@@ -87,7 +97,7 @@ impl Restored {
         let segment = partition.join(file_name(place.base, "log"));
         if !self.segments.contains(&segment) && !disk.exists(&segment)? {
             disk.check_link(&partition)?;
-            return self.orphans.add(disk, place, bytes);
+            return self.orphans.add(disk, place);
         }
         restore(disk, &disk.open_data(&segment, false)?, place, bytes)?;
         self.segments.insert(segment);

@@ -81,8 +81,12 @@ impl Log {
         if !self.config.load().compact || self.segment_count() < 2 {
             return false;
         }
-        let active = self.segments.load().last().map_or(0, |active| active.base());
-        self.compaction_bounds().first_dirty().0 < active
+        self.compaction_bounds().first_dirty().0 < self.active_base()
+    }
+
+    /// The base offset of the active segment, which compaction never touches.
+    pub(crate) fn active_base(&self) -> i64 {
+        self.segments.load().last().map_or(0, |active| active.base())
     }
 
     /// Something happened that may make [`Log::has_dirty_segments`] true: the cleaner has to look.

@@ -256,6 +256,7 @@ impl Round<'_> {
                 output.start(&file)?; // several become one: that is a change
             }
             self.filter_into(&mut output, segment, &file, rules, transactions, &mut sketch)?;
+            self.check_cleaned_offset()?;
             self.done.bytes_in += u64::from(segment.end().size);
             last_file = Some(file);
         }
@@ -288,6 +289,28 @@ impl Round<'_> {
             tracing::debug!(base = new.base(), %error, "cannot write the key sketch; it will be rebuilt later");
         }
         Ok(())
+    }
+
+    /// A tombstone gets its delete horizon when the records that it deletes are removed. So one without it below the cleaned offset
+    /// shows that the offset is wrong, as after the restore of a backup. Its expiry would bring its key back.
+    fn check_cleaned_offset(&self) -> Result<(), CompactError> {
+        let first_dirty = self.dirty.first_dirty_offset;
+        let start = self.log.local_start_offset();
+        let Some(offset) =
+            self.memory.filter.first_new_horizon.filter(|offset| *offset < first_dirty && start < first_dirty)
+        else {
+            return Ok(());
+        };
+        tracing::warn!(
+            topic = self.log.topic(),
+            partition = self.log.partition,
+            offset,
+            cleaned_offset = first_dirty,
+            "a tombstone below the cleaned offset was never compacted, as in a restored backup; compacting the whole log again"
+        );
+        self.log.set_cleaned_offset(start)?;
+        self.log.queue_for_compaction();
+        Err(CompactError::Interrupted)
     }
 
     fn filter_into(

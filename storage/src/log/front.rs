@@ -1,6 +1,6 @@
 //! Removes segments from the front of a log, for retention and DeleteRecords.
 //!
-//! A segment leaves the log before its files go, and the flush in between can fail, for example without a free file descriptor. Its
+//! A segment leaves the log before its files are removed, and the flush in between can fail, for example without a free file descriptor. Its
 //! removal is then pending, and precedes that of any later segment: startup would take the gap for compaction, and fetches would skip it.
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::error::StorageError;
 use crate::segment::Segment;
 
 impl Log {
-    /// Removes the pending segments and the first `count` of the log, except its last one. Gives the flush lock back.
+    /// Removes the pending segments and the first `count` of the log, except its last one. Returns the flush lock.
     pub(super) fn remove_front<'a>(
         &'a self,
         mut writer: MutexGuard<'_, Writer>,
@@ -52,6 +52,13 @@ impl Log {
         self.remove_front(writer, flushing, 0).map(drop)
     }
 
+    /// Precedes a clean shutdown, so that the next startup can tell a restored backup by such segments. A crash can bring them back.
+    pub(super) fn remove_segments_below_start(&self) -> Result<(), StorageError> {
+        let flushing = self.flush_lock.lock();
+        let count = self.segments.load().partition_point(|segment| segment.end().offset <= self.local_start_offset());
+        self.remove_front(self.writer.lock(), flushing, count).map(drop)
+    }
+
     /// The caller holds the flush lock, and has taken these segments off the segment list.
     pub(super) fn remove_pending_files(&self) -> Result<(), StorageError> {
         let delay_ms = self.config.load().file_delete_delay_ms;
@@ -68,7 +75,7 @@ impl Log {
         if dropped.is_empty() {
             return Vec::new();
         }
-        // Before the segments go: a reader of what they held must find itself out of range, not further on.
+        // Before the segments are removed: a reader of what they held must find itself out of range, not further on.
         if !self.has_remote_part() {
             self.start.fetch_max(kept[0].base(), Ordering::SeqCst);
         }
@@ -78,7 +85,7 @@ impl Log {
             writer.epochs_dirty = true;
         }
         self.segments.store(Arc::new(kept.to_vec()));
-        // Those of them that wait to be synced go on waiting: see `flush_before_removal`.
+        // Those of them that wait to be synced continue to wait: see `flush_before_removal`.
         writer.names_dirty = true;
         dropped.to_vec()
     }

@@ -1,48 +1,40 @@
-//! A backup that an operator has restored in its original's place may begin below the checkpointed log start offset. That offset
-//! still applies, so deleted records are not served again. But they are set aside, because the backup may be their only copy.
-
-use std::sync::Arc;
+//! A backup that an operator has restored in its original's place may begin below the log start offset. That offset still applies, so
+//! deleted records are not served again. But they are set aside, because the backup may be their only copy.
+//!
+//! A clean shutdown leaves no segment that ends at or below the log start offset, unless it is the last one.
 
 use super::LoadRequest;
 use super::discard::{discard_parts, whole_part};
-use super::listing::{Listing, list};
+use super::listing::Listing;
 use crate::discard::{Part, Reason};
 use crate::error::{OpenError, StorageError};
-use crate::segment::{End, Segment};
 use crate::walk::{WalkError, Walker, Want};
 
-/// Sets aside the records between the log's own start and the checkpoint's, and lists the directory again.
+/// Sets aside the records below the log start offset. Their segments stay until retention removes them, because the backup may be of
+/// another topic, and become a stray.
 ///
-/// It does nothing if both are in one segment. Its records are hidden, not erased, and every log of an earlier release with a start
-/// within a segment looks like that.
-pub(super) fn set_aside_below_start(request: &LoadRequest<'_>, listing: &mut Listing) -> Result<(), OpenError> {
-    let Some(&first) = listing.logs.keys().next() else { return Ok(()) };
-    let (own_start, start) = (first.max(listing.log_start.unwrap_or(0)), request.log_start.unwrap_or(0));
-    if own_start >= start {
+/// It does nothing if the first segment contains that offset, as in any log after DeleteRecords.
+pub(super) fn set_aside_below_start(request: &LoadRequest<'_>, listing: &Listing) -> Result<(), OpenError> {
+    let start = request.log_start.unwrap_or(0);
+    let mut parts: Vec<Part> =
+        listing.logs.range(..=start).map(|(base, len)| whole_part(&request.path, *base, *len)).collect();
+    let Some(mut containing) = parts.pop() else { return Ok(()) };
+    // With one segment, the backup may end below that offset.
+    if parts.is_empty() && (listing.logs.len() > 1 || containing.base == start || listing.log_start == Some(start)) {
         return Ok(());
     }
-    let from = listing.logs.range(..=own_start).next_back().map_or(first, |(base, _)| *base);
-    let mut parts: Vec<Part> =
-        listing.logs.range(from..=start).map(|(base, len)| whole_part(&request.path, *base, *len)).collect();
-    let is_last = listing.logs.keys().next_back() == Some(&from);
-    let Some(mut containing) = parts.pop().filter(|_| is_last || !parts.is_empty()) else { return Ok(()) };
     let (size, end) = batches_below(request, &containing, start)?;
     if parts.is_empty() && end >= start {
         return Ok(());
     }
     (containing.bytes.end, containing.is_whole) = (size, false);
     parts.push(containing);
-    let removed: Vec<i64> = listing.logs.range(..=start).map(|(base, _)| *base).rev().skip(1).collect();
+    // If the backup was copied over its original, the file is the original's.
+    let own_start = listing.log_start.filter(|own| *own < start).unwrap_or(0);
     discard_parts(request, Reason::Restored, own_start, parts, |permit| {
         permit.give_up();
-        removed.iter().rev().try_for_each(|base| {
-            let (disk, path, end) =
-                (Arc::clone(request.disk), Arc::clone(&request.path), End { offset: *base, size: 0 });
-            permit.remove_segment(&Segment::sealed(disk, path, *base, end, false), 0)
-        })
-    })?;
-    *listing = list(request.disk, &request.path)?;
-    Ok(())
+        Ok(())
+    })
 }
 
 /// The size and the end offset of the batches that begin below `offset`. After a corrupt batch, that is the whole segment.

@@ -67,3 +67,22 @@ fn a_log_that_was_deleted_without_a_descriptor_left_leaves_no_cleaned_offset() {
     has_none.store(false, Ordering::SeqCst);
     assert_eq!(create(&dir, &compacted()).cleaned_offset(), None);
 }
+
+#[test]
+fn a_restored_tombstone_below_the_cleaned_offset_does_not_expire_before_its_key() {
+    let (temp, config) = (fast_temp(), LogConfig { delete_retention_ms: 0, ..compacted() });
+    let dir = open(temp.path(), &config);
+    let log = create(&dir, &config);
+    put(&log, "deleted", "1");
+    seal(&log);
+    let cleaned = append(&log, &keyed(Codec::None, &[("deleted", None)])).unwrap().base_offset + 1;
+    // The checkpoint of the original, beside the segments of its backup.
+    log.set_cleaned_offset(cleaned).unwrap();
+    seal(&log);
+    assert!(matches!(compact_once(&log, NOW), Err(CompactError::Interrupted)));
+    for round in 1..3 {
+        seal(&log);
+        compact_once(&log, NOW + round).unwrap();
+    }
+    assert_eq!(short(&log), []);
+}

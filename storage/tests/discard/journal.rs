@@ -16,7 +16,10 @@ fn journal(dir: &LogDir, log: &Arc<Log>, offsets: Range<i64>) {
 
 /// A directory whose journal has the records from 1 to 3 and from 5 to 7 of its only log.
 fn journaled(root: &Path) -> (LogDir, Arc<Log>) {
-    let dir = open(root, &LogConfig::default());
+    journaled_in(open(root, &LogConfig::default()))
+}
+
+fn journaled_in(dir: LogDir) -> (LogDir, Arc<Log>) {
     dir.tend_journal().unwrap();
     let log = create(&dir, &LogConfig::default());
     for flushed in [0, 4] {
@@ -82,11 +85,45 @@ fn records_that_a_user_has_deleted_are_not_kept() {
         log.delete_records_before(8).unwrap();
         assert_eq!(log.segment_count(), 1);
     };
-    for delete in [topic, records] {
+    let purged: fn(&LogDir, &Arc<Log>) = |dir, log| {
+        dir.delete(log).unwrap();
+        assert_eq!(dir.purge(NOW) + dir.purge(NOW + DAY_MS), 1);
+    };
+    let lost_later: fn(&LogDir, &Arc<Log>) = |dir, log| {
+        log.set_high_watermark(8);
+        log.delete_records_before(8).unwrap();
+        dir.checkpoint().unwrap();
+        std::fs::remove_dir_all(log.path()).unwrap();
+    };
+    for delete in [topic, records, purged, lost_later] {
         let temp = fast_temp();
         let (dir, log) = journaled(temp.path());
         delete(&dir, &log);
         drop((log, dir));
         assert_eq!(open(temp.path(), &LogConfig::default()).discarded(), []);
     }
+}
+
+#[test]
+fn a_deleted_log_does_not_hide_the_loss_of_its_successor() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &LogConfig::default());
+    dir.delete(&create(&dir, &LogConfig::default())).unwrap();
+    drop(journaled_in(dir));
+    std::fs::remove_dir_all(partition_path(temp.path())).unwrap();
+    let dir = open(temp.path(), &LogConfig::default());
+    assert_eq!(all_kept(&dir), expected(JOURNALED), "[DATA_LOSS]");
+    assert!(dir.has_lost_log(TOPIC, 0), "[DATA_LOSS] it is not reported");
+}
+
+#[test]
+fn a_deleted_log_with_a_long_name_is_not_lost() {
+    let (temp, topic) = (fast_temp(), "t".repeat(249));
+    let dir = open(temp.path(), &LogConfig::default());
+    let log = dir.create(&topic, Uuid::from_u128(7), 0, LogConfig::default()).unwrap();
+    fill(&log);
+    dir.checkpoint().unwrap();
+    dir.delete(&log).unwrap();
+    drop((log, dir));
+    assert!(!open(temp.path(), &LogConfig::default()).has_lost_log(&topic, 0));
 }

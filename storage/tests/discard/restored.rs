@@ -3,7 +3,7 @@
 use super::*;
 
 fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir(to).unwrap();
+    std::fs::create_dir_all(to).unwrap();
     for file in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
         std::fs::copy(file.path(), to.join(file.file_name())).unwrap();
     }
@@ -11,6 +11,10 @@ fn copy(from: &Path, to: &Path) {
 
 /// Restores a backup that has the offsets from `backup_start` to 19, after the log start offset has become `start`.
 fn restore(root: &Path, backup_start: i64, start: i64) -> LogDir {
+    restore_after(|partition| std::fs::remove_dir_all(partition).unwrap(), root, backup_start, start)
+}
+
+fn restore_after(prepare: fn(&Path), root: &Path, backup_start: i64, start: i64) -> LogDir {
     let (temp, partition) = (fast_temp(), partition_path(root));
     let (backup, dir) = (temp.path().join("backup"), open(root, &tiny()));
     filled(&dir, 0, 20).delete_records_before(backup_start).unwrap();
@@ -23,7 +27,7 @@ fn restore(root: &Path, backup_start: i64, start: i64) -> LogDir {
     log.delete_records_before(start).unwrap();
     dir.close().unwrap();
     drop((log, dir));
-    std::fs::remove_dir_all(&partition).unwrap();
+    prepare(&partition);
     copy(&backup, &partition);
     open(root, &tiny())
 }
@@ -56,4 +60,18 @@ fn a_shutdown_corrects_the_start_in_the_partitions_directory() {
     let other = fast_temp();
     copy(&partition_path(temp.path()), &partition_path(other.path()));
     assert_eq!(only_log(&open(other.path(), &tiny())).log_start_offset(), 8);
+}
+
+#[test]
+fn a_backup_that_is_copied_over_its_original_counts_too() {
+    let temp = fast_temp();
+    assert_eq!(all_kept(&restore_after(|_| {}, temp.path(), 0, 12)), expected(0..12), "[DATA_LOSS]");
+}
+
+#[test]
+fn a_backup_that_becomes_a_stray_keeps_all_its_segments() {
+    let temp = fast_temp();
+    let dir = restore(temp.path(), 0, 12);
+    let stray = dir.set_aside(&only_log(&dir)).unwrap();
+    assert_eq!(data_files(&stray).len(), 4, "[DATA_LOSS]");
 }
