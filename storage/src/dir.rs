@@ -145,7 +145,6 @@ impl LogDir {
         let lost_logs = LostLogs::find(&shared.disk, found, is_fresh, clean)?;
         startup::copy_out_of_image(&shared, options.recovery_threads)?;
         shared.read_cleaned()?;
-        shared.assume_removals(&shared.named(&lost_logs.gained()))?;
         shared.believe_known_times(&known_times);
         shared.report_damage()?;
         // A start on a full disk serves what is there; the checkpoints of before are as right as they were.

@@ -41,11 +41,11 @@ pub(crate) fn set_aside_name(topic: &str, partition: i32, fate: &str) -> String 
 /// The part of such a name before its id. A long topic is shortened.
 fn set_aside_stem(topic: &str, partition: i32, fate: &str) -> String {
     let suffix = format!("-{partition}");
-    let room = NAME_MAX - suffix.len() - ".-".len() - Simple::LENGTH - fate.len();
-    format!("{}{suffix}", &topic[..topic.floor_char_boundary(room)])
+    let topic_len = NAME_MAX - suffix.len() - ".-".len() - Simple::LENGTH - fate.len();
+    format!("{}{suffix}", &topic[..topic.floor_char_boundary(topic_len)])
 }
 
-/// What the directories of a partition's deleted logs have in common. They show startup that a missing log is not lost.
+/// What the directories of a partition's deleted logs have in common. Startup uses them to tell a deleted log from a lost one.
 pub(crate) fn deleted_stem(topic: &str, partition: i32) -> String {
     set_aside_stem(topic, partition, "delete")
 }
@@ -55,7 +55,7 @@ pub(crate) fn deleted_stem_of(name: &str) -> Option<&str> {
     Some(name.strip_suffix("-delete")?.rsplit_once('.')?.0)
 }
 
-/// The name of a directory that startup deletes, also Kafka's. No topic has this name, so it stands for no deleted log.
+/// The name of a directory that Jackdaw and Kafka delete at startup. No topic has this name, so it matches no deleted log.
 pub(crate) fn temporary_name() -> String {
     set_aside_name("~", 0, "delete")
 }

@@ -95,12 +95,13 @@ fn records_stay_deleted_after_a_crash_once_a_retry_or_a_sync_has_succeeded() {
 }
 
 #[test]
-fn a_shutdown_finishes_the_removal() {
+fn the_next_startup_takes_over_the_removal() {
     let temp = fast_temp();
     let (dir, log) = after_a_failure(temp.path(), DELETE_RECORDS);
     dir.close().unwrap();
     drop((log, dir));
     let dir = open(temp.path(), &tiny());
+    only_log(&dir).retain(NOW, Hold::NONE).unwrap();
     assert_eq!((bases(temp.path())[0], dir.discarded().len()), (10, 0));
 }
 

@@ -5,6 +5,7 @@
 //! A controller of an earlier release records nothing. Its brokers continue, and repeat their requests for a later one.
 
 mod checks;
+mod compaction;
 mod copied_logs;
 mod log_ends;
 

@@ -40,6 +40,9 @@ impl Hosting {
             match self.dirs[dir].dir().take_back(strays, &config) {
                 Ok(logs) => {
                     strays.iter().for_each(log_taken_back);
+                    for (log, topic) in logs.iter().filter_map(|log| Some((log, image.topic(log.topic())?))) {
+                        self.reset_compaction_of_copy(topic, log);
+                    }
                     found.add(dir, logs);
                 }
                 Err(error) => tracing::error!(
@@ -94,6 +97,7 @@ impl Hosting {
             let stray = (path, topic.name().clone(), index);
             if let Some(log) = here.take_back(std::slice::from_ref(&stray), &config)?.pop() {
                 log_taken_back(&stray);
+                self.reset_compaction_of_copy(&topic.image, &log);
                 // No other replica is known to be better.
                 if self.registry.load().withholding().len() == 0 {
                     self.clear_suspects(dir);

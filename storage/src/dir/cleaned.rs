@@ -15,7 +15,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::recovery_point::lower_in_place;
 use super::shared::Shared;
 use crate::checkpoint::{CLEANER_OFFSETS, Offsets, REMOVAL_OFFSETS, decode_offsets, encode_offsets};
-use crate::disk::{Disk, unless_full};
+use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::log::Log;
 
@@ -127,21 +127,6 @@ impl Shared {
             *file.offsets.lock() = offsets;
         }
         Ok(())
-    }
-
-    /// Gives the logs that were copied here by hand, or taken back from strays, a removal offset. Theirs stayed behind, so
-    /// tombstones and markers may have been removed from any rolled segment.
-    pub(super) fn assume_removals(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
-        let file = &self.cleaned.removal;
-        let is_unknown = |log: &&Arc<Log>| self.cleaned.files().iter().all(|file| file.get(log).is_none());
-        let rolled = logs.iter().filter(|log| log.segment_count() > 1).filter(is_unknown);
-        let assumed: Vec<_> = rolled.map(|log| (key_of(log), log.active_base())).collect();
-        if assumed.is_empty() {
-            return Ok(());
-        }
-        file.offsets.lock().extend(assumed);
-        // After a full disk, the next compaction writes the file first.
-        unless_full(file.write(&self.disk, file.writing.lock())).map(drop)
     }
 
     pub(super) fn write_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError> {

@@ -13,7 +13,6 @@ use super::LogDir;
 use crate::checkpoint::{HIGH_WATERMARK, LOG_START, RECOVERY_POINT, decode_offset_lines, encode_offsets};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
-use crate::journal::Key;
 use crate::log::Log;
 use crate::names::deleted_stem;
 
@@ -122,10 +121,6 @@ impl LostLogs {
             unless_full(changes.write(disk))?;
         }
         Ok(LostLogs(Mutex::new(changes)))
-    }
-
-    pub(super) fn gained(&self) -> Vec<Key> {
-        self.0.lock().gained.keys().map(|(topic, partition)| (topic.as_str().into(), *partition)).collect()
     }
 
     /// Durably, because a gained name that returned after a crash would make its log wait for an absent directory.

@@ -278,8 +278,8 @@ pub(super) fn load_all(
         checkpoints: &checkpoints,
         policies: Policies { config_for, by_topic: Mutex::default() },
         clean,
-        // A crash can undo a removal, and Kafka removes such segments only at its next retention check.
-        detects_restore: clean && !options.importing,
+        // A crash can undo a removal, and neither Kafka nor an earlier release stores a log's start in its directory.
+        detects_restore: clean && has_lists && !options.importing,
         infers_start,
         watch: &watch,
     };

@@ -133,7 +133,6 @@ impl LogDir {
         }
         let intact: Vec<_> = checked.iter().filter(|log| log.quarantine().is_none()).cloned().collect();
         flush_many(disk, &intact).into_iter().try_for_each(|(_, result)| result.map(drop))?;
-        shared.assume_removals(&checked)?;
         // The checkpoints must list them before the renames: without a recovery point, recovery takes the gaps of a compacted
         // log for a lost tail.
         shared.logs.lock().extend(checked.iter().map(|log| (log.key(), Arc::clone(log))));

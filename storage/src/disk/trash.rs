@@ -110,8 +110,8 @@ impl Disk {
         Ok(self.directories()?.iter().filter_map(|name| Some(deleted_stem_of(name)?.to_owned())).collect())
     }
 
-    /// Renames the directories of a partition's deleted logs before it gets a new one, whose loss they would hide. The next purge
-    /// removes them.
+    /// Renames the directories of a partition's deleted logs before it gets a new log: startup would take a loss of that log
+    /// for a deletion. The next purge removes them.
     pub(crate) fn rename_deleted_logs(&self, topic: &str, partition: i32) -> Result<(), StorageError> {
         let paths = self.trash.directories.lock().remove(&deleted_stem(topic, partition));
         for path in paths.into_iter().flatten() {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use super::{Log, Writer};
 use crate::checkpoint::encode_epochs;
 use crate::closed::{BLOB_MAX, ClosedLog, ClosedSegment, ClosedWriter, SEALED_MAX};
-use crate::disk::{Stamp, unless_full};
+use crate::disk::Stamp;
 use crate::error::StorageError;
 use crate::names::file_name;
 use crate::producers::encode_snapshot;
@@ -18,7 +18,6 @@ impl Log {
         if self.is_deleted() || self.is_moved() || self.quarantine().is_some() {
             return Ok(Vec::new());
         }
-        unless_full(self.remove_segments_below_start())?;
         // Who drops segments, or tends the log, may be writing the same snapshot.
         let _no_other = self.flush_lock.lock();
         let mut writer = self.writer.lock();

@@ -85,7 +85,7 @@ impl Log {
     }
 
     /// The base offset of the active segment, which compaction never touches.
-    pub(crate) fn active_base(&self) -> i64 {
+    fn active_base(&self) -> i64 {
         self.segments.load().last().map_or(0, |active| active.base())
     }
 
@@ -129,6 +129,20 @@ impl Log {
             Some(shared) if !self.is_deleted() => shared.store_removal_offset(self, offset.max(self.removal_offset())),
             _ => Ok(()),
         }
+    }
+
+    /// For a log whose files are not those that the directory's checkpoints describe. Any rolled segment may lack tombstones and
+    /// markers, and none is known to be compacted. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn reset_compaction(&self) -> Result<(), StorageError> {
+        if self.segment_count() > 1 {
+            self.raise_removal_offset(self.active_base())?;
+        }
+        if self.cleaned_offset().is_some() {
+            self.set_cleaned_offset(self.local_start_offset())?;
+            self.queue_for_compaction();
+        }
+        Ok(())
     }
 
     pub(super) fn stored_removal_offset(&self) -> Option<i64> {

@@ -306,7 +306,7 @@ impl Round<'_> {
             partition = self.log.partition,
             offset,
             cleaned_offset = first_dirty,
-            "a tombstone below the cleaned offset was never compacted, as in a restored backup; compacting the whole log again"
+            "a tombstone below the cleaned offset was never compacted, as in a restored backup; compacting the whole log again, which needs no action"
         );
         self.log.set_cleaned_offset(start)?;
         self.log.queue_for_compaction();

@@ -52,13 +52,6 @@ impl Log {
         self.remove_front(writer, flushing, 0).map(drop)
     }
 
-    /// Precedes a clean shutdown, so that the next startup can tell a restored backup by such segments. A crash can bring them back.
-    pub(super) fn remove_segments_below_start(&self) -> Result<(), StorageError> {
-        let flushing = self.flush_lock.lock();
-        let count = self.segments.load().partition_point(|segment| segment.end().offset <= self.local_start_offset());
-        self.remove_front(self.writer.lock(), flushing, count).map(drop)
-    }
-
     /// The caller holds the flush lock, and has taken these segments off the segment list.
     pub(super) fn remove_pending_files(&self) -> Result<(), StorageError> {
         let delay_ms = self.config.load().file_delete_delay_ms;

@@ -32,6 +32,8 @@ pub(super) struct Listing {
     pub(super) expected: Vec<ListedSegment>,
     /// The base offset of the first segment, according to the start marker.
     pub(super) marked_base: Option<i64>,
+    /// It has a second start marker, so a backup was copied over its files.
+    pub(super) is_mixed: bool,
     /// The log start offset after the last deletion within a segment.
     pub(super) log_start: Option<i64>,
     /// The last start found it damaged.
@@ -80,7 +82,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
             listing.has_recovery_snapshot = true;
         } else if let Some(base) = start_marker_base(name) {
             if Some(base) != listing.marked_base {
-                disk.remove_file(&path.join(name))?; // restored with the files of a backup
+                listing.is_mixed = true;
+                disk.remove_file(&path.join(name))?;
             }
         } else if let Some(base) = base_of(name, "log.deleted") {
             listing.deleted.insert(base, entry.len);

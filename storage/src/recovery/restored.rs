@@ -1,7 +1,7 @@
 //! A backup that an operator has restored in its original's place may begin below the log start offset. That offset still applies, so
 //! deleted records are not served again. But they are set aside, because the backup may be their only copy.
 //!
-//! A clean shutdown leaves no segment that ends at or below the log start offset, unless it is the last one.
+//! The original may have such segments too, until retention removes them. But after a clean shutdown, its own file has that offset.
 
 use super::LoadRequest;
 use super::discard::{discard_parts, whole_part};
@@ -16,11 +16,15 @@ use crate::walk::{WalkError, Walker, Want};
 /// It does nothing if the first segment contains that offset, as in any log after DeleteRecords.
 pub(super) fn set_aside_below_start(request: &LoadRequest<'_>, listing: &Listing) -> Result<(), OpenError> {
     let start = request.log_start.unwrap_or(0);
+    let own_start = listing.log_start.filter(|_| !listing.is_mixed).unwrap_or(0);
+    if own_start >= start {
+        return Ok(());
+    }
     let mut parts: Vec<Part> =
         listing.logs.range(..=start).map(|(base, len)| whole_part(&request.path, *base, *len)).collect();
     let Some(mut containing) = parts.pop() else { return Ok(()) };
     // With one segment, the backup may end below that offset.
-    if parts.is_empty() && (listing.logs.len() > 1 || containing.base == start || listing.log_start == Some(start)) {
+    if parts.is_empty() && (listing.logs.len() > 1 || containing.base == start) {
         return Ok(());
     }
     let (size, end) = batches_below(request, &containing, start)?;
@@ -29,8 +33,6 @@ pub(super) fn set_aside_below_start(request: &LoadRequest<'_>, listing: &Listing
     }
     (containing.bytes.end, containing.is_whole) = (size, false);
     parts.push(containing);
-    // If the backup was copied over its original, the file is the original's.
-    let own_start = listing.log_start.filter(|own| *own < start).unwrap_or(0);
     discard_parts(request, Reason::Restored, own_start, parts, |permit| {
         permit.give_up();
         Ok(())

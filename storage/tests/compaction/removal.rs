@@ -130,23 +130,3 @@ fn log_without_other_replicas_stores_no_removal_offset() {
     assert!(rows(&log).is_empty() && !temp.path().join(FILE).exists());
     assert_eq!(log.removal_offset(), cleaned);
 }
-
-#[test]
-fn log_that_arrives_without_its_removal_offset_may_lack_any_tombstone() {
-    for is_stray in [false, true] {
-        let temps = [fast_temp(), fast_temp()];
-        let from = open(temps[0].path(), &config());
-        let log = create(&from, &config());
-        fill(&log);
-        round(&log, NOW + 1000, &|_, _| true).unwrap();
-        let removal_offset = if is_stray {
-            let stray = (from.set_aside(&log).unwrap(), Arc::from(TOPIC), 0);
-            from.take_back(&[stray], &Arc::new(config())).unwrap()[0].removal_offset()
-        } else {
-            from.close().unwrap();
-            std::fs::rename(log.path(), partition_path(temps[1].path())).unwrap();
-            only_log(&open(temps[1].path(), &config())).removal_offset()
-        };
-        assert!(removal_offset > MARKER, "{removal_offset}");
-    }
-}

@@ -75,3 +75,25 @@ fn a_backup_that_becomes_a_stray_keeps_all_its_segments() {
     let stray = dir.set_aside(&only_log(&dir)).unwrap();
     assert_eq!(data_files(&stray).len(), 4, "[DATA_LOSS]");
 }
+
+#[test]
+fn a_deleted_segment_that_retention_has_not_removed_yet_is_no_backup() {
+    for is_upgrade in [false, true] {
+        let temp = fast_temp();
+        let dir = open(temp.path(), &tiny());
+        let log = filled(&dir, 0, 20);
+        log.delete_records_before(20).unwrap();
+        fill(&log);
+        dir.close().unwrap();
+        drop((log, dir));
+        // Any change of the directory makes startup read its files.
+        let start_file = partition_path(temp.path()).join("log-start.tmp");
+        std::fs::write(start_file.with_file_name("other.tmp"), "").unwrap();
+        if is_upgrade {
+            [start_file, temp.path().join(".has-segment-lists")]
+                .iter()
+                .for_each(|it| std::fs::remove_file(it).unwrap());
+        }
+        assert_eq!(open(temp.path(), &tiny()).discarded(), []);
+    }
+}

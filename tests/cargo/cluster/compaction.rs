@@ -147,6 +147,54 @@ fn replica_that_was_absent_too_long_starts_over_under_a_restarted_leader() {
 }
 
 #[test]
+fn replica_that_was_absent_too_long_starts_over_under_a_leader_whose_log_was_moved_by_hand() {
+    let mut cluster = start(ClusterOptions::nodes(3).set("log.cleaner.replica.wait.ms", 0));
+    let [leader, follower, absent] = miss_tombstone_and_marker(&mut cluster);
+    compact_fully(&cluster, &[leader, follower]);
+    for node in [follower, leader] {
+        cluster.stop(node);
+    }
+    for node in [leader, follower] {
+        let (first, second) = (cluster.data_dir(node).to_owned(), cluster.data_dir(node).with_extension("second"));
+        std::fs::create_dir(&second).unwrap();
+        std::fs::rename(first.join("table-0"), second.join("table-0")).unwrap();
+        cluster.configure(node, "log.dirs", format!("{},{}", first.display(), second.display()));
+        cluster.launch(node);
+    }
+    [leader, follower].into_iter().for_each(|node| cluster.wait_ready(node));
+    rejoin(&mut cluster, absent);
+    assert_eq!(offsets(&cluster, absent), BTreeSet::from([4, 5]));
+}
+
+#[test]
+fn restored_backup_of_a_follower_keeps_no_deleted_key() {
+    let mut cluster = start(ClusterOptions::nodes(3));
+    let [leader, follower, absent] = miss_tombstone_and_marker(&mut cluster);
+    let cleaned = |cluster: &Cluster, node| checkpoint(cluster, node, "cleaner-offset-checkpoint") >= Some(6);
+    compact_until(&cluster, "the delete horizons", || cleaned(&cluster, leader) && cleaned(&cluster, follower));
+    cluster.configure(absent, "log.cleaner.enable", false);
+    rejoin(&mut cluster, absent);
+    let segments = |cluster: &Cluster| std::fs::read_dir(cluster.data_dir(absent).join("table-0")).unwrap().flatten();
+    let has_rolled = |name: String| name.strip_suffix(".log").is_some_and(|base| base.parse::<i64>().unwrap() > 6);
+    compact_until(&cluster, "a roll", || {
+        segments(&cluster).any(|file| has_rolled(file.file_name().into_string().unwrap()))
+    });
+    let end = high_watermark(&cluster, leader);
+    cluster.wait_for("the follower's last record", |cluster| (high_watermark(cluster, absent) >= end).then_some(()));
+    cluster.stop(absent);
+    let (log, backup) = (cluster.data_dir(absent).join("table-0"), cluster.data_dir(absent).with_extension("backup"));
+    assert!(std::process::Command::new("cp").arg("-a").args([&log, &backup]).status().unwrap().success());
+    cluster.configure(absent, "log.cleaner.enable", true);
+    rejoin(&mut cluster, absent);
+    cluster.wait_for("the follower's compaction", |cluster| cleaned(cluster, absent).then_some(()));
+    cluster.stop(absent);
+    std::fs::remove_dir_all(&log).unwrap();
+    std::fs::rename(backup, log).unwrap();
+    rejoin(&mut cluster, absent);
+    compact_fully(&cluster, &[absent]);
+}
+
+#[test]
 fn a_copy_of_a_compacted_log_continues_under_a_new_leader() {
     const LARGE: usize = 600_000;
     let mut cluster = start(ClusterOptions::nodes(3).set("log.cleaner.replica.wait.ms", 0));

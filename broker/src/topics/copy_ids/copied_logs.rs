@@ -89,6 +89,7 @@ impl Topics {
     pub(crate) fn verify_copied_logs(&self) {
         let (hosting, catalog) = (&self.hosting, self.quorum().catalog());
         let image = catalog.image();
+        hosting.reset_compaction_of_replaced_logs(image);
         let present = match hosting.absent_dirs(image).is_empty() {
             true => PresentDirs::All,
             false if hosting.has_no_registered_dir(image) => PresentDirs::None,
@@ -103,6 +104,11 @@ impl Topics {
         let (mut verdicts, mut by_reason) = (HashMap::new(), BTreeMap::new());
         for copy in &copies {
             let finding = hosting.verify(copy, ends.get(&copy.id).copied(), present);
+            // Otherwise the broker has created it just before a crash.
+            let is_copy = copy.origin == LogOrigin::Copied || finding.is_some() || ends.contains_key(&copy.id);
+            if let Some(topic) = image.topic_by_id(copy.id.0).filter(|_| is_copy) {
+                hosting.reset_compaction_of_copy(topic, &copy.log);
+            }
             verdicts.insert(copy.log.path().to_owned(), finding.map_or(Verdict::Current, |(verdict, _)| verdict));
             if let Some((_, reason)) = finding {
                 by_reason.entry(reason).or_insert((copy.log.path(), 0)).1 += 1;
