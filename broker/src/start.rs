@@ -427,7 +427,6 @@ impl Running {
             groups.load();
             transactions.load();
         }));
-        tasks.push(spawn::task(retention::run(broker.clone())));
         if let Some(tiering) = &broker.tiering {
             tasks.push(spawn::task(upload::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(bucket::run(broker.clone(), tiering.clone())));
@@ -435,7 +434,6 @@ impl Running {
         tasks.push(spawn::task(sketches::run(broker.clone())));
         tasks.push(spawn::task(hot_keys::run(broker.clone())));
         tasks.push(spawn::task(producer_expiry::run(broker.clone())));
-        tasks.push(spawn::task(crate::tasks::cleaner::run(broker.cleaner.clone())));
         tasks.push(spawn::task(replication::run(broker.clone())));
         tasks.push(spawn::task(crate::mirror::leaders::run(broker.clone())));
         tasks.push(spawn::task(leader_balance::run(broker.clone())));
@@ -457,6 +455,9 @@ impl Running {
                 .map_err(std::io::Error::other)??;
             tasks.push(spawn::task(copy_ids::run(broker.clone())));
         }
+        // After the registration: until then, the next startup would compare the logs with `log-ends.json`.
+        tasks.push(spawn::task(retention::run(broker.clone())));
+        tasks.push(spawn::task(crate::tasks::cleaner::run(broker.cleaner.clone())));
         // Before the first heartbeat, which unfences the broker.
         let bound = reserved.into_iter().map(Reserved::listen).collect::<Result<Vec<_>, _>>()?;
         tasks.extend(bound.into_iter().map(|bound| spawn::task(serve(bound, broker.clone()))));

@@ -1,5 +1,6 @@
 //! A log's cleaned offset and removal offset are in the checkpoints of its log directory. They are missing for a log that arrives
-//! from elsewhere, and wrong for one whose files were replaced. Either could bring deleted keys back, so both are reset.
+//! from elsewhere, and wrong for one whose files were replaced. Either could bring deleted keys back. So the removal offset is raised,
+//! and compaction begins again at the log start offset.
 
 use std::cell::LazyCell;
 
@@ -14,7 +15,7 @@ impl Hosting {
     /// For a log that an operator has copied here, or that is taken back from a stray.
     pub(in crate::topics) fn reset_compaction_of_copy(&self, topic: &TopicImage, log: &Log) {
         if log.cleaned_offset().is_none() && TopicConfig::resolve(&topic.configs, &self.config.load()).compact {
-            reset(log);
+            reset(log, "it was copied here, or taken back from a stray directory");
         }
     }
 
@@ -25,25 +26,26 @@ impl Hosting {
             let topic = image.topic(log.topic()).filter(|topic| is_of(&log, topic));
             let original = topic.and_then(|topic| ends.get(&(topic.id, log.partition())));
             if let Some(reason) = original.and_then(|original| original.difference(&log)) {
-                let (topic, partition) = (log.topic(), log.partition());
-                tracing::info!(
-                    topic,
-                    partition,
-                    reason,
-                    "the log was replaced, so it is compacted again from its start"
-                );
-                reset(&log);
+                reset(&log, reason);
             }
         }
     }
 }
 
-fn reset(log: &Log) {
-    if let Err(error) = log.reset_compaction() {
-        tracing::error!(
-            topic = log.topic(), partition = log.partition(), %error,
-            "cannot reset the compaction of a copied or restored log, so deleted keys may return; delete the log if another \
-             replica is in sync"
-        );
+fn reset(log: &Log, reason: &str) {
+    let (topic, partition) = (log.topic(), log.partition());
+    match log.reset_compaction() {
+        Ok(()) => tracing::info!(
+            topic,
+            partition,
+            reason,
+            removal_offset = log.removal_offset(),
+            "compacting a log again from its start; followers outside the ISR that are below the removal offset start over"
+        ),
+        Err(error) => tracing::error!(
+            topic, partition, reason, %error,
+            "cannot reset the compaction of a log, so deleted keys may return; if another replica is in the ISR, stop the \
+             broker and delete the partition's directory"
+        ),
     }
 }
