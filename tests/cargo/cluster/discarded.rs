@@ -141,7 +141,10 @@ fn uncommitted_tail_of_a_crashed_leader_is_no_finding() {
     cluster.kill(2);
     cluster.start_node(3);
     cluster.wait_for("broker 3 to lead", |cluster| (cluster.partition(TOPIC, 0)?.leader_id.0 == 3).then_some(()));
-    assert_eq!(cluster.try_produce(TOPIC, 0, 1, &numbered(3, 1)).unwrap().error_code, 0);
+    // It may learn that later than the controller.
+    cluster.wait_for("its first record", |cluster| {
+        cluster.try_produce(TOPIC, 0, 1, &numbered(3, 1)).filter(|it| it.error_code == 0)
+    });
     cluster.start_node(2);
     wait_entries(&cluster, &["reason", "severity"], &json!([["diverged", "unconfirmed"]]));
     let report = doctor(&cluster);
