@@ -142,8 +142,10 @@ pub(super) fn replay_journal(disk: &Disk, clean: bool, suspects: &Suspects) -> R
         Some(Some((topic, partition))) => suspects.add(disk, topic, partition, "its last segment is missing"),
         Some(None) => Ok(()),
     };
-    replay(disk, &lost, &|Place { folder, end_offset, .. }| {
-        let Some((topic, partition)) = partition_of(folder).filter(|_| !folder.contains('/')) else { return false };
+    replay(disk, &lost, &|Place { directory, end_offset, .. }| {
+        let Some((topic, partition)) = partition_of(directory).filter(|_| !directory.contains('/')) else {
+            return false;
+        };
         !clean && recovery_points.get(&(topic.to_owned(), partition)).is_none_or(|point| *point < end_offset)
     })
 }

@@ -3,7 +3,7 @@
 //! ```text
 //! head:  magic u32 | format u32 | salt u64
 //! frame: salt u64 | length of its entries u32 | their CRC-32C u32 | entries
-//! entry: name of the partition's folder (u8 length), base offset of the segment i64, position in it u32,
+//! entry: name of the partition's directory (u8 length), base offset of the segment i64, position in it u32,
 //!        offset after its last record i64, bytes of the segment (u32 length)
 //! ```
 //!
@@ -26,7 +26,7 @@ const ENTRY_HEAD: usize = 1 + 8 + 4 + 8 + 4;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Place<'a> {
     /// `<topic>-<partition>`, at most 255 bytes.
-    pub(crate) folder: &'a str,
+    pub(crate) directory: &'a str,
     pub(crate) base: i64,
     pub(crate) position: u32,
     /// The offset after the last record in them.
@@ -36,7 +36,7 @@ pub(crate) struct Place<'a> {
 impl Place<'_> {
     /// The size of an entry with so many bytes of the segment.
     pub(crate) fn entry_len(&self, bytes: usize) -> usize {
-        ENTRY_HEAD + self.folder.len() + bytes
+        ENTRY_HEAD + self.directory.len() + bytes
     }
 }
 
@@ -72,8 +72,8 @@ impl Frame {
         read: impl FnOnce(&mut [u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         let before = self.0.len();
-        self.0.push(place.folder.len() as u8);
-        self.0.extend_from_slice(place.folder.as_bytes());
+        self.0.push(place.directory.len() as u8);
+        self.0.extend_from_slice(place.directory.as_bytes());
         self.0.extend_from_slice(&place.base.to_be_bytes());
         self.0.extend_from_slice(&place.position.to_be_bytes());
         self.0.extend_from_slice(&place.end_offset.to_be_bytes());
@@ -141,7 +141,7 @@ pub(super) fn decode_entries(mut bytes: &[u8], crc: u32) -> Option<Vec<(Place<'_
     let mut entries = Vec::new();
     while let Some([name_len]) = take(&mut bytes) {
         let place = Place {
-            folder: str::from_utf8(bytes.split_off(..usize::from(name_len))?).ok()?,
+            directory: str::from_utf8(bytes.split_off(..usize::from(name_len))?).ok()?,
             base: i64::from_be_bytes(take(&mut bytes)?),
             position: u32::from_be_bytes(take(&mut bytes)?),
             end_offset: i64::from_be_bytes(take(&mut bytes)?),

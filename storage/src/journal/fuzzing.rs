@@ -17,8 +17,8 @@ pub fn encode(salt: u64, frames: &[&[Entry]]) -> Vec<u8> {
     let mut file = encode_head(salt);
     for entries in frames {
         let mut frame = Frame::with_capacity(0);
-        for (folder, base, position, end_offset, bytes) in *entries {
-            let place = Place { folder, base: *base, position: *position, end_offset: *end_offset };
+        for (directory, base, position, end_offset, bytes) in *entries {
+            let place = Place { directory, base: *base, position: *position, end_offset: *end_offset };
             frame
                 .push(place, bytes.len() as u32, |out| bytes.as_slice().read_exact(out))
                 .expect("the lengths are equal");
@@ -32,7 +32,7 @@ pub fn encode(salt: u64, frames: &[&[Entry]]) -> Vec<u8> {
 pub fn decode(file: &[u8]) -> (Vec<Entry>, bool) {
     let mut entries = Vec::new();
     let take = |place: Place<'_>, bytes: &[u8]| {
-        entries.push((place.folder.to_owned(), place.base, place.position, place.end_offset, bytes.to_vec()));
+        entries.push((place.directory.to_owned(), place.base, place.position, place.end_offset, bytes.to_vec()));
         Ok(())
     };
     let scanned = scan(file.len() as u64, |buffer, position| file.read_at(buffer, position), take);

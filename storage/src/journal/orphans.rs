@@ -59,7 +59,7 @@ pub(super) struct Orphans {
 impl Orphans {
     /// Notes an entry whose segment does not exist.
     pub(super) fn add(&mut self, disk: &Disk, place: Place<'_>) -> Result<(), StorageError> {
-        let key = (place.folder.to_owned(), place.base);
+        let key = (place.directory.to_owned(), place.base);
         if !self.segments.contains_key(&key) {
             let (absence, name) = (self.absence(disk, place)?, self.segments.len().to_string());
             let copy = self.temporary.get_or_insert_with(|| disk.root().join(temporary_name())).join(name);
@@ -76,7 +76,7 @@ impl Orphans {
 
     /// Copies an entry if its segment is lost.
     pub(super) fn copy(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
-        let orphan = self.segments.get_mut(&(place.folder.to_owned(), place.base));
+        let orphan = self.segments.get_mut(&(place.directory.to_owned(), place.base));
         if let Some(orphan) = orphan.filter(|orphan| orphan.absence != Absence::Deleted) {
             orphan.is_incomplete |= !unless_full(orphan.write(disk, place, bytes))?;
         }
@@ -84,13 +84,13 @@ impl Orphans {
     }
 
     fn absence(&mut self, disk: &Disk, place: Place<'_>) -> Result<Absence, StorageError> {
-        let directory = disk.root().join(place.folder);
+        let directory = disk.root().join(place.directory);
         if !disk.exists(&directory)? {
             if self.deleted_stems.is_none() {
                 self.deleted_stems = Some(disk.deleted_stems()?);
             }
             // A deleted log leaves the journal right after its directory is renamed.
-            let stem = partition_of(place.folder).map(|(topic, partition)| deleted_stem(topic, partition));
+            let stem = partition_of(place.directory).map(|(topic, partition)| deleted_stem(topic, partition));
             let is_deleted = self.deleted_stems.as_ref().zip(stem).is_some_and(|(stems, stem)| stems.contains(&stem));
             return Ok(if is_deleted { Absence::Deleted } else { Absence::Lost });
         }

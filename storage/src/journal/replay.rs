@@ -93,7 +93,7 @@ pub(crate) fn replay(disk: &Disk, lost: Lost<'_>, is_wanted: &dyn Fn(Place<'_>) 
 
 impl Restored {
     fn add(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
-        let partition = disk.root().join(place.folder);
+        let partition = disk.root().join(place.directory);
         let segment = partition.join(file_name(place.base, "log"));
         if !self.segments.contains(&segment) && !disk.exists(&segment)? {
             disk.check_link(&partition)?;

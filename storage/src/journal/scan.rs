@@ -117,7 +117,7 @@ pub(crate) fn scan<E>(
             is_flawed = true;
             end.frames_after += 1;
             for (place, _) in &entries {
-                end.is_corrupt |= !logs_after.insert(place.folder.to_owned());
+                end.is_corrupt |= !logs_after.insert(place.directory.to_owned());
             }
         }
         entries.into_iter().try_for_each(|(place, bytes)| take(place, bytes))?;

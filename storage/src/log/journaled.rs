@@ -15,7 +15,7 @@ use crate::segment::{End, Segment};
 pub(crate) struct Tail<'a> {
     log: &'a Log,
     _journaling: MutexGuard<'a, ()>,
-    folder: &'a str,
+    directory: &'a str,
     active: Arc<Segment>,
     file: Arc<DataFile>,
     from: u32,
@@ -34,11 +34,11 @@ impl Log {
         let mut writer = self.writer.lock();
         self.check_syncable().ok()?;
         let from = writer.durable_size.filter(|_| !writer.has_more_than_records())?;
-        let folder = self.path.file_name()?.to_str()?;
+        let directory = self.path.file_name()?.to_str()?;
         let (active, end) = (Arc::clone(&writer.active), writer.end);
         let size = writer.last_tail.followed_by(end.size - from);
         writer.last_tail = size;
-        Some(Tail { log: self, _journaling, folder, file: active.data_file().ok()?, active, from, end, size })
+        Some(Tail { log: self, _journaling, directory, file: active.data_file().ok()?, active, from, end, size })
     }
 
     /// To be called before files of the log are replaced by others of their names, with neither flush nor append lock. Until the
@@ -68,7 +68,7 @@ impl Tail<'_> {
     }
 
     fn place(&self) -> Place<'_> {
-        Place { folder: self.folder, base: self.active.base(), position: self.from, end_offset: self.end.offset }
+        Place { directory: self.directory, base: self.active.base(), position: self.from, end_offset: self.end.offset }
     }
 
     pub(crate) fn copy_into(&self, frame: &mut Frame) -> Result<(), StorageError> {

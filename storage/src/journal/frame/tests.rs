@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-const PLACE: Place<'static> = Place { folder: "t-0", base: 5, position: 7, end_offset: 9 };
+const PLACE: Place<'static> = Place { directory: "t-0", base: 5, position: 7, end_offset: 9 };
 
 fn push(frame: &mut Frame, place: Place<'_>, bytes: &[u8]) {
     let read = |to: &mut [u8]| {
@@ -22,10 +22,10 @@ fn a_frame_is_read_as_it_was_written_and_only_under_its_salt() {
     let mut frame = Frame::with_capacity(0);
     push(&mut frame, PLACE, b"one");
     frame.push(PLACE, 100, |_| Err(())).unwrap_err();
-    push(&mut frame, Place { folder: "other-1", ..PLACE }, b"two");
+    push(&mut frame, Place { directory: "other-1", ..PLACE }, b"two");
     let mut frame = frame.finish();
     assert_eq!(frame.len(), BLOCK);
-    let expected = [(PLACE, &b"one"[..]), (Place { folder: "other-1", ..PLACE }, b"two")];
+    let expected = [(PLACE, &b"one"[..]), (Place { directory: "other-1", ..PLACE }, b"two")];
     assert_eq!(decode(frame.salted(11), 11).unwrap(), expected);
     assert_eq!(decode(frame.salted(11), 12), None);
 }
