@@ -140,36 +140,35 @@ impl Orphan {
     }
 
     fn set_aside(self, disk: &Disk, directory: &str, log_starts: &Offsets) -> Result<(), StorageError> {
-        let Some((topic, partition)) = partition_of(directory) else { return Ok(()) };
+        let Some((topic, partition)) = partition_of(directory).filter(|_| self.absence != Absence::Deleted) else {
+            return Ok(());
+        };
         if self.is_incomplete {
             tracing::error!(topic, partition, cause = "the disk is full", "could not keep discarded records");
         }
         let start = log_starts.get(&(topic.to_owned(), partition)).copied().unwrap_or(0);
         let extents = merged(self.extents.into_iter().filter(|extent| extent.offsets.end > start).collect());
-        let (Some(first), Some(last)) = (extents.first(), extents.last()) else { return Ok(()) };
-        let request = Request {
-            disk,
-            topic: &Arc::from(topic),
-            partition,
-            topic_id: topic_id(disk, &disk.root().join(directory))?,
-            reason: Reason::Journal,
-            offsets: first.offsets.start.max(start)..last.offsets.end,
-            restart_offset: 0,
-            high_watermark: 0,
-            unconfirmed_end: i64::MAX,
-        };
-        let part = |extent: &Extent| Part {
-            path: self.copy.clone(),
-            base: extent.offsets.start,
-            bytes: extent.bytes.clone(),
-            is_whole: false,
-            is_settled: false,
-        };
-        let parts = extents.iter().map(part).collect();
-        discard(None, &request, Records::Files(parts), |permit| {
-            permit.give_up();
-            disk.remove_file(&self.copy)
-        })
+        let (topic, topic_id) = (Arc::from(topic), topic_id(disk, &disk.root().join(directory))?);
+        // One entry each, because an entry claims all offsets of its range.
+        for Extent { bytes, offsets } in extents {
+            let request = Request {
+                disk,
+                topic: &topic,
+                partition,
+                topic_id,
+                reason: Reason::Journal,
+                offsets: offsets.start.max(start)..offsets.end,
+                restart_offset: 0,
+                high_watermark: 0,
+                unconfirmed_end: i64::MAX,
+            };
+            let part = Part { path: self.copy.clone(), base: offsets.start, bytes, is_whole: false, is_settled: false };
+            discard(None, &request, Records::Files(vec![part]), |permit| {
+                permit.give_up();
+                Ok(())
+            })?;
+        }
+        disk.remove_file(&self.copy)
     }
 }
 

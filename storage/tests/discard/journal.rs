@@ -45,9 +45,12 @@ fn records_of_a_lost_directory_or_segment_are_set_aside() {
         lose(&partition_path(temp.path()));
         let dir = open(temp.path(), &LogConfig::default());
         assert_eq!(all_kept(&dir), expected(JOURNALED), "[DATA_LOSS]");
-        let entry = &only_entry(&dir).entry;
+        let mut entries = dir.discarded();
+        entries.sort_by_key(|kept| kept.entry.first_offset);
+        let ranges = Vec::from_iter(entries.iter().map(|kept| kept.entry.kept_from..kept.entry.end_offset));
+        assert_eq!(ranges, [1..4, 5..8], "no entry claims the record that only the segment had");
+        let entry = &entries[0].entry;
         assert_eq!((entry.reason.name(), entry.severity, entry.topic_id), ("journal", Severity::Unconfirmed, topic_id));
-        assert_eq!((&*entry.topic, entry.first_offset, entry.kept_from, entry.end_offset), (TOPIC, 1, 1, 8));
     }
 }
 
