@@ -6,7 +6,7 @@
 //! left cannot hold, null where the version has none, text that is not UTF-8, variable-length integers without an
 //! end, and tagged fields that do not fill their size; in a response, bytes left over too. After it, a decoder allocates
 //! in proportion to the body, up to 64 bytes for each (an empty string of one byte becomes a value of 32); the two limits below
-//! bound what that can come to. `tests/guard/bombs.rs` holds the codec to it.
+//! bound what that can come to. `tests/cargo/guard/bombs.rs` holds the codec to it.
 //!
 //! The walk allocates nothing and does not panic. Records are opaque here, and checked in [`crate::records`].
 //!

@@ -16,7 +16,7 @@
 //!   `protocol/src/guard/tables`.
 //!
 //! `protocol/src/codec.rs` has the syntax of descriptions; its `structs!` also serves structures without an API key.
-//! Header versions and API names come from the shapes. `protocol/tests/guard/referee.rs` compares the generated codecs
+//! Header versions and API names come from the shapes. `tests/cargo/guard/referee.rs` compares the generated codecs
 //! with the crate in the versions that both have.
 
 use std::ops::RangeInclusive;

@@ -1,7 +1,7 @@
 //! The shapes of the messages that `kafka-protocol` decodes, after Kafka's message schemas, in that crate's versions.
 //! The APIs that are described in [`crate::messages`] have no row here: their shapes are generated.
 //!
-//! The codec is the referee: `tests/guard/` makes bodies from these tables and has it decode and encode them, so a
+//! The codec is the referee: `tests/cargo/guard` makes bodies from these tables and has it decode and encode them, so a
 //! wrong line fails a test. Only where null is allowed it does not say: its types are nullable in all versions or in
 //! none, so that comes from Kafka's schemas alone.
 //!
