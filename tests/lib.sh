@@ -18,7 +18,7 @@ start_broker() { # DIR [LISTEN] [--OPTION=VALUE...] [KEY=VALUE...]: start on DIR
   done
   mkdir -p "$dir"
   : >"$dir/out" # the new process may truncate it only after the loop below has read the previous address
-  "$jackdaw" serve --data-dir "$dir/data" --listen "$listen" "${overrides[@]}" >"$dir/out" 2>>"$dir/log" </dev/null &
+  "$JACKDAW_BIN" serve --data-dir "$dir/data" --listen "$listen" "${overrides[@]}" >"$dir/out" 2>>"$dir/log" </dev/null &
   broker_pid[$dir]=$!
   address=''
   for _ in $(seq 600); do

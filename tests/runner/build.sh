@@ -11,6 +11,7 @@ given_binary=${JACKDAW_BIN:-}
 export JACKDAW_BIN=${given_binary:-$target/tested/debug/jackdaw}
 release_binary=${given_binary:-$target/tested/release/jackdaw}
 build_limit=3600 # seconds; at its low priority, a build waits for the tests
+export MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always} # for the compiler's jemalloc, which is faster with huge pages
 
 gently() { nice -n 19 ionice -t -c 3 "$@"; }
 # For commands that pause brokers with SIGSTOP. In an orphaned process group, as under nohup or CI, the exit of a process in another
@@ -34,8 +35,7 @@ compile_tests() {
     cargo test --workspace --no-run --message-format json-render-diagnostics --test kafka; } >"$scratch/artifacts" &&
     tests/runner/list_programs.py <"$scratch/artifacts" >"$scratch/programs" && link_binary debug
 }
-# Less gently, because other lanes wait for it.
-compile_release() { [[ -n $given_binary ]] || { nice -n 5 cargo build --release && link_binary release; }; }
+compile_release() { [[ -n $given_binary ]] || { cargo build --release && link_binary release; }; }
 
 build_broker() { [[ -n $given_binary ]] || build build-broker compile_broker; }
 build_tests() { [[ -s $scratch/programs ]] || build build-tests compile_tests; }

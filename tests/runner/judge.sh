@@ -68,6 +68,7 @@ attempt() { # NAME CMD...: output to $logs/NAME.log; exit status, wall seconds a
 
 judge() { # KIND NAME CMD...
   echo "$1 $2" >>"$ran"
+  echo "${JACKDAW_BIN:-}" >"$scratch/binary-$2" # for a retry
   rm -f "$logs/$2".again-*
   attempt "${@:2}" && return
   ! is_loss "$1" "$2" || lost "$2"
@@ -139,7 +140,8 @@ second_tries() { # each by itself, as nothing else runs any more
       log=$name.again-$tries
       echo "   $log retries ${piece//$'\t'/ }"
       # A name that no test has would pass, too.
-      if attempt "$log" again "$kind" "$name" "$piece" && [[ $piece != *$'\t'?* || $(count '^test .* ok$' "$logs/$log.log") != 0 ]]; then
+      if JACKDAW_BIN=$(<"$scratch/binary-$name") attempt "$log" again "$kind" "$name" "$piece" &&
+        [[ $piece != *$'\t'?* || $(count '^test .* ok$' "$logs/$log.log") != 0 ]]; then
         mended[$name]=$((${mended[$name]:-0} + 1))
         unsteady+=("${piece//$'\t'/ }: $name.log, $log.log")
       fi

@@ -9,7 +9,8 @@ basic_clients=(confluent-kafka java-4.3.1 kafkajs)
 basic_broker_programs=(crash behavior wire bad_input commands)
 extended_cluster_programs=(cluster secure disks pipes zookeeper)
 extended_java_programs=(dump_log pages)
-extended_scenarios=(kafka-tools emulated-tools secured kerberos rolling-restart mirror-maker migration client-telemetry console tiered-history)
+extended_scenarios=(kafka-tools emulated-tools secured kerberos mirror-maker migration client-telemetry console tiered-history)
+extended_load_scenarios=(rolling-restart exactly-once) # their clients need both cores
 extended_examples=(page-views python)
 # The clients that Kafka 4 does not serve. The extended tier has those that are quick to install and cover both old message formats.
 extended_old_clients=(java-0.8.2.2 java-0.10.2.2 kafka-python-1.3.1)
@@ -61,20 +62,11 @@ TEXT
 extended_tier() {
   export CHAOS_SECONDS=${CHAOS_SECONDS:-180} JACKDAW_WITHOUT_RUST_CLIENT=1
   build_tests || give_up
-  lanes extended_compile_lane extended_cluster_lane extended_client_lane extended_chaos_lane
+  lanes extended_lint_lane extended_cluster_lane extended_client_lane extended_scenario_lane extended_chaos_lane
+  if succeeded build-release; then on_release scenarios "${extended_load_scenarios[@]}"; fi
 }
-extended_compile_lane() { # first what other lanes wait for
-  build_release
-  within "$build_limit" lint
-  within "$build_limit" doctests
-  if succeeded build-release; then within "$build_limit" packages; fi
-}
-extended_cluster_lane() {
-  programs "${extended_cluster_programs[@]}"
-  succeeded install-extended
-  programs kafka
-  scenarios "${extended_scenarios[@]}" exactly-once
-}
+extended_lint_lane() { within "$build_limit" lint; within "$build_limit" doctests; }
+extended_cluster_lane() { programs "${extended_cluster_programs[@]}"; }
 extended_client_lane() {
   local others
   install_for extended
@@ -85,15 +77,25 @@ extended_client_lane() {
   clients "${others[@]}"
   secure
   real_data
-  misuse
   examples "${extended_examples[@]}"
   mapfile -t others < <(names suites | except "${soak_suites[@]}")
-  suites "${others[@]}"
-  if succeeded build-release; then programs "${release_subsets[@]}"; on_release instructions; fi
+  if succeeded build-release; then on_release suites "${others[@]}"; programs "${release_subsets[@]}"; fi
+}
+extended_scenario_lane() {
+  build_release || return
+  within "$build_limit" packages
+  succeeded install-extended
+  on_release scenarios "${extended_scenarios[@]}"
 }
 extended_chaos_lane() {
   succeeded install-extended
-  if succeeded build-release; then on_release chaos; on_release operator 0+4 10+1 20+1; fi
+  if succeeded build-release; then
+    on_release chaos
+    on_release operator 0+4 10+1 20+1
+    on_release misuse
+    on_release instructions
+  fi
+  programs kafka
 }
 
 soak_tier() {
