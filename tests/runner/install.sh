@@ -69,11 +69,17 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
       for name in $(names suites | except "${soak_suites[@]}"); do installers suites "$name"; done
       echo tests/clients/seaweedfs
       installers examples "${extended_examples[@]}" ;;
-    soak)
-      for part in chaos benchmarks scenarios; do installers $part; done
-      installers scenarios "${soak_scenarios[@]}"
-      installers suites kafka "${soak_suites[@]}"
+    soak) for name; do soak_installers "$name"; done ;;
+  esac
+}
+soak_installers() { # STAGE
+  case $1 in
+    faults) installers chaos; installers benchmarks; installers scenarios ;;
+    clients)
+      installers scenarios default "${soak_scenarios[@]}"
+      installers suites "${soak_suites[@]}"
       installers examples "${soak_examples[@]}" ;;
+    kafka) installers suites kafka ;;
   esac
 }
 scenario_installers() { # NAME

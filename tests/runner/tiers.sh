@@ -21,6 +21,7 @@ soak_clients=("${soak_old_clients[@]}" java-4.4.0)
 soak_scenarios=(cross-read first-mirror-maker migration-from-2.8 producer-per-message group-failover group-tools rolling-upgrade)
 soak_suites=(librdkafka rskafka rust-rdkafka) # each takes minutes to compile
 soak_examples=(storm storm-zookeeper java go)
+soak_stages=(faults operator clients profiles kafka) # one at a time, because clients and Kafka's tests have short timeouts
 
 lanes() { # FUNCTION...
   local lane pids=()
@@ -98,25 +99,32 @@ extended_chaos_lane() {
   programs kafka
 }
 
-soak_tier() {
+soak_tier() { # [STAGE...]
   export MODEL_SEEDS=${MODEL_SEEDS:-10000} SIM_SEEDS=${SIM_SEEDS:-4000} CHAOS_SECONDS=${CHAOS_SECONDS:-600}
   export JACKDAW_EXACTLY_ONCE_SECONDS=${JACKDAW_EXACTLY_ONCE_SECONDS:-300} JACKDAW_PIPE_SECONDS=${JACKDAW_PIPE_SECONDS:-600}
-  local installing
-  install_for soak & installing=$!
+  local installing stage stages=("$@")
+  (($#)) || stages=("${soak_stages[@]}")
+  for stage in "${stages[@]}"; do
+    is_one_of "$stage" "${soak_stages[@]}" || cannot "The soak tier has no stage $stage. Its stages are: ${soak_stages[*]}"
+  done
+  install_for soak "${stages[@]}" & installing=$!
   { build_tests && build_release; } || give_up
   wait "$installing"
-  say "the soak tier, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
-  lanes soak_compute_lane soak_cluster_lane soak_chaos_lane
-  lanes soak_client_lane soak_example_lane # afterwards, because the other lanes leave no CPU for their timeouts
-  on_release operator {0..180..20}+20
-  within $((12 * 3600)) suites kafka-all # alone, because many of its tests have short timeouts
+  for stage in "${stages[@]}"; do
+    say "the soak tier's stage $stage, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
+    "soak_${stage}_stage"
+  done
 }
+soak_faults_stage() { lanes soak_compute_lane soak_cluster_lane soak_chaos_lane; }
+soak_operator_stage() { on_release operator {0..180..20}+20; }
+soak_clients_stage() { lanes soak_client_lane soak_example_lane; }
+soak_profiles_stage() { within "$build_limit" judge profiles profiles tests/packages/run profiles; }
+soak_kafka_stage() { within $((12 * 3600)) suites kafka-all; }
 soak_client_lane() { clients "${soak_clients[@]}"; scenarios "${soak_scenarios[@]}"; }
 soak_example_lane() { examples "${soak_examples[@]}"; suites "${soak_suites[@]}"; }
 soak_compute_lane() {
   within "$build_limit" judge cargo test-storage run_tests storage model::
   within "$build_limit" judge cargo test-sim run_tests sim nothing_acknowledged_is_lost
-  within "$build_limit" judge profiles profiles gently tests/packages/run profiles
 }
 soak_cluster_lane() {
   within "$build_limit" judge cargo test-pipes run_tests pipes pipe::
