@@ -84,9 +84,9 @@ extended_client_lane() {
 }
 extended_scenario_lane() {
   build_release || return
-  within "$build_limit" packages
   succeeded install-extended
   on_release scenarios "${extended_scenarios[@]}"
+  within "$build_limit" packages # last, because it compiles at the lowest priority
 }
 extended_chaos_lane() {
   succeeded install-extended
