@@ -273,6 +273,30 @@ fn segments_that_a_returning_mount_hides_are_uploaded_again() {
 }
 
 #[test]
+fn segments_that_vanish_during_the_rebuild_of_a_manifest_are_uploaded_again() {
+    let s3 = MockS3::start().unwrap();
+    let mut broker = broker_of(&s3);
+    tiered_topic(&mut broker.client(), "t", 30);
+    broker.stop();
+    let old_keys = s3.keys();
+    old_keys.iter().filter(|key| key.ends_with(".manifest")).for_each(|key| s3.set_object(key, None));
+    s3.inject(Op::List, "topics/", Fault::Hang);
+    broker.start_again();
+    let mut client = broker.client();
+    until("the leader", || (listed(&mut client, "t", 0, -1).error_code == 0).then_some(()));
+    fill(&mut client, "t", 0, 30..60);
+    broker.wait_for_log("cannot upload to tiered storage");
+    let listings = s3.faults_applied();
+    until("the rebuild to list the objects", || (s3.faults_applied() > listings).then_some(()));
+    for key in s3.keys().iter().filter(|key| key.ends_with(".segment") && !old_keys.contains(key)) {
+        s3.set_object(key, None);
+    }
+    s3.heal();
+    wait_local_start(&mut client, "t", 0, 45);
+    assert_history(&mut client, "t", 0, 0..60);
+}
+
+#[test]
 fn a_broker_that_is_not_the_controller_reports_failed_uploads_of_group_offsets() {
     let bucket = Bucket::new();
     let cluster = bucket.cluster(3).set(LISTENER.0, LISTENER.1).set("remote.log.checkpoint.interval.ms", 20).start();

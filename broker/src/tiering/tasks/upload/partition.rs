@@ -319,6 +319,10 @@ impl PartitionUploader {
         segments.extend_from_slice(added);
         remote.publish_listing(self.id, id, &segments).await?;
         jackdaw_tiered::owner::confirm_mounted(remote.store(), base.owner.number).await?;
+        // The manifest also seems lost while a directory is not mounted, and the returning mount hides what was uploaded.
+        for segment in added {
+            remote.verify(self.id, segment, false).await?;
+        }
         tracing::warn!(
             topic = %base.partition.topic(), partition = self.id.partition, manifest = %lost.manifest,
             "rebuilt a missing or corrupt manifest from the segment objects"
