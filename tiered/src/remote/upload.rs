@@ -93,8 +93,9 @@ impl Remote {
         start_offset: i64,
         added: &[SegmentRef],
     ) -> Result<Arc<Manifest>> {
-        let mut needed: Vec<_> = added.iter().map(|segment| partition.key(Kind::Segment, segment.id)).collect();
-        needed.extend([Some(id), previous].into_iter().flatten().map(|id| partition.key(Kind::Manifest, id)));
+        // The previous manifest shows that a directory is mounted. It comes first, because a returning mount hides the others.
+        let mut needed: Vec<_> = previous.into_iter().chain([id]).map(|id| partition.key(Kind::Manifest, id)).collect();
+        needed.extend(added.iter().map(|segment| partition.key(Kind::Segment, segment.id)));
         let previous = match previous {
             Some(previous) if previous == id => return Err(Error::Invalid(format!("manifest {id} exists already"))),
             Some(previous) => self.manifest(partition, previous).await?,

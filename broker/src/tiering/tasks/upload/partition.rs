@@ -353,12 +353,12 @@ impl PartitionUploader {
         let parse = |id: &Arc<str>| id.parse::<ObjectId>().map_err(|_| Failure::ManifestId(id.clone()));
         let previous = base.head.manifest.as_ref().map(parse).transpose()?;
         let id = base.new_id();
-        // Only the committed log start offset may drop objects from the manifest.
-        self.shared.tiering.remote.publish(self.id, previous, id, base.head.log_start, added).await?;
         if previous.is_none() {
-            // Otherwise `publish` has found the previous manifest next to the new objects.
+            // Otherwise `publish` looks for the previous manifest. Either comes before its check of the new objects.
             jackdaw_tiered::owner::confirm_mounted(self.shared.tiering.remote.store(), base.owner.number).await?;
         }
+        // Only the committed log start offset may drop objects from the manifest.
+        self.shared.tiering.remote.publish(self.id, previous, id, base.head.log_start, added).await?;
         Ok(id)
     }
 
