@@ -128,6 +128,7 @@ fn registration(broker: &Broker) -> BrokerRegistrationRequest {
     let config = broker.config();
     let listener = |own: &jackdaw_broker_core::config::Listener| {
         let (host, port) = broker.advertised(&own.name)?;
+        let host = config.host_for_joining_brokers(own).unwrap_or(host);
         let listener = Listener::default().with_name(text(&own.name)).with_host(text(&host)).with_port(port);
         Some(listener.with_security_protocol(own.protocol.code()))
     };

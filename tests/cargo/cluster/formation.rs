@@ -207,6 +207,27 @@ fn an_imported_directory_does_not_join_a_cluster_that_has_metadata() {
 }
 
 #[test]
+fn a_broker_joins_a_sole_controller_whose_listener_has_no_host() {
+    let mut cluster = ClusterOptions::nodes(1).and_brokers(1).prepare();
+    let (port, controller) = (cluster.address(1).port(), cluster.controller_address(1));
+    cluster.configure(1, "advertised.listeners", "");
+    cluster.configure(1, "listeners", format!("PLAINTEXT://:{port},CONTROLLER://{controller}"));
+    let host_of_first = |cluster: &Cluster, node: i32, brokers: usize| {
+        cluster.wait_for("the brokers to be in the metadata", |cluster| {
+            let known = cluster.metadata_of(node, None).filter(|known| known.brokers.len() == brokers)?;
+            known.brokers.iter().find(|broker| broker.node_id.0 == 1).map(|broker| broker.host.to_string())
+        })
+    };
+    cluster.start_node(1);
+    assert_eq!(host_of_first(&cluster, 1, 1), "127.0.0.1");
+
+    cluster.start_node(2);
+    let (host, name) = (host_of_first(&cluster, 2, 2), std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap());
+    assert!(host.starts_with(name.trim()), "{host}");
+    assert_eq!(host_of_first(&cluster, 1, 2), host);
+}
+
+#[test]
 fn internal_topics_grow_when_brokers_join_a_single_node() {
     let options = ClusterOptions::nodes(1).and_brokers(2).set("offsets.topic.replication.factor", 3);
     let options = options.set("transaction.state.log.replication.factor", 3).set("transaction.state.log.min.isr", 2);

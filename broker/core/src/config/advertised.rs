@@ -5,8 +5,9 @@
 //! | one of a cluster | its host name, as in Kafka |
 //! | a single node in the image, configured for another image | its host name, as that image does |
 //! | any other single node in the image | the image's default host, to which the port is published |
-//! | any other single node | nothing, so each client gets the address that it connected to |
+//! | any other single node | to each client, the address that it connected to; its host name once another broker has joined |
 
+use super::broker::Config;
 use super::listener::{self, Listener};
 use super::quorum;
 use super::sources::mounts::Env;
@@ -33,8 +34,7 @@ pub(super) fn complete(values: &mut Values, env: &Env) -> Vec<String> {
     // The other images do not start without this setting, unless they get no setting at all.
     let is_for_other_image = image_default.is_some() && values.given("process.roles").is_some();
     let entry = |listener: &Listener| {
-        // Kafka rejects a listener that would advertise 0.0.0.0.
-        let has_no_host = values.list(LISTENERS).iter().any(|entry| is_without_host(entry, &listener.name));
+        let has_no_host = has_no_host(values, listener);
         let is_by_name =
             if is_alone { is_for_other_image && has_no_host } else { has_no_host || image_default.is_some() };
         if is_by_name && (given.is_empty() || !is_alone) {
@@ -61,6 +61,19 @@ pub(super) fn complete(values: &mut Values, env: &Env) -> Vec<String> {
     added.iter().map(note).collect()
 }
 
-fn is_without_host(entry: &str, name: &str) -> bool {
-    entry.split_once("://:").is_some_and(|(own, _)| own.eq_ignore_ascii_case(name))
+impl Config {
+    /// The host that a sole controller registers for a listener that advertises none, so that other brokers can join it.
+    /// Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn host_for_joining_brokers(&self, listener: &Listener) -> Option<String> {
+        let can_be_joined = !self.controller_listeners.is_empty();
+        (can_be_joined && listener.advertised_host.is_none() && has_no_host(&self.values, listener)).then(host_name)?
+    }
+}
+
+/// Whether `listeners` gives it as `NAME://:PORT`. Kafka advertises the host name for that, and rejects `0.0.0.0`.
+fn has_no_host(values: &Values, listener: &Listener) -> bool {
+    let is_own =
+        |entry: &String| entry.split_once("://:").is_some_and(|(it, _)| it.eq_ignore_ascii_case(&listener.name));
+    values.list(LISTENERS).iter().any(is_own)
 }

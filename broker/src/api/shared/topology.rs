@@ -27,18 +27,30 @@ pub(crate) struct Node {
 }
 
 /// This broker, as told to the client that asks. Where the listener takes every address and nothing else is advertised,
-/// that is the address the client has dialled: it works from where the client stands.
-fn this_node(broker: &Broker, connection: &ConnectionInfo) -> Node {
+/// that is the address the client has dialled: it works from where the client stands. With other brokers it is the registered
+/// host, because all brokers must return the same address.
+fn this_node(broker: &Broker, connection: &ConnectionInfo, image: &Image) -> Node {
     let config = broker.config();
     let local = connection.local;
     let (host, port) = broker.advertised(&connection.listener).unwrap_or_default();
-    let host = if matches!(host.as_str(), "" | "0.0.0.0" | "::" | "[::]") { local.ip().to_string() } else { host };
+    let host = if matches!(host.as_str(), "" | "0.0.0.0" | "::" | "[::]") {
+        let own = registered(image, broker.node_id(), &connection.listener).filter(|_| image.brokers.len() > 1);
+        own.map_or_else(|| local.ip().to_string(), |(_, endpoint)| endpoint.host.clone())
+    } else {
+        host
+    };
     Node {
         id: broker.node_id(),
         host: StrBytes::from_string(host),
         port: i32::from(if port == 0 { local.port() } else { port }),
         rack: config.broker_rack.clone().map(StrBytes::from_string),
     }
+}
+
+/// A broker's registration, and its endpoint on `listener`.
+fn registered<'a>(image: &'a Image, id: i32, listener: &str) -> Option<(&'a Registration, &'a Endpoint)> {
+    let known = &image.brokers.get(&id)?.registration;
+    Some((known, known.listeners.iter().find(|endpoint| endpoint.name == listener)?))
 }
 
 /// The brokers of the cluster, as the client that asks may know them: by the listener it came in on.
@@ -64,7 +76,7 @@ impl Brokers {
 
     pub(crate) fn for_client(broker: &Broker, connection: &ConnectionInfo, image: &Arc<Image>) -> Brokers {
         let listener = connection.listener.clone();
-        Brokers { this: this_node(broker, connection), listener, image: image.clone() }
+        Brokers { this: this_node(broker, connection, image), listener, image: image.clone() }
     }
 
     pub(crate) fn this(&self) -> &Node {
@@ -94,7 +106,11 @@ impl Brokers {
         if !self.is_alive(id) {
             return Err(Absent::Dead);
         }
-        if id == self.this.id || self.registered(id).is_some() { Ok(()) } else { Err(Absent::NoListener) }
+        if id == self.this.id || registered(&self.image, id, &self.listener).is_some() {
+            Ok(())
+        } else {
+            Err(Absent::NoListener)
+        }
     }
 
     /// The ids of the live brokers, and of those among them that lack the client's listener. [`view`] depends on nothing else
@@ -107,17 +123,11 @@ impl Brokers {
         (alive, unreachable)
     }
 
-    /// A broker's registration, and its endpoint on the client's listener.
-    fn registered(&self, id: i32) -> Option<(&Registration, &Endpoint)> {
-        let known = &self.image.brokers.get(&id)?.registration;
-        Some((known, known.listeners.iter().find(|endpoint| *endpoint.name == *self.listener)?))
-    }
-
     fn endpoint(&self, id: i32) -> Option<Node> {
         if id == self.this.id {
             return Some(self.this.clone());
         }
-        let (known, endpoint) = self.registered(id)?;
+        let (known, endpoint) = registered(&self.image, id, &self.listener)?;
         Some(Node {
             id,
             host: StrBytes::from_string(endpoint.host.clone()),
