@@ -178,6 +178,12 @@ fn holds_data(dir: &str) -> Option<bool> {
     Some(meta.try_exists().ok()? && !is_placeholder(&meta))
 }
 
+/// Whether `dir` is a directory with nothing but what a new file system has.
+#[expect(clippy::disallowed_methods, reason = "the container's volumes are not data directories")]
+fn is_empty_dir(dir: &Path) -> bool {
+    std::fs::read_dir(dir).is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|it| it.file_name() == "lost+found")))
+}
+
 /// The first line of the `meta.properties` that `kafka-storage format` leaves for start scripts. Internal to Jackdaw.
 #[doc(hidden)]
 pub const PLACEHOLDER_HEADER: &str =

@@ -203,6 +203,7 @@ fn a_volume_that_looks_meant_for_data_is_reported_if_it_is_not_used() {
         ("/var/lib/jackdaw", "/tmp/logs", "/none", "KAFKA_LOG_DIRS=/var/lib/jackdaw."),
         ("/kafka\\040data", "/var/lib/jackdaw", "/none", "KAFKA_LOG_DIRS=/kafka data."),
         ("/tmp", "/var/lib/jackdaw", "/none", "KAFKA_LOG_DIRS=/tmp/kafka-logs."),
+        ("/var/lib/jakdaw", "/var/lib/jackdaw", "/var/lib/jakdaw/lost+found", "KAFKA_LOG_DIRS=/var/lib/jakdaw."),
         ("/old", "/var/lib/jackdaw", "/old/meta.properties", "to use that, set KAFKA_LOG_DIRS=/old."),
     ] {
         let message = unused(&[point], log_dirs, stored);
@@ -211,6 +212,8 @@ fn a_volume_that_looks_meant_for_data_is_reported_if_it_is_not_used() {
     let not_for_data = ["/etc/kafka", "/var/log/kafka", "/opt/kafka/logs", "/bitnami/kafka/config", "/data ro"];
     assert_eq!(unused(&not_for_data, "/logs", "/none"), "");
     assert_eq!(unused(&["/disk", "/test-data"], "/disk/kafka", "/none"), "");
+    assert_eq!(unused(&["/scripts"], "/logs", "/scripts/create-topics.sh"), "");
+    assert_eq!(unused(&["/opt/kafka/logs"], "/logs", "/opt/kafka/logs/lost+found"), "");
 }
 
 const BITNAMI: &str = "
@@ -320,12 +323,15 @@ fn a_variable_that_shapes_the_cluster_and_cannot_be_applied_stops_the_startup() 
         ("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=\nCLUSTER_ID=shared", "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS is empty"),
         ("KAFKA_CFG_INITIAL_CONTROLLERS=0@a:9093:id,1@b:9093:id", "Did you mean controller.quorum.voters?"),
         ("KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVER=a:1,b:1", "mean controller.quorum.bootstrap.servers?"),
+        ("KAFAK_CONTROLLER_QUORUM_VOTERS=0@a:9093,1@b:9093", "Did you mean KAFKA_CONTROLLER_QUORUM_VOTERS?"),
+        ("controller.quorum.bootstrap.servers=a:1,b:1", "Did you mean KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS?"),
         ("KAFKA_KRAFT_CLUSTER_ID_FILE=/nonexistent", "Cannot read /nonexistent"),
     ] {
         let error = container.try_load(&[BITNAMI, variables]).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
     assert!(container.try_load(&[BITNAMI, "KAFKA_START_COMMAND=run\nKAFKA_NODE_ID_COMMAND="]).is_ok());
+    assert!(container.try_load(&[BITNAMI, BITNAMI_VOTERS, "CONTROLLER_QUORUM_VOTERS=0@a:9093,1@b:9093"]).is_ok());
 }
 
 #[test]

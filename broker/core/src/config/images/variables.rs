@@ -4,6 +4,7 @@
 
 use super::{Defaults, Env, VOTERS, is_bitnami};
 use crate::config::error::ConfigError;
+use crate::config::sources::mounts::is_in_image;
 use crate::config::sources::{BITNAMI_CLUSTER_ID, key_of_variable};
 use crate::config::values::Values;
 use crate::config::{definition, quorum, table};
@@ -91,6 +92,19 @@ pub(in crate::config) fn check_controllers(
                 "{key} is not a setting, and without it this node would form its own cluster. Did you mean {meant}?"
             );
             errors.push(ConfigError::new(key, None, message).at(&given.origin));
+        }
+    }
+    // Outside the image, the environment also has the variables of other programs.
+    for (name, value) in env.iter().filter(|(name, _)| is_in_image(env) && key_of_variable(name).is_none()) {
+        let dotted = name.to_ascii_lowercase().replace('_', ".");
+        let meant = [VOTERS, BOOTSTRAP].into_iter().find(|key| dotted.ends_with(key));
+        if let Some(meant) = meant.filter(|_| definition::list(value).len() > 1) {
+            let variable = meant.to_ascii_uppercase().replace('.', "_");
+            let message = format!(
+                "{name} is not a setting, and without it this node would form its own cluster. Did you mean \
+                 KAFKA_{variable}?"
+            );
+            errors.push(ConfigError::new(name, None, message));
         }
     }
     // A compose file leaves a variable empty if the one that it refers to is not set.

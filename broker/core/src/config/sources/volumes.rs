@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::mounts::{Env, is_in_image, path};
-use super::{IMAGE_LOG_DIRS, holds_data, read_file};
+use super::{IMAGE_LOG_DIRS, holds_data, is_empty_dir, read_file};
 use crate::config::{Config, definition};
 
 /// The data directories of the other images, each with the highest directory at which its volume is mounted. A volume at `/tmp`
@@ -17,6 +17,9 @@ const DATA_DIRS: [(&str, &str); 4] = [
 
 /// The mounts below these directories belong to the container engine, or contain configuration or application logs.
 const NOT_FOR_DATA: [&str; 7] = ["/dev", "/etc", "/proc", "/run", "/sys", "/var/log", "/var/run"];
+
+/// An empty volume whose name ends with one of these is meant for other files than data.
+const OTHER_FILES: [&str; 9] = [".d", "certs", "conf", "config", "libs", "log", "logs", "plugins", "secrets"];
 
 /// A line of `/proc/self/mountinfo`.
 struct Volume {
@@ -55,13 +58,14 @@ impl Volume {
             .unwrap_or(&self.point)
     }
 
-    fn has_name_for_data(&self) -> bool {
+    /// Judges by its name, or by its being empty, as a new volume at a misspelled path is. `local` is its mount point.
+    fn looks_meant_for_data(&self, local: &Path) -> bool {
         let name = self.point.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-        let is_tmp = name == "tmp" && !self.is_in_memory;
-        is_tmp
-            || name.contains("data")
+        let is_new = || !OTHER_FILES.iter().any(|end| name.ends_with(end)) && is_empty_dir(local);
+        name.contains("data")
             || name.ends_with("-logs")
             || ["kafka", "kraft", "jackdaw"].contains(&name.as_str())
+            || !self.is_in_memory && (name == "tmp" || is_new())
     }
 }
 
@@ -111,11 +115,12 @@ pub fn unused_volumes(config: &Config, env: &Env) -> Vec<String> {
         let with_data = candidates.iter().find(|dir| holds_data(&local(dir).to_string_lossy()) == Some(true));
         let is_known = DATA_DIRS.into_iter().any(|known| volume.is_for(known))
             || env.get(IMAGE_LOG_DIRS).is_some_and(|own| Path::new(own) == local(&volume.point));
+        let is_likely = || !is_data_kept && volume.looks_meant_for_data(&local(&volume.point));
         let advice = match with_data {
             Some(dir) => {
                 format!("The volume has other data of a broker; to use that, set KAFKA_LOG_DIRS={}", dir.display())
             }
-            None if !volume.is_anonymous && (is_known || !is_data_kept && volume.has_name_for_data()) => {
+            None if !volume.is_anonymous && (is_known || is_likely()) => {
                 let dir = volume.data_dir().display();
                 format!("To use the volume, stop the broker, move its data to {dir}, and set KAFKA_LOG_DIRS={dir}")
             }
