@@ -159,6 +159,10 @@ impl Row {
         })
     }
 
+    fn is_well_split(&self) -> bool {
+        is_number(&self.partition) && !self.topic.contains(DELIMITERS)
+    }
+
     fn entry(&self) -> Result<Entry, String> {
         let invalid = |what: &str, value: &str| {
             format!("the {what} {:?} is not a whole number in range: write only its digits", abbreviate(value))
@@ -183,17 +187,26 @@ impl Splitter {
         }))
     }
 
-    /// The row by the first delimiter that yields a numeric partition, or else by the first that yields enough fields.
+    /// The row by the first delimiter that splits the line well, or else by the first that yields enough fields.
     fn row(&mut self, line: &str) -> Option<Row> {
-        let (mut first, mut record) = (None, StringRecord::new());
-        for (reader, delimiter) in self.0.iter_mut().zip(DELIMITERS).filter(|(_, it)| line.contains(*it)) {
-            *reader.get_mut() = Cursor::new(line.as_bytes().to_vec());
-            reader.seek_raw(SeekFrom::Start(0), Position::new()).and_then(|()| reader.read_record(&mut record)).ok()?;
-            match Row::new(line, &record.iter().collect::<Vec<_>>(), delimiter) {
-                Some(row) if is_number(&row.partition) => return Some(row),
+        let mut first = None;
+        for index in (0..DELIMITERS.len()).filter(|&index| line.contains(DELIMITERS[index])) {
+            match self.split(line, index) {
+                Some(row) if row.is_well_split() => return Some(row),
                 row => first = first.or(row),
             }
         }
-        first
+        // A row may mix delimiters. Only the name of a group can contain one, so the last three separate the fields.
+        let mut fields: Vec<&str> = line.rsplitn(4, DELIMITERS).collect();
+        fields.reverse();
+        self.split(&fields.join(","), 0).filter(Row::is_well_split).or(first)
+    }
+
+    /// Splits by the delimiter with that index.
+    fn split(&mut self, line: &str, index: usize) -> Option<Row> {
+        let (reader, mut record) = (&mut self.0[index], StringRecord::new());
+        *reader.get_mut() = Cursor::new(line.as_bytes().to_vec());
+        reader.seek_raw(SeekFrom::Start(0), Position::new()).and_then(|()| reader.read_record(&mut record)).ok()?;
+        Row::new(line, &record.iter().collect::<Vec<_>>(), DELIMITERS[index])
     }
 }
