@@ -87,7 +87,10 @@ async fn run(options: &Options) -> Result<(), CliError> {
     for (partition, result) in &results {
         match result {
             Ok(offset) => print(&format!("partition: {partition}\tlow_watermark: {offset}"))?,
-            Err(error) => print(&format!("partition: {partition}\terror: {}", exception::as_java(error)))?,
+            Err(error) => {
+                let (class, message) = (exception::class(error), exception::default_message(error));
+                print(&format!("partition: {partition}\terror: {class}: {message}"))?;
+            }
         }
         if let Some(reason) = result.as_ref().err().and_then(|error| why_incomplete(error.code()?.code())) {
             print_error(&format!("{partition}: {reason}"));

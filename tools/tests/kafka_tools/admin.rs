@@ -61,6 +61,14 @@ fn a_deletion_that_fails_for_one_partition_reports_both_and_fails() {
 }
 
 #[test]
+fn a_deletion_from_a_missing_topic_does_not_advise_creating_it() {
+    let (_broker, tools) = with_records();
+    tools.write("file", r#"{"partitions":[{"topic":"ordres","partition":0,"offset":1}]}"#);
+    let out = tools.run(DELETE).expect(1).out;
+    assert_has(&out, "UnknownTopicOrPartitionException: This server does not host this topic-partition.\n");
+}
+
+#[test]
 fn a_wrong_row_of_one_group_resets_no_group() {
     let (_broker, tools) = with_records();
     let reset = "kafka-consumer-groups --reset-offsets --from-file file --execute --group a --group b";
