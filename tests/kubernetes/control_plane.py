@@ -4,6 +4,7 @@ import base64
 import http.client
 import json
 import os
+import re
 import secrets
 import ssl
 import subprocess
@@ -48,7 +49,8 @@ def issue_certificate(directory, name, alternative_names=None):
 
 def collection(api_version, kind, namespace=None):
     prefix = "/api/v1" if api_version == "v1" else f"/apis/{api_version}"
-    return f"{prefix}{f'/namespaces/{namespace}' if namespace else ''}/{kind.lower()}s"
+    plural = re.sub("ys$", "ies", f"{kind.lower()}s")
+    return f"{prefix}{f'/namespaces/{namespace}' if namespace else ''}/{plural}"
 
 
 class ControlPlane:

@@ -5,7 +5,7 @@ import re
 import sys
 
 import yaml
-from chart import CHART, REPOSITORY, VARIANTS, check, check_rejected, failures, helm, render
+from chart import CHART, REPOSITORY, VARIANTS, check, check_rejected, failures, helm, render, succeeded
 
 REJECTED = [
     ("a missing image", {"image": {}}, "Set image.repository"),
@@ -90,6 +90,17 @@ def check_complete():
     check("Prometheus can select both", all(it["metadata"]["labels"]["release"] == "metrics" for it in [rule, monitor]))
 
 
+def check_scope():
+    def unscoped(*arguments, **values):
+        objects = yaml.safe_load_all(succeeded(helm("template", "jackdaw", CHART, *arguments, values=values)))
+        return [item["kind"] for item in objects if item and "namespace" not in item["metadata"]]
+
+    check(
+        "only the scale-down warning needs more than a namespace", unscoped() and not unscoped(scaleDownWarning=False)
+    )
+    check("Kubernetes 1.29 gets no admission policy", not unscoped("--kube-version", "1.29.0"))
+
+
 def check_manual():
     blocks = re.findall(r"```yaml\n(.*?)```", (REPOSITORY / "docs/kubernetes.md").read_text(), re.DOTALL)
     objects = render(yaml.safe_load("".join(blocks)))
@@ -106,6 +117,7 @@ def check_rejections():
 check_metadata()
 check_default()
 check_complete()
+check_scope()
 check_manual()
 check_rejections()
 sys.exit(bool(failures))

@@ -95,6 +95,14 @@ class Release:
         code = wait_for("the Job", lambda: pod.exit_codes)[0]
         return subprocess.CompletedProcess([name], code, pod.log.read_text(), "")
 
+    def scale_warning(self, replicas, path="jackdaw/scale"):
+        """The API server's warning of a trial change. `kubectl scale` uses the default path, and `kubectl edit` the parent."""
+        path = f"{collection('apps/v1', 'StatefulSet', self.namespace)}/{path}?dryRun=All"
+        response = api.send("PATCH", path, {"spec": {"replicas": replicas}})
+        if response.status != 200:
+            raise RuntimeError(f"PATCH {path}: {response.status} {response.read().decode()}")
+        return response.getheader("Warning", "")
+
     def check_exit_codes(self):
         pods = [pod for pod in nodes.pods.values() if pod.namespace == self.namespace and "ports" in pod.container]
         codes = [(pod.name, pod.exit_codes) for pod in pods if "console" not in pod.name and pod.exit_codes != [0]]
@@ -151,7 +159,7 @@ def objections(objects):
     """The errors and warnings of the API server, with strict validation and Pod Security."""
     found = []
     for (kind, name), item in objects.items():
-        path = collection(item["apiVersion"], kind, "variants")
+        path = collection(item["apiVersion"], kind, item["metadata"].get("namespace"))
         response = api.send("POST", f"{path}?dryRun=All&fieldValidation=Strict", item)
         body = response.read().decode()
         if response.status != 201 or response.getheader("Warning"):
@@ -229,6 +237,17 @@ def check_upgrade_during_outage(release):
     wait_for("the disruption budget to allow an eviction", lambda: evict(release, "jackdaw-1") == 201)
 
 
+def check_scale_warnings(release):
+    """The release has four brokers, of which three are controllers."""
+    drain = "kubectl exec -n combined jackdaw-0 -- jackdaw broker drain 3 --yes"
+    warnings = [release.scale_warning(3), release.scale_warning(3, "jackdaw")]
+    check("scaling down without Helm warns with the drain command", all(drain in it for it in warnings), warnings)
+    warning = release.scale_warning(2)
+    check("removing a voter warns that it must stay", "cannot be removed" in warning and drain not in warning, warning)
+    warnings = [release.scale_warning(replicas) for replicas in [0, 4, 5]]
+    check("stopping the cluster and scaling up do not warn", not any(warnings), warnings)
+
+
 def check_scaling(release):
     release.apply("upgrade")
     before, revision = release.uids(), release.revision()
@@ -240,6 +259,7 @@ def check_scaling(release):
     )
     release.run_printed(notes, "cluster rebalance")
 
+    check_scale_warnings(release)
     before, deployed = release.uids(), release.revision()
     result = release.helm("upgrade", brokers={"replicas": 3})
     check_rejected("scaling down is rejected with the drain command", result, "Broker 3 still has", "broker drain 3")
@@ -415,6 +435,8 @@ def secured():
         nodes.pod("secured", name).update_files()
     wait_for("the renewed certificate", lambda: all(served_certificate(30092 + n) == certificate for n in range(3)))
     check("a renewed certificate needs no restart", not any(release.pod(n).exit_codes for n in range(3)))
+    warning = release.scale_warning(2, "jackdaw-controller/scale")
+    check("removing a dedicated controller warns", "statefulset/jackdaw-controller --replicas=3" in warning, warning)
     check_absent_controller(release)
     rolling_update(release, podAnnotations={"restart": "1"})
     notes = release.apply("upgrade", brokers={"replicas": 4})

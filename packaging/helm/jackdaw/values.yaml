@@ -108,6 +108,10 @@ upgradeCheck:
   # How long an upgrade waits for nodes that are down or outside an ISR. 0 skips this, for an upgrade that fixes them.
   waitSeconds: 60
 
+# From Kubernetes 1.30, a ValidatingAdmissionPolicy that warns of every scale-down, also by kubectl, and gives the drain command.
+# It belongs to no namespace, so disable it if you may create objects only in yours.
+scaleDownWarning: true
+
 # DoNotSchedule enforces an even spread. With it, nodes that lack the zone label get no pods.
 spread:
   zones: ScheduleAnyway
