@@ -56,6 +56,13 @@ fn a_wrong_file_is_explained_and_changes_nothing() {
         ("wrong,0,\"1,250\"\nwrong,1,1\n", "line 1: the offset \"1,250\" is not a whole number"),
         ("wrong;0;1,250\nwrong;1;1\n", "line 1: the offset \"1,250\" is not a whole number"),
         ("wrong;0,1,250\nwrong,1,1\n", "line 1: expected TOPIC,PARTITION,OFFSET"),
+        ("untouched,wrong,1,1\nuntouched;wrong;0,1,250\n", "line 2: expected TOPIC,PARTITION,OFFSET"),
+        ("wrong,1,1\nwrong\t\t0\t5\n", "line 2: expected TOPIC,PARTITION,OFFSET"),
+        ("wrong,1,1\nuntouched,,wrong,0,5\n", "line 2: expected TOPIC,PARTITION,OFFSET"),
+        (
+            "wrong,1,1\nError: Assignments can only be reset if the group 'untouched' is inactive",
+            "line 2: the export failed",
+        ),
         ("wrong,0,1,250\nwrong,1,1\n", "line 1: expected TOPIC,PARTITION,OFFSET"),
         ("untouched,wrong,1,1\nuntouched,wrong,0,1,250\n", "line 2: expected TOPIC,PARTITION,OFFSET"),
         ("wrong,0,1\nwrong,1,2,checked\n", "line 2: expected TOPIC,PARTITION,OFFSET"),

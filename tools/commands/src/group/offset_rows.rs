@@ -86,11 +86,16 @@ fn select(text: &str, groups: &BTreeSet<String>, default: Option<&str>) -> Resul
     let (mut is_first, mut has_short_rows, mut doubtful) = (true, false, None);
     for (line, number) in text.split(['\n', '\r']).zip(1_u64..) {
         let line = line.trim_matches(|it: char| it.is_whitespace() || DELIMITERS.contains(&it));
+        let at_line = |reason: String| format!("line {number}: {reason}");
+        if default.is_some_and(|group| line.starts_with(&format!("{ACTIVE_GROUP}{group}' is"))) {
+            return Err(at_line(
+                "the export failed, because the group was active: repeat it, or remove this line".to_owned(),
+            ));
+        }
         if line.is_empty() || line.starts_with(ACTIVE_GROUP) || (line.starts_with("sep=") && !line.contains(DELIMITERS))
         {
             continue;
         }
-        let at_line = |reason: String| format!("line {number}: {reason}");
         let row = splitter.row(line).ok_or_else(|| at_line(malformed(line)))?;
         // Files that were concatenated have a header after the first line too.
         let is_last_column_named = std::mem::take(&mut is_first) || row.offset.to_ascii_lowercase().contains("offset");
@@ -104,7 +109,7 @@ fn select(text: &str, groups: &BTreeSet<String>, default: Option<&str>) -> Resul
                 row.entry().and_then(|entry| selection.insert(group, entry)).map_err(at_line)?;
             }
             // With a field too many, the topic of a row passes for a group, and its partition for a topic.
-            Some(_) if !is_number(&row.partition) || row.has_misplaced_number => return Err(at_line(malformed(line))),
+            Some(_) if !is_number(&row.partition) || row.has_stray_field => return Err(at_line(malformed(line))),
             Some(group) => {
                 doubtful = doubtful.or_else(|| is_number(&row.topic).then(|| at_line(malformed(line))));
                 *selection.skipped.entry(group.to_owned()).or_default() += 1;
@@ -131,8 +136,8 @@ struct Row {
     topic: String,
     partition: String,
     offset: String,
-    /// The row has more than four fields, and one of those between its first and its partition is a number.
-    has_misplaced_number: bool,
+    /// The topic is empty; or the row has more than four fields, and one between its first and its partition is empty or a number.
+    has_stray_field: bool,
 }
 
 impl Row {
@@ -150,12 +155,15 @@ impl Row {
             let field = field.trim();
             field.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(field).to_owned()
         };
+        let has_more_fields = !is_quoted && name.contains(DELIMITERS);
+        let (after_first, is_stray) =
+            (name.split(DELIMITERS).skip(1), |it: &str| it.trim().is_empty() || is_number(it));
         Some(Row {
             group: (!leading.is_empty()).then(|| if is_quoted { name.clone() } else { name.trim().to_owned() }),
             topic: plain(topic),
             partition: plain(partition),
             offset: plain(offset),
-            has_misplaced_number: leading.len() > 1 && leading[1..].iter().chain([topic]).any(|it| is_number(it)),
+            has_stray_field: topic.trim().is_empty() || has_more_fields && after_first.chain([*topic]).any(is_stray),
         })
     }
 
