@@ -225,6 +225,7 @@ fn a_broker_joins_a_sole_controller_whose_listener_has_no_host() {
     let (host, name) = (host_of_first(&cluster, 2, 2), std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap());
     assert!(host.starts_with(name.trim()), "{host}");
     assert_eq!(host_of_first(&cluster, 1, 2), host);
+    assert!(cluster.said(1).contains(&format!("Advertising PLAINTEXT://{host}:{port}")), "{}", cluster.said(1));
 }
 
 #[test]

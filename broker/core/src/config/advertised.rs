@@ -71,6 +71,17 @@ impl Config {
     }
 }
 
+/// A note for each address that a sole controller advertises only with other brokers.
+pub(super) fn notes_for_joining_brokers(config: &Config) -> impl Iterator<Item = String> {
+    config.listeners.iter().filter_map(|listener| {
+        let (name, host, port) = (&listener.name, config.host_for_joining_brokers(listener)?, listener.port);
+        Some(format!(
+            "Advertising {name}://{host}:{port} while other brokers are registered. If clients or those brokers cannot reach \
+             that address, set {ADVERTISED}."
+        ))
+    })
+}
+
 /// Whether `listeners` gives it as `NAME://:PORT`. Kafka advertises the host name for that, and rejects `0.0.0.0`.
 fn has_no_host(values: &Values, listener: &Listener) -> bool {
     let is_own =

@@ -3,6 +3,7 @@
 //! The start scripts of those images translate them to settings. Here they are defaults: a setting that is given overrides them.
 
 mod bitnami;
+pub(super) mod ignored_controllers;
 pub(super) mod variables;
 
 use std::collections::BTreeMap;

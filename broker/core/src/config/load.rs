@@ -69,7 +69,7 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     check_types(&values, &mut errors);
     settle_node_id(&mut values, &mut errors);
     images::apply_initial_controllers(&mut values, &sources.env, &mut errors);
-    images::variables::check_controllers(&values, &sources.env, collected.cluster_id.is_some(), &mut errors);
+    images::ignored_controllers::check(&values, &sources.env, collected.cluster_id.is_some(), &mut errors);
     images::apply_internal_topic_defaults(&mut values, &sources.env);
     let advertised = advertised::complete(&mut values, &sources.env);
     let listeners = listener::read(&values, &mut errors);
@@ -102,6 +102,7 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     config.cluster_id = collected.cluster_id;
     config.sasl = sasl;
     warnings.extend(config.ignored_classes());
+    notes.extend(advertised::notes_for_joining_brokers(&config));
     Ok(Loaded { config, warnings, notes })
 }
 

@@ -5,6 +5,7 @@ pub(super) mod mounts;
 pub(super) mod volumes;
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -178,10 +179,11 @@ fn holds_data(dir: &str) -> Option<bool> {
     Some(meta.try_exists().ok()? && !is_placeholder(&meta))
 }
 
-/// Whether `dir` is a directory with nothing but what a new file system has.
+/// Whether `dir` is a directory with nothing but `lost+found` and hidden files, such as `.gitkeep`.
 #[expect(clippy::disallowed_methods, reason = "the container's volumes are not data directories")]
 fn is_empty_dir(dir: &Path) -> bool {
-    std::fs::read_dir(dir).is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|it| it.file_name() == "lost+found")))
+    let is_ignored = |name: OsString| name == "lost+found" || name.as_encoded_bytes().starts_with(b".");
+    std::fs::read_dir(dir).is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|it| is_ignored(it.file_name()))))
 }
 
 /// The first line of the `meta.properties` that `kafka-storage format` leaves for start scripts. Internal to Jackdaw.

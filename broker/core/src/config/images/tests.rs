@@ -203,7 +203,9 @@ fn a_volume_that_looks_meant_for_data_is_reported_if_it_is_not_used() {
         ("/var/lib/jackdaw", "/tmp/logs", "/none", "KAFKA_LOG_DIRS=/var/lib/jackdaw."),
         ("/kafka\\040data", "/var/lib/jackdaw", "/none", "KAFKA_LOG_DIRS=/kafka data."),
         ("/tmp", "/var/lib/jackdaw", "/none", "KAFKA_LOG_DIRS=/tmp/kafka-logs."),
-        ("/var/lib/jakdaw", "/var/lib/jackdaw", "/var/lib/jakdaw/lost+found", "KAFKA_LOG_DIRS=/var/lib/jakdaw."),
+        ("/var/lib/jakdaw", "/var/lib/jackdaw", "/var/lib/jakdaw/README", "KAFKA_LOG_DIRS=/var/lib/jakdaw."),
+        ("/tmp/kafka_log", "/var/lib/jackdaw", "/none", "KAFKA_LOG_DIRS=/tmp/kafka_log."),
+        ("/storage", "/var/lib/jackdaw", "/storage/.gitkeep", "KAFKA_LOG_DIRS=/storage."),
         ("/old", "/var/lib/jackdaw", "/old/meta.properties", "to use that, set KAFKA_LOG_DIRS=/old."),
     ] {
         let message = unused(&[point], log_dirs, stored);
@@ -324,13 +326,22 @@ fn a_variable_that_shapes_the_cluster_and_cannot_be_applied_stops_the_startup() 
         ("KAFKA_CFG_INITIAL_CONTROLLERS=0@a:9093:id,1@b:9093:id", "Did you mean controller.quorum.voters?"),
         ("KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVER=a:1,b:1", "mean controller.quorum.bootstrap.servers?"),
         ("KAFAK_CONTROLLER_QUORUM_VOTERS=0@a:9093,1@b:9093", "Did you mean KAFKA_CONTROLLER_QUORUM_VOTERS?"),
-        ("controller.quorum.bootstrap.servers=a:1,b:1", "Did you mean KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS?"),
+        ("controller.quorum.bootstrap.servers=a:1", "Did you mean KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS?"),
+        ("INITIAL_CONTROLLERS=1@b:9093:id", "Did you mean KAFKA_INITIAL_CONTROLLERS?"),
+        ("CONTROLLER_QUORUM_VOTERS_COMMAND=cat /voters", "Did you mean KAFKA_CONTROLLER_QUORUM_VOTERS?"),
+        ("KAFKA_CONTROLLER_QUORUM_VOTER=1@b:9093", "Did you mean controller.quorum.voters?"),
+        ("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS_FILE=/voters", "Did you mean controller.quorum.voters?"),
         ("KAFKA_KRAFT_CLUSTER_ID_FILE=/nonexistent", "Cannot read /nonexistent"),
     ] {
         let error = container.try_load(&[BITNAMI, variables]).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
     assert!(container.try_load(&[BITNAMI, "KAFKA_START_COMMAND=run\nKAFKA_NODE_ID_COMMAND="]).is_ok());
+    for only_this_node in
+        ["KAFKA_CONTROLLER_QUORUM_VOTER=0@a:9093", "CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=localhost:9093"]
+    {
+        assert!(container.try_load(&[BITNAMI, only_this_node]).is_ok(), "{only_this_node}");
+    }
     assert!(container.try_load(&[BITNAMI, BITNAMI_VOTERS, "CONTROLLER_QUORUM_VOTERS=0@a:9093,1@b:9093"]).is_ok());
 }
 

@@ -1,13 +1,10 @@
-//! Variables that stand for other variables, and those that must stop the startup.
-//!
-//! A node that ignores the variable with its voters forms its own cluster, and accepts records that the others never see.
+//! Variables that stand for other variables: files, old names and shell commands.
 
-use super::{Defaults, Env, VOTERS, is_bitnami};
+use super::{Defaults, Env, is_bitnami};
 use crate::config::error::ConfigError;
-use crate::config::sources::mounts::is_in_image;
 use crate::config::sources::{BITNAMI_CLUSTER_ID, key_of_variable};
+use crate::config::table;
 use crate::config::values::Values;
-use crate::config::{definition, quorum, table};
 
 pub(super) const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
 pub(super) const INITIAL_CONTROLLERS: &str = "KAFKA_INITIAL_CONTROLLERS";
@@ -64,59 +61,5 @@ fn computed_by(name: &str) -> Option<&str> {
         "RACK" => Some("KAFKA_BROKER_RACK"),
         INITIAL_CONTROLLERS => Some(INITIAL_CONTROLLERS),
         plain => key_of_variable(plain).is_some_and(|key| table::broker().contains_key(key.as_str())).then_some(plain),
-    }
-}
-
-/// Rejects a node without controllers whose configuration was meant to name some.
-pub(in crate::config) fn check_controllers(
-    values: &Values,
-    env: &Env,
-    has_cluster_id: bool,
-    errors: &mut Vec<ConfigError>,
-) {
-    if [VOTERS, BOOTSTRAP].iter().any(|key| !values.list(key).is_empty()) {
-        return;
-    }
-    let is_quorum = |key: &str| key == VOTERS || key == BOOTSTRAP;
-    for (key, given) in values.fixed.iter().filter(|(key, _)| !table::broker().contains_key(key.as_str())) {
-        let entries = definition::list(&given.value);
-        let is_voter = |entry: &&str| {
-            let without_directory = entry.rsplit_once(':').map_or(*entry, |(voter, _)| voter);
-            quorum::voter(entry).or_else(|| quorum::voter(without_directory)).is_some()
-        };
-        let nearest =
-            || table::nearest(key, table::broker()).filter(|meant| key.contains("quorum") && is_quorum(meant));
-        let meant = if entries.iter().all(is_voter) { Some(VOTERS) } else { nearest() };
-        if let Some(meant) = meant.filter(|_| entries.len() > 1) {
-            let message = format!(
-                "{key} is not a setting, and without it this node would form its own cluster. Did you mean {meant}?"
-            );
-            errors.push(ConfigError::new(key, None, message).at(&given.origin));
-        }
-    }
-    // Outside the image, the environment also has the variables of other programs.
-    for (name, value) in env.iter().filter(|(name, _)| is_in_image(env) && key_of_variable(name).is_none()) {
-        let dotted = name.to_ascii_lowercase().replace('_', ".");
-        let meant = [VOTERS, BOOTSTRAP].into_iter().find(|key| dotted.ends_with(key));
-        if let Some(meant) = meant.filter(|_| definition::list(value).len() > 1) {
-            let variable = meant.to_ascii_uppercase().replace('.', "_");
-            let message = format!(
-                "{name} is not a setting, and without it this node would form its own cluster. Did you mean \
-                 KAFKA_{variable}?"
-            );
-            errors.push(ConfigError::new(name, None, message));
-        }
-    }
-    // A compose file leaves a variable empty if the one that it refers to is not set.
-    let names_controllers =
-        |name: &str| name == INITIAL_CONTROLLERS || key_of_variable(name).is_some_and(|key| is_quorum(&key));
-    for (name, _) in
-        env.iter().filter(|(name, value)| has_cluster_id && value.trim().is_empty() && names_controllers(name))
-    {
-        let message = format!(
-            "{name} is empty, so this node would form its own cluster under the shared cluster id. List the controllers in it, or \
-             remove it if this is the only node."
-        );
-        errors.push(ConfigError::new(name, None, message));
     }
 }

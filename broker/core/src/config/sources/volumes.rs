@@ -15,6 +15,8 @@ const DATA_DIRS: [(&str, &str); 4] = [
     ("/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"),
 ];
 
+const OWN_DATA_DIR: &str = "/var/lib/jackdaw";
+
 /// The mounts below these directories belong to the container engine, or contain configuration or application logs.
 const NOT_FOR_DATA: [&str; 7] = ["/dev", "/etc", "/proc", "/run", "/sys", "/var/log", "/var/run"];
 
@@ -58,11 +60,14 @@ impl Volume {
             .unwrap_or(&self.point)
     }
 
-    /// Judges by its name, or by its being empty, as a new volume at a misspelled path is. `local` is its mount point.
+    /// Judges by its path, or by its being empty, as a new volume is. `local` is its mount point.
     fn looks_meant_for_data(&self, local: &Path) -> bool {
         let name = self.point.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
         let is_new = || !OTHER_FILES.iter().any(|end| name.ends_with(end)) && is_empty_dir(local);
-        name.contains("data")
+        let is_misspelled = |dir: &str| strsim::damerau_levenshtein(&self.point.to_string_lossy(), dir) <= 2;
+        DATA_DIRS.into_iter().any(|(dir, top)| is_misspelled(dir) || is_misspelled(top))
+            || is_misspelled(OWN_DATA_DIR)
+            || name.contains("data")
             || name.ends_with("-logs")
             || ["kafka", "kraft", "jackdaw"].contains(&name.as_str())
             || !self.is_in_memory && (name == "tmp" || is_new())
