@@ -13,7 +13,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::quota::Worked;
 use jackdaw_protocol::messages::{Decodable, StrBytes, TopicName};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, Operation, Origin};
+use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, OpenError, Operation, Origin};
 use parking_lot::{Condvar, Mutex};
 use uuid::Uuid;
 
@@ -21,8 +21,21 @@ use crate::api::{ConnectionInfo, Context, Handler, Reply, Serving};
 use crate::broker::Broker;
 use crate::net::Outgoing;
 use crate::partition::{Flusher, Partition};
-use crate::start::Running;
+use crate::start::{Running, StartError};
 use crate::topics::log_dirs::tests::inject;
+
+/// Starts a broker as soon as its directories are unlocked. In one process, a task of the previous broker may keep a lock for a
+/// moment after the shutdown, and so may a child process that another test is spawning.
+pub(crate) async fn start(config: Config) -> Running {
+    let mut retries = 0..3_000;
+    loop {
+        match Broker::start(config.clone()).await {
+            Err(StartError::LogDir(OpenError::Locked { .. })) if retries.next().is_some() => {}
+            started => return started.unwrap(),
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
 
 /// A broker on a directory of its own.
 pub(crate) struct TestBroker {
@@ -51,7 +64,7 @@ impl TestBroker {
             listen: vec!["127.0.0.1:0".to_owned()],
             ..ConfigSources::default()
         };
-        let running = Broker::start(Config::load(&sources).unwrap().config).await.unwrap();
+        let running = start(Config::load(&sources).unwrap().config).await;
         let (listener, local) = running.listening[0].clone();
         let peer = "127.0.0.1:9".parse().unwrap();
         let connection = Arc::new(ConnectionInfo {

@@ -11,13 +11,12 @@ use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::messages::CreateTopicsRequest;
 use jackdaw_protocol::messages::create_topics_request::CreatableTopic;
-use jackdaw_storage::OpenError;
 
 use super::channel::Active;
 use crate::broker::Broker;
 use crate::start::Running;
 use crate::start::StartError;
-use crate::testing::topic;
+use crate::testing::{start, topic};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -48,16 +47,6 @@ async fn start_all(configs: Vec<Config>) -> Vec<Running> {
         running.push(tokio::time::timeout(PATIENCE, starting).await.unwrap().unwrap());
     }
     running
-}
-
-/// In one process, a task that the node before has left behind may hold its directory a moment longer.
-async fn start(config: Config) -> Running {
-    loop {
-        match Broker::start(config.clone()).await {
-            Err(StartError::LogDir(OpenError::Locked { .. })) => tokio::time::sleep(Duration::from_millis(5)).await,
-            started => return started.unwrap(),
-        }
-    }
 }
 
 async fn stop_all(running: Vec<Running>) {

@@ -249,13 +249,7 @@ async fn partitions_go_to_the_log_directory_with_the_fewest() {
     running.stop().await;
     // The directories may be named in another order: the metadata is found where it is.
     let list = format!("{0}/b,{0}/a", dirs.path().display());
-    let running = loop {
-        match crate::broker::Broker::start(config_with_dirs(&list)).await {
-            // In one process, a task that was left behind may hold a directory a moment longer.
-            Err(crate::start::StartError::LogDir(jackdaw_storage::OpenError::Locked { .. })) => {}
-            started => break started.unwrap(),
-        }
-    };
+    let running = crate::testing::start(config_with_dirs(&list)).await;
     assert_eq!(running.broker.topics.topic("t").unwrap().partitions().count(), 7);
     running.stop().await;
 }

@@ -106,13 +106,7 @@ async fn what_was_on_a_disk_that_was_replaced_comes_back_from_those_who_have_it_
     topics.change(|_| (vec![behind(0), behind(1)], ())).unwrap();
     running.stop().await;
     std::fs::remove_dir_all(root.path().join("b")).unwrap();
-    let running = loop {
-        match crate::broker::Broker::start(with_dirs(root.path())).await {
-            // In one process, a task that was left behind may hold a directory a moment longer.
-            Err(crate::start::StartError::LogDir(jackdaw_storage::OpenError::Locked { .. })) => {}
-            started => break started.unwrap(),
-        }
-    };
+    let running = crate::testing::start(with_dirs(root.path())).await;
     let online = |name| running.broker.topics.topic(name).unwrap().partitions().count();
     assert_eq!((online("shared"), online("alone")), (2, 1));
     running.stop().await;
