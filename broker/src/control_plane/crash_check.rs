@@ -52,9 +52,11 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for one that the controller considers alive.
 const ACTIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Syncs and other comparisons hold the append lock briefly, which must not hide a log's epochs.
+/// Syncs and other comparisons hold the append lock briefly.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 const UNKNOWN: i64 = -1;
+/// In place of the leader epoch of a log that is locked or not open yet. An earlier release treats it like [`UNKNOWN`].
+const PENDING: i64 = -2;
 
 /// Whether a broker that registers with `previous_epoch` must run the check before it is unfenced.
 pub(super) fn is_needed(image: &Image, node: i32, previous_epoch: i64) -> bool {
@@ -150,17 +152,12 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: boo
     }
     let mut requests = Vec::new();
     for (other, partitions) in &by_broker {
-        for partitions in partitions.chunks(REPORTED_AT_ONCE) {
-            requests.push(async move {
-                let incomplete = compare(broker, *other, partitions).await?;
-                Some((incomplete, longer_logs::comparisons(broker, *other, partitions).await.unwrap_or_default()))
-            });
-        }
+        requests.extend(partitions.chunks(REPORTED_AT_ONCE).map(|partitions| evidence(broker, *other, partitions)));
     }
     let (mut incomplete, mut compared) = (BTreeSet::new(), BTreeMap::<PartitionId, Vec<Comparison>>::new());
-    for (partitions, comparisons) in join_all(requests).await.into_iter().flatten() {
-        incomplete.extend(partitions);
-        for comparison in comparisons {
+    for evidence in join_all(requests).await {
+        incomplete.extend(evidence.incomplete);
+        for comparison in evidence.comparisons {
             compared.entry(comparison.replica.partition).or_default().push(comparison);
         }
     }
@@ -185,6 +182,37 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: boo
         }
     };
     partitions.iter().filter_map(verdict_of).collect()
+}
+
+/// What one other broker has shown.
+#[derive(Default)]
+struct Evidence {
+    /// The partitions of which it has committed records that this broker lacks.
+    incomplete: Vec<PartitionId>,
+    comparisons: Vec<Comparison>,
+}
+
+/// Compares these replicas with those of broker `other`. Retries the pending ones, which count as offline after the timeout.
+async fn evidence(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Evidence {
+    let (began, mut remaining, mut evidence) = (broker.clock.monotonic(), partitions.to_vec(), Evidence::default());
+    while let Some((incomplete, pending)) = compare(broker, other, &remaining).await {
+        evidence.incomplete.extend(incomplete);
+        let comparisons = longer_logs::comparisons(broker, other, &remaining, &pending).await.unwrap_or_default();
+        let retries = broker.clock.monotonic() < began + timeout_for(broker, other);
+        let (retried, settled): (Vec<_>, Vec<_>) =
+            comparisons.into_iter().partition(|it| retries && it.last_epoch == PENDING);
+        evidence.comparisons.extend(settled);
+        if retried.is_empty() {
+            break;
+        }
+        remaining = retried.iter().map(|it| it.replica.partition).collect();
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    evidence
+}
+
+fn timeout_for(broker: &Broker, other: i32) -> Duration {
+    if broker.topics.image().is_active(other) { ACTIVE_TIMEOUT } else { TIMEOUT }
 }
 
 /// Whether `other` may have left the ISR in a power failure of all replicas, after which nothing was committed. Otherwise the
@@ -257,8 +285,13 @@ fn locate<'a>(broker: &Broker, image: &'a Image, id: PartitionId) -> Option<(&'a
     Some((partition_image(image, id)?, rules(topic, &image.cluster_configs, defaults)))
 }
 
-/// The partitions of which broker `other` has committed records that this one lacks; none without a response.
-async fn compare(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Option<Vec<PartitionId>> {
+/// The partitions of which broker `other` has committed records that this one lacks, and those for which that is
+/// [pending](PENDING); none without a response.
+async fn compare(
+    broker: &Broker,
+    other: i32,
+    partitions: &[PartitionId],
+) -> Option<(Vec<PartitionId>, BTreeSet<PartitionId>)> {
     let request =
         ListOffsetsRequest::default().with_unknown_tagged_field(COMMITTED_ENDS_TAG, write_partitions(partitions));
     let began = broker.clock.monotonic();
@@ -268,21 +301,20 @@ async fn compare(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Opt
             Ok(response) => break response,
             Err(error) => error,
         };
-        let timeout = if broker.topics.image().is_active(other) { ACTIVE_TIMEOUT } else { TIMEOUT };
-        if broker.clock.monotonic() >= began + timeout {
+        if broker.clock.monotonic() >= began + timeout_for(broker, other) {
             tracing::warn!(other_broker = other, %error, "cannot compare logs after an unclean shutdown");
             return None;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     };
     let ends = response.unknown_tagged_fields.get(&COMMITTED_ENDS_TAG).map(read_longs).unwrap_or_default();
-    let mut incomplete = Vec::new();
+    let (mut incomplete, mut pending) = (Vec::new(), BTreeSet::new());
     for (&(id, index), &[high_watermark, epoch]) in partitions.iter().zip(ends.as_chunks().0) {
         let Some(partition) = broker.topics.partition_by_id(id, index) else { continue };
         let log = partition.log();
         let end = log.log_end_offset();
         // A high watermark in an earlier leader epoch is from before an unclean election.
-        let last_epoch = epoch_before(&log, end);
+        let [last_epoch] = epochs_before(&log, [end]).unwrap_or([PENDING]);
         let is_short = end < high_watermark && !(0..last_epoch).contains(&epoch);
         // An uncommitted tail can reach beyond the records that replaced it.
         let lacks_epoch = (0..epoch).contains(&last_epoch);
@@ -292,23 +324,45 @@ async fn compare(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Opt
                 "the log has lost records: it lacks some below the high watermark of another replica"
             );
             incomplete.push((id, index));
+        } else if epoch == PENDING || last_epoch == PENDING {
+            pending.insert((id, index));
         }
     }
-    Some(incomplete)
+    Some((incomplete, pending))
 }
 
 /// The response to [`COMMITTED_ENDS_TAG`].
 pub(crate) fn committed_ends(broker: &Broker, requested: &Bytes) -> Bytes {
     let end_of = |(id, index): PartitionId| {
-        let Some(partition) = broker.topics.partition_by_id(id, index) else { return [UNKNOWN; 2] };
+        let Some(partition) = broker.topics.partition_by_id(id, index) else {
+            return [UNKNOWN, epoch_of_unreadable(broker, (id, index))];
+        };
         let log = partition.log();
         let high_watermark = log.high_watermark();
-        [high_watermark, epoch_before(&log, high_watermark)]
+        let [epoch] = epochs_before(&log, [high_watermark]).unwrap_or([PENDING]);
+        [high_watermark, epoch]
     };
     write_longs(&read_partitions(requested).into_iter().take(REPORTED_AT_ONCE).flat_map(end_of).collect::<Vec<_>>())
 }
 
-/// The leader epoch of the record before `offset`. Does not wait for a slow write.
-fn epoch_before(log: &Log, offset: i64) -> i64 {
-    log.pause(LOCK_TIMEOUT).and_then(|log| log.epoch_at(offset - 1)).map_or(UNKNOWN, i64::from)
+/// The leader epochs of the records before these offsets; none during a slow write.
+fn epochs_before<const N: usize>(log: &Log, offsets: [i64; N]) -> Option<[i64; N]> {
+    let log = log.pause(LOCK_TIMEOUT)?;
+    Some(offsets.map(|offset| log.epoch_at(offset.saturating_sub(1)).map_or(UNKNOWN, i64::from)))
 }
+
+/// The epoch to report for a log that cannot be read. Unless its disk is missing or has failed, it is about to be opened.
+fn epoch_of_unreadable(broker: &Broker, id: PartitionId) -> i64 {
+    if is_offline(broker, id) || broker.lifecycle.missing_logs.lacks_disk(id) { UNKNOWN } else { PENDING }
+}
+
+/// A directory that could not be opened may have any of the logs that are missing.
+fn is_offline(broker: &Broker, (id, index): PartitionId) -> bool {
+    match broker.topics.partition_by_id(id, index) {
+        Some(partition) => !partition.flusher().dir().is_online(),
+        None => !broker.topics.failed_dirs().is_empty() || broker.flushers().iter().any(|it| !it.dir().is_online()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -17,14 +17,16 @@ use jackdaw_protocol::extensions::{
 use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use jackdaw_storage::Log;
 
-use super::{ACTIVE_TIMEOUT, UNKNOWN, epoch_before, is_eligible, suspensions};
+use super::{
+    ACTIVE_TIMEOUT, PENDING, UNKNOWN, epoch_of_unreadable, epochs_before, is_eligible, is_offline, suspensions,
+};
 use crate::broker::Broker;
 use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
 
 /// How another replica's log relates to that of the crashed broker.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Relation {
-    /// It is missing, quarantined or empty, or has other records without being able to take over.
+    /// It is quarantined or empty, or has other records without being able to take over.
     Unknown = 0,
     /// It ends below the high watermark.
     Behind = 1,
@@ -36,7 +38,7 @@ pub(super) enum Relation {
     Replaces = 4,
     /// It has the whole log and more, or is eligible and has replaced the tail.
     Continues = 5,
-    /// It is, or may be, in a log directory that has failed.
+    /// It cannot be read now, so it may have any records: its disk is missing or has failed, or it is locked or not open yet.
     Offline = 6,
 }
 
@@ -51,8 +53,9 @@ impl Relation {
 pub(super) struct Comparison {
     pub(super) replica: Successor,
     pub(super) relation: Relation,
+    /// [`PENDING`] if a retry may find the log readable.
     pub(super) last_epoch: i64,
-    /// [`UNKNOWN`] if the log is offline, or the broker runs an earlier release.
+    /// [`UNKNOWN`] if the log is not open, or the broker runs an earlier release.
     pub(super) end: i64,
     /// It has left the ELR to wait, and proves as much as when it was eligible.
     pub(super) is_suspended: bool,
@@ -68,13 +71,24 @@ pub(super) fn is_comparable(broker: &Broker, (id, index): PartitionId) -> bool {
     })
 }
 
-/// One comparison for each partition with broker `other`; none without a response.
-pub(super) async fn comparisons(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Option<Vec<Comparison>> {
+/// One comparison for each partition with broker `other`; none without a response. Those in `pending` still need the
+/// comparison of the high watermarks, so they confirm nothing.
+pub(super) async fn comparisons(
+    broker: &Broker,
+    other: i32,
+    partitions: &[PartitionId],
+    pending: &BTreeSet<PartitionId>,
+) -> Option<Vec<Comparison>> {
+    let mut pending = pending.clone();
     let position = |&(id, index): &PartitionId| {
         let log = broker.topics.partition_by_id(id, index)?.log();
         let (start, end, committed) = (log.log_start_offset(), log.log_end_offset(), log.high_watermark());
-        let position = [start, end, epoch_before(&log, end), committed, epoch_before(&log, committed)];
-        is_comparable(broker, (id, index)).then_some(((id, index), position))
+        let Some([last_epoch, committed_epoch]) = epochs_before(&log, [end, committed]) else {
+            pending.insert((id, index));
+            return None;
+        };
+        is_comparable(broker, (id, index))
+            .then_some(((id, index), [start, end, last_epoch, committed, committed_epoch]))
     };
     let positions = write_partition_values(partitions.iter().filter_map(position));
     let request = ListOffsetsRequest::default().with_unknown_tagged_field(LONGER_LOGS_TAG, positions);
@@ -96,6 +110,8 @@ pub(super) async fn comparisons(broker: &Broker, other: i32, partitions: &[Parti
     let comparison = |&partition: &PartitionId| {
         let (relation, [broker_epoch, last_epoch, end]) =
             reported.remove(&partition).unwrap_or((Relation::Unknown, [UNKNOWN; 3]));
+        let is_pending = pending.contains(&partition) && relation != Relation::Continues;
+        let (relation, last_epoch) = if is_pending { (Relation::Offline, PENDING) } else { (relation, last_epoch) };
         let replica = Successor { partition, broker: other, broker_epoch };
         let (is_suspended, lacks_disk) = (suspended.contains(&partition), missing.contains(&partition));
         Comparison { replica, relation, last_epoch, end, is_suspended, lacks_disk }
@@ -119,10 +135,10 @@ pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResp
         match relation(broker, id, position) {
             Some((Relation::Continues, epoch, end)) => longer.push((id, [broker_epoch, epoch, end])),
             Some((relation, epoch, end)) => others.push((id, [broker_epoch, epoch, end, relation as i64])),
-            None if is_offline(broker, id) => {
-                others.push((id, [broker_epoch, UNKNOWN, UNKNOWN, Relation::Offline as i64]));
+            None if is_quarantined(broker, id) && !is_offline(broker, id) => {}
+            None => {
+                others.push((id, [broker_epoch, epoch_of_unreadable(broker, id), UNKNOWN, Relation::Offline as i64]))
             }
-            None => {}
         }
     }
     ListOffsetsResponse::default()
@@ -132,12 +148,8 @@ pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResp
         .with_unknown_tagged_field(MISSING_LOGS_TAG, write_partitions(&missing))
 }
 
-/// A directory that could not be opened may have any of the logs that are missing.
-fn is_offline(broker: &Broker, (id, index): PartitionId) -> bool {
-    match broker.topics.partition_by_id(id, index) {
-        Some(partition) => !partition.flusher().dir().is_online(),
-        None => !broker.topics.failed_dirs().is_empty() || broker.flushers().iter().any(|it| !it.dir().is_online()),
-    }
+fn is_quarantined(broker: &Broker, (id, index): PartitionId) -> bool {
+    broker.topics.partition_by_id(id, index).is_some_and(|it| it.log().quarantine().is_some())
 }
 
 /// Whether this broker's own retention may have set the log start offset. It deletes whole segments, so an offset within a segment
@@ -156,17 +168,22 @@ fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Rel
         return None;
     }
     let (own_start, own_end) = (log.log_start_offset(), log.log_end_offset());
-    let own_epoch = epoch_before(&log, own_end);
+    let Some([own_epoch, epoch_at_end, epoch_after_end, epoch_at_committed]) =
+        epochs_before(&log, [own_end, end, end.saturating_add(1), committed])
+    else {
+        return Some((Relation::Offline, PENDING, own_end));
+    };
     let is_eligible = is_eligible(&image, id, node) || suspensions::can_resume(broker, &image, id);
-    let has_prefix =
-        |end: i64, epoch: i64| epoch != UNKNOWN && (1..=own_end).contains(&end) && epoch_before(&log, end) == epoch;
-    let next_epoch = if end < own_end { epoch_before(&log, end + 1) } else { UNKNOWN };
+    let has_prefix = |end: i64, epoch: i64, own: i64| epoch != UNKNOWN && (1..=own_end).contains(&end) && own == epoch;
+    let has_whole_log = has_prefix(end, last_epoch, epoch_at_end);
+    let has_committed = committed <= start || has_prefix(committed, committed_epoch, epoch_at_committed);
+    let next_epoch = if end < own_end { epoch_after_end } else { UNKNOWN };
     let is_prefix = if start == end {
         is_eligible || own_start == start
     } else if own_start == end {
         (0..=next_epoch).contains(&last_epoch)
     } else {
-        has_prefix(end, last_epoch)
+        has_whole_log
     };
     let (leader, leader_epoch) = partition.leader_and_epoch();
     let is_replaced = !is_prefix && (0..own_epoch).contains(&last_epoch);
@@ -179,7 +196,7 @@ fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Rel
         let is_uncommitted = leader == node && next_epoch == i64::from(leader_epoch);
         end < own_end && !is_uncommitted && !undoes_rewind(next_epoch)
     } else {
-        is_replaced && (committed <= start || has_prefix(committed, committed_epoch)) && !undoes_rewind(own_epoch)
+        is_replaced && has_committed && !undoes_rewind(own_epoch)
     };
     let otherwise = match own_end.cmp(&committed) {
         _ if is_replaced => Relation::Unknown,
@@ -204,7 +221,7 @@ fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Rel
         // As the leader, it would erase the records in between on every replica.
         return no_successor;
     } else if own_start < start
-        && ((start < end && has_prefix(end, last_epoch)) || (is_replaced && start < committed))
+        && ((start < end && has_whole_log) || (is_replaced && start < committed))
         && leader != node
     {
         // Otherwise this replica would serve deleted records. An empty log has no epoch to show that they are the same.

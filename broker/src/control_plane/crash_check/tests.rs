@@ -1,0 +1,81 @@
+//! A log that cannot be read for a moment is no evidence. The broker plays both sides of the comparison.
+
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use std::sync::mpsc;
+
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, RELATIONS_TAG, read_partition_values};
+use jackdaw_storage::Operation;
+use uuid::Uuid;
+
+use super::*;
+use crate::testing::TestBroker;
+
+/// A broker whose log of this partition has two records, in leader epoch 0.
+async fn with_two_records() -> (TestBroker, PartitionId) {
+    let test = TestBroker::start(&[]).await;
+    test.create("t", 1, &[]);
+    test.append("t", &[1]);
+    test.append("t", &[2]);
+    let id = test.broker().topics.image().topic("t").unwrap().id;
+    (test, (id, 0))
+}
+
+/// Holds the append lock, as a slow write does, until the result is dropped.
+fn lock(test: &TestBroker, (id, index): PartitionId) -> mpsc::Sender<()> {
+    let log = test.broker().topics.partition_by_id(id, index).unwrap().log();
+    let ((release, released), (report, locked)) = (mpsc::channel(), mpsc::channel());
+    std::thread::spawn(move || {
+        let _paused = log.pause(Duration::MAX);
+        report.send(()).unwrap();
+        released.recv().unwrap_err();
+    });
+    locked.recv().unwrap();
+    release
+}
+
+/// The relation and the leader epoch in the response to a replica that has only the first record.
+fn response_to_a_shorter_log(test: &TestBroker, id: PartitionId) -> Option<(i64, i64)> {
+    let request = write_partition_values([(id, [0, 1, 0, 1, 0])].into_iter());
+    let tags = longer_logs(test.broker(), &request).unknown_tagged_fields;
+    assert!(read_partition_values::<3>(&tags[&LONGER_LOGS_TAG]).is_empty());
+    read_partition_values::<4>(&tags[&RELATIONS_TAG]).into_iter().map(|(_, [_, epoch, _, code])| (code, epoch)).next()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn locked_log_does_not_confirm_a_shorter_one() {
+    let (test, id) = with_two_records().await;
+    let _lock = lock(&test, id);
+    assert_eq!(response_to_a_shorter_log(&test, id), Some((Relation::Offline as i64, PENDING)), "[DATA_LOSS]");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn log_that_is_not_open_yet_has_not_returned() {
+    let (test, hang) = TestBroker::with_two_dirs(&[("log.dir.io.timeout.ms", "600000")]).await;
+    let id = Uuid::new_v4();
+    hang.begin(Operation::Create, "t-0");
+    let created =
+        Record::TopicCreated { name: "t".to_owned(), id, assignments: vec![vec![1]], configs: BTreeMap::new() };
+    test.publish(vec![created]).await;
+    assert_eq!(response_to_a_shorter_log(&test, (id, 0)), Some((Relation::Offline as i64, PENDING)), "[DATA_LOSS]");
+    assert_eq!(read_longs(&committed_ends(test.broker(), &write_partitions(&[(id, 0)]))), [UNKNOWN, PENDING]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn comparison_is_repeated_until_the_log_is_unlocked() {
+    let (test, id) = with_two_records().await;
+    let (lock, partitions) = (lock(&test, id), [id]);
+    let mut comparing = std::pin::pin!(evidence(test.broker(), 1, &partitions));
+    assert!(tokio::time::timeout(10 * LOCK_TIMEOUT, &mut comparing).await.is_err(), "it has judged a locked log");
+    drop(lock);
+    let ends: Vec<_> = comparing.await.comparisons.iter().map(|it| (it.last_epoch, it.end)).collect();
+    assert_eq!(ends, [(0, 2)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn log_whose_high_watermark_was_not_compared_confirms_nothing() {
+    let (test, id) = with_two_records().await;
+    let compared = longer_logs::comparisons(test.broker(), 1, &[id], &[id].into()).await.unwrap();
+    assert_eq!(Vec::from_iter(compared.iter().map(|it| it.relation)), [Relation::Offline], "[DATA_LOSS]");
+}
