@@ -120,11 +120,9 @@ struct Enforced {
 impl Round<'_> {
     /// Enforces the retention of local segments. Returns none if the groups are not loaded yet. Blocks.
     fn run(mut self) -> Option<Gauges> {
-        let dirs = self.broker.flushers().iter().filter(|flusher| flusher.is_available());
-        let candidates = dirs.map(|flusher| flusher.dir().retention_candidates(self.now_ms));
-        let candidates: Vec<_> = candidates.filter(|of_dir| !of_dir.is_empty()).collect();
-        // Deleting segments waits for syncs, so each directory that has any to delete gets a thread.
-        let mut found = in_parallel(&candidates, |of_dir| self.look(of_dir));
+        let dirs: Vec<_> = self.broker.flushers().iter().filter(|flusher| flusher.is_available()).collect();
+        // The scan may read from the disk, and deleting segments waits for syncs, so each directory gets a thread.
+        let mut found = in_parallel(&dirs, |flusher| self.look(&flusher.dir().retention_candidates(self.now_ms)));
         found.retain(|of_dir| !of_dir.is_empty());
         let partitions: Vec<_> = found.iter().flatten().map(|(partition, _)| partition.clone()).collect();
         let committed = tokio::runtime::Handle::current().block_on(committed_offsets(self.broker, &partitions))?;
