@@ -199,8 +199,7 @@ impl Broker {
         match running.begin(controllers, bound, earlier).await {
             Ok(()) => Ok(running),
             Err(error) => {
-                // Left as cleanly as it was found.
-                running.stop().await;
+                running.abandon().await;
                 Err(error)
             }
         }
@@ -479,6 +478,13 @@ impl Running {
         }
         monitor.enter(Phase::Serving);
         Ok(())
+    }
+
+    /// Ends a startup that has failed. A directory that had crashed still counts as crashed, so the next startup checks its logs.
+    pub(crate) async fn abandon(self) {
+        let crashed = self.broker.flushers().iter().map(|it| it.dir()).filter(|dir| dir.previous_broker_epoch() < 0);
+        crashed.for_each(|dir| dir.set_broker_epoch(-1));
+        self.stop().await;
     }
 
     /// Hands over what it leads, takes no more requests, closes connections, and leaves the data directories clean.

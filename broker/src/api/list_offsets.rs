@@ -111,15 +111,16 @@ type Responses = BTreeMap<TopicName, BTreeMap<i32, ListOffsetsPartitionResponse>
 
 impl Handler for ListOffsetsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ListOffsetsResponse> {
-        if let Some(requested) = self.unknown_tagged_fields.get(&COMMITTED_ENDS_TAG)
-            && ctx.check_cluster(Operation::ClusterAction).is_ok()
-        {
+        let [ends, longer] = [COMMITTED_ENDS_TAG, LONGER_LOGS_TAG].map(|tag| self.unknown_tagged_fields.get(&tag));
+        if ends.or(longer).is_some() && ctx.check_cluster(Operation::ClusterAction).is_err() {
+            // The response has no error code, and an empty one would mean that this broker has no further records.
+            return Reply::Close("a comparison of logs needs the permission ClusterAction on the cluster".to_owned());
+        }
+        if let Some(requested) = ends {
             let ends = ctx.broker.blocking(|| committed_ends(ctx.broker, requested));
             return Reply::Now(ListOffsetsResponse::default().with_unknown_tagged_field(COMMITTED_ENDS_TAG, ends));
         }
-        if let Some(requested) = self.unknown_tagged_fields.get(&LONGER_LOGS_TAG)
-            && ctx.check_cluster(Operation::ClusterAction).is_ok()
-        {
+        if let Some(requested) = longer {
             return Reply::Now(ctx.broker.blocking(|| longer_logs(ctx.broker, requested)));
         }
         let visible = match (self.replica_id.0, self.isolation_level) {

@@ -2,8 +2,8 @@
 //!
 //! Startup cannot see every loss: a snapshot of a running broker, or a disk that dropped synced writes, leaves a consistent log. The
 //! controller knows of most such directories (`rollbacks`). For the writes of the last seconds, only other replicas are evidence. A
-//! replica that ends below another one's high watermark has lost committed records, and is reported as suspect. A high watermark
-//! can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
+//! replica that ends below another one's high watermark has lost committed records, and is reported as suspect (`high_watermarks`).
+//! A high watermark can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
 //!
 //! A replica outside the ISR and the ELR proves less than an eligible one: it may have stopped when the snapshot was taken. While an
 //! eligible replica is down, its evidence therefore counts only after `crash.leader.election.wait.ms`, and only if all may have lost
@@ -12,6 +12,7 @@
 //! The check runs after the listeners are open and before the broker is unfenced, so brokers that start together can respond to
 //! each other. A broker that is down delays startup only briefly; the partitions that need it wait longer (`suspensions`).
 
+mod high_watermarks;
 mod longer_logs;
 mod rollbacks;
 mod stored_suspensions;
@@ -22,7 +23,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::join_all;
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::log_election::PartitionId;
@@ -32,18 +32,14 @@ use jackdaw_broker_core::metadata::election::{least, rules};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::losses;
 use jackdaw_broker_core::metadata::record::ElectionDefaults;
-use jackdaw_protocol::extensions::{
-    COMMITTED_ENDS_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, read_longs, read_partitions, write_longs, write_partition_values,
-    write_partitions,
-};
-use jackdaw_protocol::messages::ListOffsetsRequest;
+use jackdaw_protocol::extensions::{SUCCESSORS_TAG, SUSPECTS_TAG, write_partition_values, write_partitions};
 use jackdaw_storage::Log;
 
 use super::lifecycle::register_with;
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
-use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
 
+pub(crate) use high_watermarks::committed_ends;
 pub(crate) use longer_logs::longer_logs;
 use longer_logs::{Comparison, Relation};
 
@@ -52,6 +48,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for one that the controller considers alive.
 const ACTIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The longest time between two comparisons of a pending log.
+const MAX_PAUSE: Duration = Duration::from_millis(500);
 /// Syncs and other comparisons hold the append lock briefly.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 const UNKNOWN: i64 = -1;
@@ -131,8 +129,8 @@ async fn wait_for_registration(broker: &Broker) {
 }
 
 async fn eligible_replicas(broker: &Broker) -> Vec<PartitionId> {
-    // The registration ends the eligibility of most replicas, and those need no check.
-    let _ = tokio::time::timeout(TIMEOUT, wait_for_registration(broker)).await;
+    // The registration ends the eligibility of most replicas, and moves the others to the ELR, which alone they can leave to wait.
+    wait_for_registration(broker).await;
     let (node, image, mut eligible) = (broker.node_id(), broker.topics.image(), Vec::new());
     for topic in image.topics() {
         let counted = (0..).zip(&topic.partitions).filter(|(_, it)| is_counted_on(it, node));
@@ -195,18 +193,23 @@ struct Evidence {
 /// Compares these replicas with those of broker `other`. Retries the pending ones, which count as offline after the timeout.
 async fn evidence(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Evidence {
     let (began, mut remaining, mut evidence) = (broker.clock.monotonic(), partitions.to_vec(), Evidence::default());
-    while let Some((incomplete, pending)) = compare(broker, other, &remaining).await {
-        evidence.incomplete.extend(incomplete);
-        let comparisons = longer_logs::comparisons(broker, other, &remaining, &pending).await.unwrap_or_default();
+    let mut pause = POLL_INTERVAL;
+    loop {
         let retries = broker.clock.monotonic() < began + timeout_for(broker, other);
-        let (retried, settled): (Vec<_>, Vec<_>) =
-            comparisons.into_iter().partition(|it| retries && it.last_epoch == PENDING);
-        evidence.comparisons.extend(settled);
-        if retried.is_empty() {
+        let Some((incomplete, pending)) = high_watermarks::compare(broker, other, &remaining, retries).await else {
+            break;
+        };
+        evidence.incomplete.extend(incomplete);
+        if let Some(comparisons) = longer_logs::comparisons(broker, other, &remaining, &pending).await {
+            let (retried, settled): (Vec<_>, Vec<_>) = comparisons.into_iter().partition(|it| retries && it.is_pending);
+            evidence.comparisons.extend(settled);
+            remaining = retried.iter().map(|it| it.replica.partition).collect();
+        }
+        if remaining.is_empty() || !retries {
             break;
         }
-        remaining = retried.iter().map(|it| it.replica.partition).collect();
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(pause).await;
+        pause = MAX_PAUSE.min(pause * 2);
     }
     evidence
 }
@@ -243,7 +246,10 @@ fn verdict(
     let is_absent = |replica: i32| {
         response_of(replica).is_none_or(|it| {
             let is_withheld = is_suspended && it.end == UNKNOWN && is_counted_on(partition, replica);
-            it.lacks_disk || it.relation == Relation::Offline || is_withheld
+            // It has responded before it knew that it is eligible.
+            let is_outdated =
+                matches!(it.relation, Relation::Replaces | Relation::Skipped) && is_counted_on(partition, replica);
+            it.lacks_disk || it.relation == Relation::Offline || is_withheld || is_outdated
         })
     };
     let awaits_one = !rules.unclean && awaited_by(partition, node).any(is_absent);
@@ -283,66 +289,6 @@ fn is_eligible(image: &Image, id: PartitionId, broker: i32) -> bool {
 fn locate<'a>(broker: &Broker, image: &'a Image, id: PartitionId) -> Option<(&'a PartitionImage, ElectionDefaults)> {
     let (topic, defaults) = (image.topic_by_id(id.0)?, least(image, election_defaults(&broker.config())));
     Some((partition_image(image, id)?, rules(topic, &image.cluster_configs, defaults)))
-}
-
-/// The partitions of which broker `other` has committed records that this one lacks, and those for which that is
-/// [pending](PENDING); none without a response.
-async fn compare(
-    broker: &Broker,
-    other: i32,
-    partitions: &[PartitionId],
-) -> Option<(Vec<PartitionId>, BTreeSet<PartitionId>)> {
-    let request =
-        ListOffsetsRequest::default().with_unknown_tagged_field(COMMITTED_ENDS_TAG, write_partitions(partitions));
-    let began = broker.clock.monotonic();
-    let response = loop {
-        let peer = broker.channel.broker(&broker.topics.image(), other)?;
-        let error = match peer.call(&request, LIST_OFFSETS_VERSION, TIMEOUT).await {
-            Ok(response) => break response,
-            Err(error) => error,
-        };
-        if broker.clock.monotonic() >= began + timeout_for(broker, other) {
-            tracing::warn!(other_broker = other, %error, "cannot compare logs after an unclean shutdown");
-            return None;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    };
-    let ends = response.unknown_tagged_fields.get(&COMMITTED_ENDS_TAG).map(read_longs).unwrap_or_default();
-    let (mut incomplete, mut pending) = (Vec::new(), BTreeSet::new());
-    for (&(id, index), &[high_watermark, epoch]) in partitions.iter().zip(ends.as_chunks().0) {
-        let Some(partition) = broker.topics.partition_by_id(id, index) else { continue };
-        let log = partition.log();
-        let end = log.log_end_offset();
-        // A high watermark in an earlier leader epoch is from before an unclean election.
-        let [last_epoch] = epochs_before(&log, [end]).unwrap_or([PENDING]);
-        let is_short = end < high_watermark && !(0..last_epoch).contains(&epoch);
-        // An uncommitted tail can reach beyond the records that replaced it.
-        let lacks_epoch = (0..epoch).contains(&last_epoch);
-        if (is_short || lacks_epoch) && log.quarantine().is_none() {
-            tracing::warn!(
-                topic = %partition.topic(), partition = index, end, high_watermark, other_broker = other,
-                "the log has lost records: it lacks some below the high watermark of another replica"
-            );
-            incomplete.push((id, index));
-        } else if epoch == PENDING || last_epoch == PENDING {
-            pending.insert((id, index));
-        }
-    }
-    Some((incomplete, pending))
-}
-
-/// The response to [`COMMITTED_ENDS_TAG`].
-pub(crate) fn committed_ends(broker: &Broker, requested: &Bytes) -> Bytes {
-    let end_of = |(id, index): PartitionId| {
-        let Some(partition) = broker.topics.partition_by_id(id, index) else {
-            return [UNKNOWN, epoch_of_unreadable(broker, (id, index))];
-        };
-        let log = partition.log();
-        let high_watermark = log.high_watermark();
-        let [epoch] = epochs_before(&log, [high_watermark]).unwrap_or([PENDING]);
-        [high_watermark, epoch]
-    };
-    write_longs(&read_partitions(requested).into_iter().take(REPORTED_AT_ONCE).flat_map(end_of).collect::<Vec<_>>())
 }
 
 /// The leader epochs of the records before these offsets; none during a slow write.

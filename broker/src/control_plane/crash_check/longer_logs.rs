@@ -40,12 +40,17 @@ pub(super) enum Relation {
     Continues = 5,
     /// It cannot be read now, so it may have any records: its disk is missing or has failed, or it is locked or not open yet.
     Offline = 6,
+    /// It has further records, but is not eligible and has a log start offset that it must not impose.
+    Skipped = 7,
 }
 
 impl Relation {
     fn from_code(code: i64) -> Relation {
-        let coded = [Relation::Behind, Relation::Level, Relation::Overlaps, Relation::Replaces, Relation::Offline];
-        coded.into_iter().find(|it| *it as i64 == code).unwrap_or(Relation::Unknown)
+        use Relation::{Behind, Level, Offline, Overlaps, Replaces, Skipped, Unknown};
+        [Behind, Level, Overlaps, Replaces, Offline, Skipped]
+            .into_iter()
+            .find(|it| *it as i64 == code)
+            .unwrap_or(Unknown)
     }
 }
 
@@ -53,7 +58,6 @@ impl Relation {
 pub(super) struct Comparison {
     pub(super) replica: Successor,
     pub(super) relation: Relation,
-    /// [`PENDING`] if a retry may find the log readable.
     pub(super) last_epoch: i64,
     /// [`UNKNOWN`] if the log is not open, or the broker runs an earlier release.
     pub(super) end: i64,
@@ -61,6 +65,8 @@ pub(super) struct Comparison {
     pub(super) is_suspended: bool,
     /// Its broker has returned without a disk, which may have more of this log.
     pub(super) lacks_disk: bool,
+    /// One of the two logs could not be read, and a retry may succeed.
+    pub(super) is_pending: bool,
 }
 
 /// Whether this broker's log can be compared. A mirror copies its tail again, and a longer log would undo a rewind.
@@ -110,11 +116,11 @@ pub(super) async fn comparisons(
     let comparison = |&partition: &PartitionId| {
         let (relation, [broker_epoch, last_epoch, end]) =
             reported.remove(&partition).unwrap_or((Relation::Unknown, [UNKNOWN; 3]));
-        let is_pending = pending.contains(&partition) && relation != Relation::Continues;
-        let (relation, last_epoch) = if is_pending { (Relation::Offline, PENDING) } else { (relation, last_epoch) };
+        let is_pending = last_epoch == PENDING || pending.contains(&partition);
+        let relation = if is_pending && relation != Relation::Continues { Relation::Offline } else { relation };
         let replica = Successor { partition, broker: other, broker_epoch };
         let (is_suspended, lacks_disk) = (suspended.contains(&partition), missing.contains(&partition));
-        Comparison { replica, relation, last_epoch, end, is_suspended, lacks_disk }
+        Comparison { replica, relation, last_epoch, end, is_suspended, lacks_disk, is_pending }
     };
     Some(partitions.iter().map(comparison).collect())
 }
@@ -210,7 +216,7 @@ fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Rel
         return Some((otherwise, own_epoch, own_end));
     }
     // It has records that the crashed replica lacks, so it confirms nothing.
-    let no_successor = Some((Relation::Unknown, own_epoch, own_end));
+    let no_successor = Some((Relation::Skipped, own_epoch, own_end));
     if log.tiering().is_some() || log.local_start_offset() > own_start {
         // A leader adopts the start of the head. A later one may be that of a replica that has lost track of its remote part.
         let is_in_head = image.tiered.head(id.0, id.1).is_some_and(|head| own_start.max(start) <= head.log_start);

@@ -1,16 +1,24 @@
-//! A log that cannot be read for a moment is no evidence. The broker plays both sides of the comparison.
+//! A comparison that could not be made is no evidence. The broker plays both sides.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use std::sync::mpsc;
 
+use bytes::Bytes;
+use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::controller::testing::DEFAULTS;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, RELATIONS_TAG, read_partition_values};
+use jackdaw_protocol::extensions::{
+    COMMITTED_ENDS_TAG, LONGER_LOGS_TAG, RELATIONS_TAG, read_longs, read_partition_values,
+};
+use jackdaw_protocol::messages::ListOffsetsRequest;
 use jackdaw_storage::Operation;
 use uuid::Uuid;
 
 use super::*;
-use crate::testing::TestBroker;
+use crate::api::{Handler, Reply};
+use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
+use crate::testing::{self, TestBroker};
 
 /// A broker whose log of this partition has two records, in leader epoch 0.
 async fn with_two_records() -> (TestBroker, PartitionId) {
@@ -78,4 +86,47 @@ async fn log_whose_high_watermark_was_not_compared_confirms_nothing() {
     let (test, id) = with_two_records().await;
     let compared = longer_logs::comparisons(test.broker(), 1, &[id], &[id].into()).await.unwrap();
     assert_eq!(Vec::from_iter(compared.iter().map(|it| it.relation)), [Relation::Offline], "[DATA_LOSS]");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unauthorized_comparison_fails_instead_of_finding_nothing() {
+    let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let test = TestBroker::start(&[authorizer, ("super.users", "User:admin")]).await;
+    for tag in [COMMITTED_ENDS_TAG, LONGER_LOGS_TAG] {
+        let request = ListOffsetsRequest::default().with_unknown_tagged_field(tag, Bytes::new());
+        assert!(matches!(request.handle(&test.context(LIST_OFFSETS_VERSION)), Reply::Close(_)), "[DATA_LOSS]");
+    }
+}
+
+#[test]
+fn replica_that_has_responded_before_it_became_eligible_is_awaited() {
+    let mut partition = PartitionImage::new([1, 2].into());
+    (partition.leader, partition.isr) = (PartitionImage::NO_LEADER, [].into());
+    partition.rare.get_or_insert_default().elr = vec![1, 2];
+    for relation in [Relation::Replaces, Relation::Skipped] {
+        let replica = Successor { partition: (Uuid::nil(), 0), broker: 2, broker_epoch: 1 };
+        let other = Comparison {
+            replica,
+            relation,
+            last_epoch: 1,
+            end: 9,
+            is_suspended: false,
+            lacks_disk: false,
+            is_pending: false,
+        };
+        let rules = ElectionDefaults { min_insync_replicas: 1, ..DEFAULTS };
+        assert!(matches!(verdict(&partition, rules, 1, &[other], |_| false), Verdict::Unconfirmed), "[DATA_LOSS]");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[allow(clippy::disallowed_methods, reason = "a test removes the mark of a clean shutdown")]
+async fn startup_that_fails_after_the_registration_does_not_hide_a_crash() {
+    let crash = |data: &std::path::Path| std::fs::remove_file(data.join(".kafka_cleanshutdown")).unwrap();
+    let test = TestBroker::start(&[]).await.restart_after(&[], crash).await;
+    let config = Config::clone(&test.broker().config());
+    let (running, _dir) = test.into_parts();
+    running.abandon().await;
+    let running = testing::start(config).await;
+    assert_eq!(running.broker.flushers()[0].dir().previous_broker_epoch(), -1, "[DATA_LOSS]");
 }
