@@ -22,6 +22,7 @@ use crate::names::{ABORT_FLAG, SEGMENT_FILES, deleted_path, file_name};
 mod age;
 mod cache;
 mod end;
+mod headers;
 mod indexes;
 pub(crate) mod order;
 mod readers;
@@ -37,6 +38,7 @@ use age::Age;
 use cache::Usage;
 pub(crate) use end::End;
 use end::{Published, relative};
+use headers::Headers;
 pub(crate) use readers::ExclusiveTail;
 use readers::Readers;
 pub use readers::SENDFILE_MIN;
@@ -322,15 +324,15 @@ impl Segment {
         if offset >= end.offset || end.size == 0 {
             return Ok(None);
         }
-        let target = relative(self.base, offset);
+        let (target, headers) = (relative(self.base, offset), &mut Headers::new(max_bytes));
         let (mapped, mut start) =
-            self.lookup(|i| i.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))?;
+            self.lookup(headers, |i| i.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))?;
         let mut next = self.base;
-        let first = loop {
+        let (first_offset, first_last, first_size) = loop {
             if start >= end.size {
                 return self.check_gap(offset, end).map(|()| None);
             }
-            let header = self.header_at(&mapped, start, end).and_then(|header| {
+            let header = self.header_at(headers, &mapped, start, end).and_then(|header| {
                 self.check_order(&header, start, next, end)?;
                 Ok(header)
             });
@@ -343,19 +345,18 @@ impl Segment {
                 }
             };
             if header.last_offset() >= offset {
-                break header;
+                break (header.base_offset(), header.last_offset(), header.size_in_bytes());
             }
             next = header.last_offset() + 1;
             start += header.size_in_bytes() as u32;
         };
-        let (first_offset, first_size) = (first.base_offset(), first.size_in_bytes());
         if first_offset != next {
-            self.check_successor(&mapped, start + first_size as u32, first.last_offset(), end)?;
+            self.check_successor(headers, &mapped, start + first_size as u32, first_last, end)?;
             if first_offset > offset {
                 self.check_gap(offset, end)?;
             }
         }
-        if first.last_offset() >= upper_bound || (first_size > max_bytes && !at_least_one) {
+        if first_last >= upper_bound || (first_size > max_bytes && !at_least_one) {
             self.note_read(&mapped, start, start);
             return Ok(Some(Found { bytes: Bytes::new(), first_offset: offset, position: start }));
         }
@@ -363,7 +364,7 @@ impl Segment {
         let stop = if upper_bound >= end.offset && limit >= u64::from(end.size) {
             end.size
         } else {
-            self.stop_of_range(&mapped, start, limit.min(u64::from(end.size)) as u32, upper_bound, end)?
+            self.stop_of_range(headers, &mapped, start, limit.min(u64::from(end.size)) as u32, upper_bound, end)?
         };
         let bytes = mapped.data.slice(start as usize..stop as usize);
         self.note_read(&mapped, start, stop);
@@ -373,22 +374,25 @@ impl Segment {
     /// End of the last whole batch that ends at or below `limit` and lies below `upper_bound`.
     fn stop_of_range(
         &self,
+        headers: &mut Headers,
         mapped: &Mapped,
         start: u32,
         limit: u32,
         upper_bound: i64,
         end: End,
     ) -> Result<u32, StorageError> {
-        let (_, mut stop) = self.lookup(|i| i.floor_by_position(limit), |bytes| floor_by_position_in(bytes, limit))?;
+        let (_, mut stop) =
+            self.lookup(headers, |i| i.floor_by_position(limit), |bytes| floor_by_position_in(bytes, limit))?;
         if upper_bound < end.offset {
             let last = relative(self.base, upper_bound - 1);
-            let (_, below) = self.lookup(|i| i.floor_by_offset(last), |bytes| floor_by_offset_in(bytes, last))?;
+            let (_, below) =
+                self.lookup(headers, |i| i.floor_by_offset(last), |bytes| floor_by_offset_in(bytes, last))?;
             stop = stop.min(below);
         }
         stop = stop.max(start);
         while stop < limit {
             // Damage ends the range: a read that begins there tells of it. The first batch has been looked at.
-            let Ok(header) = self.header_at(mapped, stop, end) else { break };
+            let Ok(header) = self.header_at(headers, mapped, stop, end) else { break };
             let next = u64::from(stop) + header.size_in_bytes() as u64;
             if next > u64::from(limit) || header.last_offset() >= upper_bound {
                 break;
@@ -398,10 +402,16 @@ impl Segment {
         Ok(stop)
     }
 
-    fn header_at<'a>(&self, mapped: &'a Mapped, position: u32, end: End) -> Result<Header<'a>, StorageError> {
-        let bytes = &mapped.data[position as usize..end.size as usize];
+    fn header_at<'a>(
+        &self,
+        headers: &'a mut Headers,
+        mapped: &'a Mapped,
+        position: u32,
+        end: End,
+    ) -> Result<Header<'a>, StorageError> {
+        let bytes = headers.at(mapped, position, end.size);
         let header = Header::parse(bytes).map_err(|e| self.corrupt(u64::from(position), &e.to_string()))?;
-        if header.size_in_bytes() > bytes.len() {
+        if header.size_in_bytes() > (end.size - position) as usize {
             return Err(self.corrupt(u64::from(position), "a batch extends past the end of the segment"));
         }
         Ok(header)

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use jackdaw_protocol::records::{Batch, Codec};
-use jackdaw_storage::{Log, LogConfig};
+use jackdaw_storage::{Log, LogConfig, send_from_file};
 use uuid::Uuid;
 
 use crate::support::*;
@@ -65,6 +65,64 @@ fn reads_at_the_end_of_a_thousand_partitions_cause_no_page_faults() {
     }
     let faults = faults().0 - before;
     assert!(faults < 500, "{faults} page faults in 50,000 reads");
+}
+
+/// Sends the first batch as the broker sends a large range, which keeps the segment's file open.
+fn send_first_batch(log: &Log) {
+    let records = log.read(0, 1, true, i64::MAX).unwrap().bytes;
+    send_from_file(&records, tempfile::tempfile().unwrap(), &mut 0).unwrap();
+}
+
+/// The KiB that are mapped of the segments below `path`.
+fn mapped_kib(path: &Path) -> u64 {
+    let smaps = std::fs::read_to_string("/proc/self/smaps").unwrap();
+    let maps = smaps.split(path.to_str().unwrap()).skip(1).filter(|map| map.lines().next().unwrap().ends_with(".log"));
+    let resident = maps.map(|map| map.split("Rss:").nth(1).unwrap().split_whitespace().next().unwrap());
+    resident.map(|kib| kib.parse::<u64>().unwrap()).sum()
+}
+
+#[test]
+fn large_reads_of_a_segment_that_is_sent_from_its_file_map_no_pages() {
+    for batch_bytes in [100, 16 << 10] {
+        let temp = fast_temp();
+        let dir = open(temp.path(), &LogConfig::default());
+        let (log, batch) = (create(&dir, &LogConfig::default()), batch_with(batch_bytes));
+        let batches = (8 * MIB / (batch_bytes + 70)) as i64;
+        for _ in 0..batches {
+            append(&log, &batch).unwrap();
+        }
+        send_first_batch(&log);
+        let before = mapped_kib(temp.path());
+        for eighth in 0..6 {
+            assert!(log.read(eighth * batches / 8, MIB, true, batches - 1).unwrap().bytes.len() > MIB / 2);
+        }
+        assert!(before > 0);
+        assert_eq!(mapped_kib(temp.path()), before, "batches of {batch_bytes} bytes");
+    }
+}
+
+#[test]
+fn large_reads_return_the_same_range_with_headers_from_the_file() {
+    for index_interval_bytes in [4096, 200_000] {
+        let (temp, config) = (fast_temp(), LogConfig { index_interval_bytes, ..LogConfig::default() });
+        let dir = open(temp.path(), &config);
+        let log = create(&dir, &config);
+        // Runs of small batches put headers at every place of a copy, and across its end.
+        for number in 0..4_000 {
+            append(&log, &batch_with(if number % 500 == 7 { 300_000 } else { number * 37 % 400 })).unwrap();
+        }
+        let ranges = || {
+            let range = |offset: i64| {
+                let max_bytes = (256 << 10) + offset as usize * 101;
+                let slice = log.read(offset, max_bytes, offset % 2 == 0, offset + 1 + offset * 7 % 1_500).unwrap();
+                (slice.first_offset, slice.bytes.len())
+            };
+            Vec::from_iter((0..4_000).map(range))
+        };
+        let through_the_map = ranges();
+        send_first_batch(&log);
+        assert_eq!(ranges(), through_the_map);
+    }
 }
 
 #[test]

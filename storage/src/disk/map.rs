@@ -5,6 +5,7 @@ pub(super) mod faults;
 pub(super) mod list;
 
 use std::ffi::{c_int, c_void};
+use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
@@ -23,7 +24,7 @@ pub(crate) struct Map(Arc<Inner>);
 
 struct Inner {
     /// Stands before the map, and so goes before it.
-    _listed: Listed,
+    listed: Listed,
     mmap: Mmap,
 }
 
@@ -45,12 +46,17 @@ impl Map {
         // bytes become zeros: its readers index with bounds checks, and discard what they have read (`faults`).
         let map = unsafe { MmapOptions::new().len(len).map(file.as_file())? };
         let listed = Listed::new(&map, file.as_file(), file.path(), disk)?;
-        Ok(Map(Arc::new(Inner { _listed: listed, mmap: map })))
+        Ok(Map(Arc::new(Inner { listed, mmap: map })))
     }
 
     /// The map as one `Bytes`, to be sliced without copying; it keeps the map alive.
     pub(crate) fn to_bytes(&self) -> Bytes {
         Bytes::from_owner(self.clone())
+    }
+
+    /// The open file, if `sendfile` has used this map and kept its descriptor.
+    pub(crate) fn kept_file(&self) -> Option<&File> {
+        self.0.listed.file.descriptor.get().map(|kept| kept.file())
     }
 
     /// Whether the page of the byte at `position` is in the page cache; `true` if the kernel does not report it.

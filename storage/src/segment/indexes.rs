@@ -7,7 +7,7 @@ use jackdaw_protocol::records::{HEADER_LEN, Header};
 
 use super::rebuild::{check_indexes, fits, lacks_batch, leads_to_batch, rebuild_indexes};
 use super::scan::scan_headers;
-use super::{Mapped, MappedIndex, Segment, clear, relative};
+use super::{Headers, Mapped, MappedIndex, Segment, clear, relative};
 use crate::disk::{DataFile, Map};
 use crate::error::StorageError;
 use crate::index::{OffsetIndex, Place, TimeEntry, TimeIndex, floor_by_offset_in};
@@ -32,6 +32,7 @@ impl Segment {
     /// The map, and the last indexed place for which `floor` of the index says so.
     pub(super) fn lookup(
         &self,
+        headers: &mut Headers,
         in_memory: impl Fn(&OffsetIndex) -> Place,
         in_file: impl Fn(&[u8]) -> Place,
     ) -> Result<(Arc<Mapped>, u32), StorageError> {
@@ -51,8 +52,8 @@ impl Segment {
             };
             let is_right = place.position == 0
                 || place.position < size && {
-                    let found = &mapped.data[place.position as usize..size as usize];
-                    leads_to_batch(self.base, place, found, found.len())
+                    let found = headers.at(&mapped, place.position, size);
+                    leads_to_batch(self.base, place, found, (size - place.position) as usize)
                 };
             if is_right {
                 return Ok((mapped, place.position));

@@ -4,7 +4,7 @@
 use jackdaw_protocol::records::{Batch, Header};
 
 use super::end::relative;
-use super::{End, Mapped, Segment};
+use super::{End, Headers, Mapped, Segment};
 use crate::error::StorageError;
 use crate::index::floor_by_offset_in;
 
@@ -25,14 +25,15 @@ impl Segment {
     /// the base offset of that batch is too low.
     #[cold]
     pub(super) fn check_gap(&self, offset: i64, end: End) -> Result<(), StorageError> {
-        let floor = |offset| {
+        let headers = &mut Headers::new(0);
+        let mut floor = |offset| {
             let target = relative(self.base, offset);
-            self.lookup(|index| index.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))
+            self.lookup(headers, |index| index.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))
         };
         let ((_, entry), (mapped, mut position)) = (floor(offset)?, floor(offset - 1)?);
         let mut next = self.base;
         while position <= entry && position < end.size {
-            let header = self.header_at(&mapped, position, end)?;
+            let header = self.header_at(headers, &mapped, position, end)?;
             self.check_order(&header, position, next, end)?;
             next = header.last_offset() + 1;
             position += header.size_in_bytes() as u32;
@@ -61,12 +62,13 @@ impl Segment {
     /// nothing tells which. That it is no batch at all is told to who reads there.
     pub(super) fn check_successor(
         &self,
+        headers: &mut Headers,
         mapped: &Mapped,
         position: u32,
         last: i64,
         end: End,
     ) -> Result<(), StorageError> {
-        match self.header_at(mapped, position, end) {
+        match self.header_at(headers, mapped, position, end) {
             Ok(next) if next.base_offset() <= last => {
                 let reason = format!("a batch of offset {} follows offset {last}", next.base_offset());
                 Err(self.corrupt(u64::from(position), &reason))

@@ -85,7 +85,10 @@ impl MappedFile {
 }
 
 /// A map's entry in the list. It must be dropped before the map is: the next map may get the same addresses.
-pub(super) struct Listed(usize);
+pub(super) struct Listed {
+    start: usize,
+    pub(super) file: Arc<MappedFile>,
+}
 
 impl Listed {
     pub(super) fn new(map: &[u8], file: &File, path: &Arc<Path>, disk: Weak<dyn Directory>) -> io::Result<Listed> {
@@ -93,8 +96,8 @@ impl Listed {
         let start = map.as_ptr().addr();
         let (has_failed, descriptor) = Default::default();
         let file = Arc::new(MappedFile { len: map.len(), path, inode, disk, has_failed, descriptor });
-        maps_mut().insert(start, file);
-        Ok(Listed(start))
+        maps_mut().insert(start, file.clone());
+        Ok(Listed { start, file })
     }
 }
 
@@ -102,9 +105,8 @@ impl Drop for Listed {
     fn drop(&mut self) {
         // A thread that read zeros from this map may check its directory only after this.
         report_failures();
-        // Its descriptor is closed without the lock.
-        let removed = maps_mut().remove(&self.0);
-        if removed.is_some_and(|file| file.has_failed()) {
+        maps_mut().remove(&self.start);
+        if self.file.has_failed() {
             FAILED_MAPS.fetch_sub(1, Ordering::SeqCst);
         }
     }

@@ -27,7 +27,7 @@ fn a_fault_in_a_foreign_map_ends_the_process() {
             Arc::new(crate::disk::System),
             Arc::default(),
         );
-        let Inner { _listed: listed, mmap } = Arc::into_inner(Map::new(&data, PAGE, Weak::new()).unwrap().0).unwrap();
+        let Inner { listed, mmap } = Arc::into_inner(Map::new(&data, PAGE, Weak::new()).unwrap().0).unwrap();
         drop(listed);
         return touch_pages(&mmap);
     }
