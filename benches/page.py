@@ -9,7 +9,7 @@ from statistics import median
 from typing import NamedTuple
 
 from parts import Results, hardware, origins
-from rounds import medians, with_range
+from rounds import compared, medians, with_range
 from runner import HERE, QUICK, ROOT, number
 
 PAGE, CHART = ROOT / "docs/benchmarks.md", ROOT / "docs/benchmarks.svg"
@@ -62,8 +62,26 @@ BROKER = [
     Row("idle", "anonymous memory, MiB", "start", "idle.anonymous_kib", 1 / 1024),
     Row("idle", "CPU, % of a core", "start", "idle.cpu_percent"),
 ]
+BASELINES = [
+    Row(
+        "100 B records, 1 partition; an echo server",
+        REQUESTS[0],
+        "small, 16 connections",
+        REQUESTS[1],
+        systems=("jackdaw", "echo"),
+    ),
+    Row(
+        "fetch 64 KiB; `sendfile` alone", CPU_GIB[0], "fetch 64 KiB", CPU_GIB[1], systems=("jackdaw", "sendfile 64KiB")
+    ),
+    Row("fetch 1 MiB; `sendfile` alone", CPU_GIB[0], "fetch 1 MiB", CPU_GIB[1], systems=("jackdaw", "sendfile 1MiB")),
+]
 STORAGE = [
-    *rows("recovery after `kill -9`", "recovery", ("s/GiB, cold cache", "cold_s_per_gib")),
+    *rows(
+        "recovery after `kill -9`",
+        "recovery",
+        ("s/GiB, warm cache", "warm_s_per_gib"),
+        ("s/GiB, cold cache", "cold_s_per_gib"),
+    ),
     *rows(
         "restart after `kill -9`, 3 GiB written", "restart", ("s, warm cache", "warm_s"), ("s, cold cache", "cold_s")
     ),
@@ -94,14 +112,14 @@ CLUSTER = [
 Measured = tuple[Row, list[list[float]]]
 
 
-def broker_samples(results: Results) -> list[Measured]:
+def broker_samples(results: Results, wanted: Sequence[Row] = BROKER) -> list[Measured]:
     def samples(row: Row, system: str) -> list[float]:
         values = results["runs"].get(row.part, {}).get(system, [])
         for name in row.key.split("."):
             values = [value[name] for value in values if value.get(name) is not None]
         return list(values)
 
-    return [(row, [samples(row, system) for system in row.systems]) for row in BROKER]
+    return [(row, [samples(row, system) for system in row.systems]) for row in wanted]
 
 
 def table(measured: Sequence[Measured]) -> list[str]:
@@ -114,13 +132,21 @@ def table(measured: Sequence[Measured]) -> list[str]:
     return [*lines, ""]
 
 
+def baselines(results: Results) -> list[str]:
+    lines = ["| workload and baseline | metric | Jackdaw | baseline | ratio |", "|---|---|--:|--:|--:|"]
+    for row, (ours, theirs) in broker_samples(results, BASELINES):
+        if ours:
+            lines.append(f"| {row.workload} | {row.metric} | {compared(ours, theirs)} |")
+    return [*lines, ""]
+
+
 def broker(results: Results) -> str:
-    """The table of `benches/run`. Rows that `--write` replaced have their own entry in `remeasured`."""
+    """The tables of `benches/run`. Rows that `--write` replaced have their own entry in `remeasured`."""
 
     def origin(run: Results) -> str:
         return f"{hardware(run['machine'])}; {run['rounds']} round{'s' * (run['rounds'] != 1)}"
 
-    lines = [*table(broker_samples(results)), f"- {origin(results)}."]
+    lines = [*table(broker_samples(results)), *baselines(results), f"- {origin(results)}."]
     for name, run in results.get("remeasured", {}).items():
         if origin(run) != origin(results):
             lines.append(f"- Workload `{name}`: {origin(run)}.")
