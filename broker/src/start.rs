@@ -461,6 +461,7 @@ impl Running {
         let bound = reserved.into_iter().map(Reserved::listen).collect::<Result<Vec<_>, _>>()?;
         tasks.extend(bound.into_iter().map(|bound| spawn::task(serve(bound, broker.clone()))));
         if broker.cluster.roles().broker {
+            monitor.enter(Phase::Starting("comparing the logs with other replicas"));
             let checked = broker.clone();
             let report = self.liveness.spawn(async move { crash_check::run(&checked).await });
             report.await.map_err(std::io::Error::other)??;
@@ -482,8 +483,11 @@ impl Running {
 
     /// Ends a startup that has failed. A directory that had crashed still counts as crashed, so the next startup checks its logs.
     pub(crate) async fn abandon(self) {
-        let crashed = self.broker.flushers().iter().map(|it| it.dir()).filter(|dir| dir.previous_broker_epoch() < 0);
-        crashed.for_each(|dir| dir.set_broker_epoch(-1));
+        let dirs = || self.broker.flushers().iter().map(|it| it.dir());
+        // A directory that was added after a clean shutdown has no mark of it.
+        if dirs().filter(|dir| !dir.is_fresh()).map(|dir| dir.previous_broker_epoch()).min().unwrap_or(-1) < 0 {
+            dirs().filter(|dir| dir.previous_broker_epoch() < 0).for_each(|dir| dir.set_broker_epoch(-1));
+        }
         self.stop().await;
     }
 

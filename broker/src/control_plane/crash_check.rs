@@ -39,6 +39,7 @@ use super::lifecycle::register_with;
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 
+use high_watermarks::Findings;
 pub(crate) use high_watermarks::committed_ends;
 pub(crate) use longer_logs::longer_logs;
 use longer_logs::{Comparison, Relation};
@@ -123,7 +124,16 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
 
 /// Waits until this broker's metadata has its current registration.
 async fn wait_for_registration(broker: &Broker) {
-    while i64::try_from(broker.topics.image().version).is_ok_and(|version| version < broker.lifecycle.epoch()) {
+    let (epoch, mut warn_at) = (broker.lifecycle.epoch(), Some(broker.clock.monotonic() + TIMEOUT));
+    while i64::try_from(broker.topics.image().version).is_ok_and(|version| version < epoch) {
+        if warn_at.take_if(|at| broker.clock.monotonic() >= *at).is_some() {
+            let version = broker.topics.image().version;
+            tracing::warn!(
+                version,
+                broker_epoch = epoch,
+                "startup waits for the metadata with this broker's registration; check its connection to the controllers"
+            );
+        }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
@@ -183,7 +193,6 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: boo
 }
 
 /// What one other broker has shown.
-#[derive(Default)]
 struct Evidence {
     /// The partitions of which it has committed records that this broker lacks.
     incomplete: Vec<PartitionId>,
@@ -192,17 +201,14 @@ struct Evidence {
 
 /// Compares these replicas with those of broker `other`. Retries the pending ones, which count as offline after the timeout.
 async fn evidence(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Evidence {
-    let (began, mut remaining, mut evidence) = (broker.clock.monotonic(), partitions.to_vec(), Evidence::default());
-    let mut pause = POLL_INTERVAL;
-    loop {
+    let (began, mut remaining, mut pause) = (broker.clock.monotonic(), partitions.to_vec(), POLL_INTERVAL);
+    let (mut findings, mut comparisons) = (Findings::default(), Vec::new());
+    while high_watermarks::compare(broker, other, &remaining, &mut findings).await.is_some() {
+        let compared = longer_logs::comparisons(broker, other, &remaining, &findings.pending).await;
         let retries = broker.clock.monotonic() < began + timeout_for(broker, other);
-        let Some((incomplete, pending)) = high_watermarks::compare(broker, other, &remaining, retries).await else {
-            break;
-        };
-        evidence.incomplete.extend(incomplete);
-        if let Some(comparisons) = longer_logs::comparisons(broker, other, &remaining, &pending).await {
-            let (retried, settled): (Vec<_>, Vec<_>) = comparisons.into_iter().partition(|it| retries && it.is_pending);
-            evidence.comparisons.extend(settled);
+        if let Some(compared) = compared {
+            let (retried, settled): (Vec<_>, Vec<_>) = compared.into_iter().partition(|it| retries && it.is_pending);
+            comparisons.extend(settled);
             remaining = retried.iter().map(|it| it.replica.partition).collect();
         }
         if remaining.is_empty() || !retries {
@@ -211,7 +217,7 @@ async fn evidence(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Ev
         tokio::time::sleep(pause).await;
         pause = MAX_PAUSE.min(pause * 2);
     }
-    evidence
+    Evidence { incomplete: findings.into_incomplete(&broker.topics.image(), other), comparisons }
 }
 
 fn timeout_for(broker: &Broker, other: i32) -> Duration {

@@ -99,6 +99,19 @@ async fn unauthorized_comparison_fails_instead_of_finding_nothing() {
 }
 
 #[test]
+fn short_log_is_incomplete_unless_a_retry_shows_an_unclean_election() {
+    let is_incomplete = |responses: &[[i64; 2]]| {
+        let mut findings = Findings::default();
+        responses.iter().for_each(|committed| findings.note((Uuid::nil(), 0), [5, 1], *committed));
+        !findings.into_incomplete(&Image::default(), 2).is_empty()
+    };
+    assert!(is_incomplete(&[[9, PENDING]]), "[DATA_LOSS]");
+    assert!(is_incomplete(&[[9, PENDING], [UNKNOWN, PENDING]]), "[DATA_LOSS]");
+    assert!(is_incomplete(&[[9, PENDING], [3, 1]]), "[DATA_LOSS] a restart has lowered the high watermark");
+    assert!(!is_incomplete(&[[9, PENDING], [9, 0]]));
+}
+
+#[test]
 fn replica_that_has_responded_before_it_became_eligible_is_awaited() {
     let mut partition = PartitionImage::new([1, 2].into());
     (partition.leader, partition.isr) = (PartitionImage::NO_LEADER, [].into());
