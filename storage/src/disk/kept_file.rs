@@ -1,6 +1,8 @@
 //! Descriptors that stay open between calls of `sendfile`, within a small share of the process's limit.
 
 use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -26,6 +28,10 @@ impl KeptFile {
 
     pub(crate) fn file(&self) -> &File {
         &self.0
+    }
+
+    pub(crate) fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
+        self.0.read_exact_at(buffer, position)
     }
 }
 

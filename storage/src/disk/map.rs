@@ -5,7 +5,6 @@ pub(super) mod faults;
 pub(super) mod list;
 
 use std::ffi::{c_int, c_void};
-use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
@@ -13,6 +12,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use bytes::Bytes;
 use memmap2::{Advice, Mmap, MmapOptions};
 
+use super::kept_file::KeptFile;
 use super::{DataFile, Disk};
 use list::Listed;
 
@@ -55,8 +55,8 @@ impl Map {
     }
 
     /// The open file, if `sendfile` has used this map and kept its descriptor.
-    pub(crate) fn kept_file(&self) -> Option<&File> {
-        self.0.listed.file.descriptor.get().map(|kept| kept.file())
+    pub(crate) fn kept_file(&self) -> Option<&KeptFile> {
+        self.0.listed.file.descriptor.get()
     }
 
     /// Whether the page of the byte at `position` is in the page cache; `true` if the kernel does not report it.

@@ -3,8 +3,6 @@
 //! `sendfile` sends a large range without mapping it, but each header that is read through the map would map the pages around it.
 //! Such a read therefore copies its headers from the file.
 
-use std::os::unix::fs::FileExt as _;
-
 use jackdaw_protocol::records::HEADER_LEN;
 
 use super::Mapped;
