@@ -8,7 +8,7 @@ use crate::config::error::ConfigError;
 use crate::config::sources::mounts::is_in_image;
 use crate::config::sources::{host_name, key_of_variable};
 use crate::config::values::Values;
-use crate::config::{definition, quorum, table};
+use crate::config::{quorum, table};
 
 /// The suffixes of variables whose value is stored elsewhere, as they appear in a setting's name.
 const INDIRECT: [&str; 2] = [".file", ".command"];
@@ -55,13 +55,18 @@ fn is_quorum_setting(key: &str) -> bool {
     key == VOTERS || key == BOOTSTRAP
 }
 
+/// The entries of a list, also if it has the wrong separator.
+fn entries(value: &str) -> Vec<&str> {
+    value.split(|it: char| it.is_whitespace() || it == ',' || it == ';').filter(|entry| !entry.is_empty()).collect()
+}
+
 /// The quorum setting that the unknown setting `key` resembles, by its value or its name.
 fn meant_setting(key: &str, value: &str) -> Option<&'static str> {
     let is_voter = |entry: &&str| {
         let without_directory = entry.rsplit_once(':').map_or(*entry, |(voter, _)| voter);
         quorum::voter(entry).or_else(|| quorum::voter(without_directory)).is_some()
     };
-    if definition::list(value).iter().all(is_voter) {
+    if entries(value).iter().all(is_voter) {
         return Some(VOTERS);
     }
     table::nearest(key, table::broker()).filter(|meant| key.contains("quorum") && is_quorum_setting(meant))
@@ -82,7 +87,7 @@ fn may_name_others(key: &str, value: &str, values: &Values) -> bool {
             || host_name().is_some_and(|own| own == host)
             || listeners.iter().any(|listener| listener.contains(&format!("://{host}:")))
     };
-    match definition::list(value)[..] {
+    match entries(value)[..] {
         [] => false,
         _ if INDIRECT.iter().any(|suffix| key.ends_with(suffix)) => true,
         [entry] => match entry.split_once('@') {

@@ -330,6 +330,8 @@ fn a_variable_that_shapes_the_cluster_and_cannot_be_applied_stops_the_startup() 
         ("INITIAL_CONTROLLERS=1@b:9093:id", "Did you mean KAFKA_INITIAL_CONTROLLERS?"),
         ("CONTROLLER_QUORUM_VOTERS_COMMAND=cat /voters", "Did you mean KAFKA_CONTROLLER_QUORUM_VOTERS?"),
         ("KAFKA_CONTROLLER_QUORUM_VOTER=1@b:9093", "Did you mean controller.quorum.voters?"),
+        ("KAFKA_CONTROLLER_QUORUM_VOTER=0@a:9093 1@b:9093", "Did you mean controller.quorum.voters?"),
+        ("KAFKA_VOTERS=0@a:9093;1@b:9093", "Did you mean controller.quorum.voters?"),
         ("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS_FILE=/voters", "Did you mean controller.quorum.voters?"),
         ("KAFKA_KRAFT_CLUSTER_ID_FILE=/nonexistent", "Cannot read /nonexistent"),
     ] {
