@@ -133,7 +133,7 @@ def table(measured: Sequence[Measured]) -> list[str]:
 
 
 def baselines(results: Results) -> list[str]:
-    lines = ["| workload and baseline | metric | Jackdaw | baseline | ratio |", "|---|---|--:|--:|--:|"]
+    lines = ["| workload and baseline | metric | Jackdaw | baseline | ratio to the baseline |", "|---|---|--:|--:|--:|"]
     for row, (ours, theirs) in broker_samples(results, BASELINES):
         if ours:
             lines.append(f"| {row.workload} | {row.metric} | {compared(ours, theirs)} |")
