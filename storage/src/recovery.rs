@@ -201,9 +201,8 @@ impl Loader<'_> {
         if self.request.clean && !self.was_quarantined && self.open_as_closed(bases[last], listing)? {
             return Ok(());
         }
-        let kept = self.segments.partition_point(|s| s.end().offset <= start);
         self.replay.producers =
-            load_producers(self.request.disk, &self.request.path, &self.segments[kept..], bases[first_doubtful])?;
+            load_producers(self.request.disk, &self.request.path, self.above_start(), bases[first_doubtful])?;
         let mut doubtful = &bases[first_doubtful..];
         while let Some((&base, rest)) = doubtful.split_first() {
             let rest = &rest[self.in_the_way(base, rest, listing)?..];
@@ -215,6 +214,12 @@ impl Loader<'_> {
             doubtful = rest;
         }
         Ok(())
+    }
+
+    /// The loaded segments without those that were deleted, and whose names a crash may have brought back.
+    fn above_start(&self) -> &[Arc<Segment>] {
+        let start = self.request.log_start.unwrap_or(0);
+        &self.segments[self.segments.partition_point(|s| s.end().offset <= start)..]
     }
 
     /// How many of the segments that follow are empty and lie within this one: rolls that were given up left them, and a

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use jackdaw_storage::{Log, LogConfig, LogDir, LogDirOptions, Operation};
+use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Operation, Origin};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -105,6 +105,50 @@ fn start_beyond_the_recovered_end_survives_a_power_failure_during_recovery() {
             assert_eq!((log.log_start_offset(), log.log_end_offset()), (5, 5), "after {operations} operations");
         }
     }
+}
+
+#[test]
+fn deleted_segment_that_a_power_failure_brings_back_reopens_no_transaction() {
+    let mut returns = 0;
+    for operations in 0..40 {
+        let temp = fast_temp();
+        let dir = open(temp.path(), &tiny());
+        let log = create(&dir, &tiny());
+        append(&log, &transactional(7, 0, 0, &["synced"; 3])).unwrap();
+        log.flush().unwrap();
+        dir.checkpoint().unwrap();
+        let segment = |root: &Path| partition_path(root).join(format!("{:020}.log", 0));
+        let synced = std::fs::read(segment(temp.path())).unwrap();
+        let commit = Append { batch: &marker(7, 0, true), leader_epoch: 0, origin: Origin::Coordinator };
+        log.append(&[commit], NOW, &mut Vec::new());
+        assert!(log.producers()[0].txn_start_offset.is_none());
+        append(&log, &batch(&["unsynced"; 2])).unwrap();
+        log.set_high_watermark(6);
+        log.delete_records_before(5).unwrap();
+        drop((log, dir));
+        std::fs::write(segment(temp.path()), synced).unwrap();
+
+        let disk = Arc::new(Faulty::new(temp.path()));
+        disk.cut_power_after(operations);
+        let mut options = LogDirOptions::new(1);
+        options.faults = Some(disk.clone());
+        drop(LogDir::open(temp.path(), options, &|_| tiny(), &|_| {}));
+        let after = fast_temp();
+        disk.materialize(after.path(), &mut StdRng::seed_from_u64(operations));
+        let dir = open(after.path(), &tiny());
+        let log = only_log(&dir);
+        returns += usize::from(segment(after.path()).exists());
+        append(&log, &batch(&["later"; 3])).unwrap();
+        log.set_high_watermark(8);
+        log.delete_records_before(6).unwrap();
+        drop((log, dir));
+
+        let dir = open(after.path(), &tiny());
+        let log = only_log(&dir);
+        log.set_high_watermark(8);
+        assert_eq!((log.last_stable_offset(), log.producers().len()), (8, 0), "after {operations} operations");
+    }
+    assert!(returns > 0, "no power failure has brought the segment back");
 }
 
 #[test]

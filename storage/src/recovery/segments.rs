@@ -96,7 +96,7 @@ impl Loader<'_> {
         let segment = Segment::active(disk, path, base, capacity, end, (index, times, txns));
         self.segments.push(Arc::new(segment));
         self.since_index = u64::from(size - from);
-        self.replay.producers = load_producers(self.request.disk, &self.request.path, &self.segments, end.offset)?;
+        self.replay.producers = load_producers(self.request.disk, &self.request.path, self.above_start(), end.offset)?;
         self.is_as_closed = listing.snapshots.contains(&end.offset);
         Ok(true)
     }

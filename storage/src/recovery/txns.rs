@@ -40,11 +40,9 @@ impl Loader<'_> {
         {
             return Ok(producers);
         }
-        let start = self.request.log_start.unwrap_or(0);
-        let earlier = &self.segments[self.segments.partition_point(|s| s.end().offset <= start)..];
         match self.rebuilt_until.take() {
-            Some((offset, producers)) => replay_producers(producers, earlier, offset, base),
-            None => load_producers(disk, path, earlier, base),
+            Some((offset, producers)) => replay_producers(producers, self.above_start(), offset, base),
+            None => load_producers(disk, path, self.above_start(), base),
         }
     }
 }
