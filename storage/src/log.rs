@@ -118,8 +118,9 @@ pub struct Log {
     is_list_due: AtomicBool,
     /// The base offset in the name of the start marker, if that file exists.
     marked_base: AtomicI64,
-    /// The local start offset when the log was loaded. A crash may have brought back older states of the segments below it.
-    loaded_start: i64,
+    /// The local start offset when the log was loaded, or a lower one at which it has started over. A crash may have brought
+    /// back older states of the segments below it.
+    loaded_start: AtomicI64,
     /// The log start offset in the directory's checkpoint on the disk; 0 if unknown.
     pub(crate) checkpointed_start: AtomicI64,
     /// The log start offset at the last [`Log::sync_log_start`].
@@ -266,7 +267,7 @@ impl Log {
             local_start: AtomicI64::new(local_start),
             end: AtomicI64::new(end),
             high_watermark: AtomicI64::new(high_watermark),
-            loaded_start: local_start,
+            loaded_start: AtomicI64::new(local_start),
             loaded_end: AtomicI64::new(end),
             recent: Recent::new(),
             first_unstable: AtomicI64::new(writer.producers.first_unstable_offset().unwrap_or(i64::MAX)),

@@ -165,3 +165,27 @@ fn restart_at_a_lower_offset_lowers_the_durable_start() {
     log.delete_records_before(5).unwrap();
     assert_eq!(log.durable_log_start(), 3);
 }
+
+#[test]
+fn lost_snapshot_is_rebuilt_with_its_producers_after_a_restart_at_a_lower_offset() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    create(&dir, &tiny()).restart_at(100, 100).unwrap();
+    drop(dir);
+
+    let dir = open(temp.path(), &tiny());
+    let log = only_log(&dir);
+    log.restart_at(0, 0).unwrap();
+    append(&log, &transactional(7, 0, 0, &["record"])).unwrap();
+    let commit = Append { batch: &marker(7, 0, true), leader_epoch: 0, origin: Origin::Coordinator };
+    log.append(&[commit], NOW, &mut Vec::new());
+    fill(&log);
+    for snapshot in files_with(&partition_path(temp.path()), "snapshot") {
+        std::fs::remove_file(snapshot).unwrap();
+    }
+    log.delete_records_before(20).unwrap();
+    drop((log, dir));
+
+    let dir = open(temp.path(), &tiny());
+    assert_eq!(only_log(&dir).producers().len(), 1);
+}

@@ -112,7 +112,8 @@ impl Log {
         let sync = || {
             job.write_sealed()?;
             if !self.has_snapshot(first)? {
-                let deleted = gone.partition_point(|segment| segment.end().offset <= self.loaded_start);
+                let loaded_start = self.loaded_start.load(Ordering::Relaxed);
+                let deleted = gone.partition_point(|segment| segment.end().offset <= loaded_start);
                 let producers = load_producers(&self.disk, &self.path, &gone[deleted..], first)?;
                 unless_full(self.disk.write_file(&self.snapshot_path(first), &encode_snapshot(&producers)))?;
                 self.disk.sync_path(&self.snapshot_path(first))?;

@@ -320,6 +320,7 @@ impl Log {
         for segment in self.segments.load().iter().rev() {
             permit.remove_segment(segment, self.config.load().file_delete_delay_ms)?;
         }
+        self.loaded_start.fetch_min(offset, Ordering::Relaxed);
         remove_snapshots_above(&self.disk, &self.path, -1)?;
         if !self.has_remote_part() {
             self.remove_local_start()?;
