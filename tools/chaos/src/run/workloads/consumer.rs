@@ -23,6 +23,8 @@ pub(crate) const COMMIT_EVERY: Duration = Duration::from_secs(2);
 const LIFE: Duration = Duration::from_secs(15);
 const BACKOFF: Duration = Duration::from_millis(100);
 const MAX_WAIT_MS: i32 = 300;
+/// A poll fetches from one leader at a time, so each leader that the final read has finished delays the others by this much.
+const FINAL_MAX_WAIT_MS: i32 = 5;
 const PARTITION_MAX_BYTES: i32 = 1 << 20;
 /// Of one batch, decompressed.
 pub(super) const BATCH_MAX: usize = 16 << 20;
@@ -38,12 +40,13 @@ pub(crate) struct Consumer {
     pub(crate) positions: Vec<i64>,
     /// In whose name it commits: a member of the group and its generation, or nobody's.
     membership: (StrBytes, i32),
+    max_wait_ms: i32,
 }
 
 impl Consumer {
     pub(crate) fn new(bootstrap: &[String], seed: u64, keys: Vec<Key>) -> Consumer {
-        let positions = vec![0; keys.len()];
-        Consumer { client: ChaosClient::new(bootstrap, seed), keys, positions, membership: (StrBytes::default(), -1) }
+        let (client, positions) = (ChaosClient::new(bootstrap, seed), vec![0; keys.len()]);
+        Consumer { client, keys, positions, membership: (StrBytes::default(), -1), max_wait_ms: MAX_WAIT_MS }
     }
 
     /// Other keys from now on, given to a member of a group.
@@ -119,7 +122,7 @@ impl Consumer {
             .into_iter()
             .map(|(name, list)| FetchTopic::default().with_topic(topic_name(name)).with_partitions(list));
         let request = FetchRequest::default()
-            .with_max_wait_ms(MAX_WAIT_MS)
+            .with_max_wait_ms(self.max_wait_ms)
             .with_min_bytes(1)
             .with_max_bytes(8 << 20)
             .with_isolation_level(READ_COMMITTED)
@@ -385,6 +388,7 @@ pub(crate) async fn read_all(
     patience: Duration,
 ) -> (Read, Vec<String>) {
     process.assign(&consumer.names(), true);
+    consumer.max_wait_ms = FINAL_MAX_WAIT_MS;
     let mut all = Read::new();
     let deadline = Instant::now() + patience;
     let out_of_range = ResponseError::OffsetOutOfRange.code();
