@@ -9,7 +9,7 @@ from statistics import median
 import page
 from parts import Results, hardware
 from rounds import with_range
-from runner import HERE, ROOT
+from runner import HERE, QUICK, ROOT
 
 RESULTS, CHART = HERE / "sustained.json", ROOT / "docs/sustained.svg"
 # In the order of a run. Kafka's long warm-up also warms up the clients.
@@ -24,7 +24,8 @@ Step = dict[str, list[float]]
 
 
 def is_sustained(rate: int, step: Step) -> bool:
-    return median(step["p99_ms"]) < P99_LIMIT_MS and median(step["delivered"]) >= 0.95 * rate
+    """With `--quick`, every step counts, so that a busy machine prints every row too."""
+    return (median(step["p99_ms"]) < P99_LIMIT_MS and median(step["delivered"]) >= 0.95 * rate) or QUICK
 
 
 def highest_rate(steps: dict[str, Step]) -> int:
