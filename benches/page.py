@@ -86,7 +86,14 @@ STORAGE = [
         "restart after `kill -9`, 3 GiB written", "restart", ("s, warm cache", "warm_s"), ("s, cold cache", "cold_s")
     ),
     *rows("produce 16 KiB batches, fsync", "synced rate", MIB, ("share of the rate of `dd`", "share_of_dd")),
-    *rows("read 4 GiB from disk", "cold reader", ("s", "read_s"), ("concurrent produce, p50 µs", "beside_p50_us")),
+    *rows(
+        "read 4 GiB from disk",
+        "cold reader",
+        ("s", "read_s"),
+        ("concurrent produce, p50 µs", "beside_p50_us"),
+        ("concurrent produce, p99 µs", "beside_p99_us"),
+        ("produce without the read, p99 µs", "alone_p99_us"),
+    ),
     *rows("compact 1 GiB", "compaction, none", ("CPU s", "cpu_s"), MIB),
     *rows("compact 1 GiB, lz4", "compaction, lz4", ("CPU s", "cpu_s"), MIB),
 ]
