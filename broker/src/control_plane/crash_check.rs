@@ -35,6 +35,7 @@ use jackdaw_broker_core::metadata::record::ElectionDefaults;
 use jackdaw_protocol::extensions::{SUCCESSORS_TAG, SUSPECTS_TAG, write_partition_values, write_partitions};
 use jackdaw_storage::Log;
 
+use super::join;
 use super::lifecycle::register_with;
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
@@ -48,6 +49,7 @@ use longer_logs::{Comparison, Relation};
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for one that the controller considers alive.
 const ACTIVE_TIMEOUT: Duration = Duration::from_secs(10);
+const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The longest time between two comparisons of a pending log.
 const MAX_PAUSE: Duration = Duration::from_millis(500);
@@ -89,12 +91,36 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
         stored_suspensions::store(broker);
         return Ok(());
     }
-    // A directory that was just added has no mark of a clean shutdown either.
-    let has_crashed = broker.flushers().iter().any(|it| !it.dir().is_fresh() && it.dir().previous_broker_epoch() < 0);
+    let has_crashed = has_crashed(broker);
     let mut eligible = eligible_replicas(broker).await;
     eligible.retain(|id| !rolled_back.contains(id));
+    loop {
+        let before = broker.topics.image();
+        let successors = compare_and_report(broker, &eligible, has_crashed).await?;
+        if !eligible.is_empty() {
+            // The controller ignores an outdated report without an error, so only the metadata shows the result.
+            let after = current_metadata(broker).await?;
+            eligible = outdated_verdicts([&before, &after], broker.node_id(), &eligible, &successors);
+        }
+        if eligible.is_empty() {
+            return Ok(());
+        }
+        tracing::info!(partitions = eligible.len(), "other replicas have changed; comparing these logs again");
+        for id in &eligible {
+            broker.lifecycle.suspensions.lock().remove(id);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the successors that it has reported.
+async fn compare_and_report(
+    broker: &Arc<Broker>,
+    eligible: &[PartitionId],
+    has_crashed: bool,
+) -> Result<Vec<Successor>, Refused> {
     let is_wait_over = !has_crashed || suspensions::wait(broker).is_zero();
-    let verdicts = verdicts(broker, &eligible, is_wait_over).await;
+    let verdicts = verdicts(broker, eligible, is_wait_over).await;
     let (image, mut incomplete, mut successors, mut unconfirmed) =
         (broker.topics.image(), Vec::new(), Vec::new(), Vec::new());
     for (id, verdict) in verdicts {
@@ -102,7 +128,7 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
             Verdict::Trusted => {}
             Verdict::Unconfirmed if !has_crashed => {}
             Verdict::Incomplete => incomplete.push(id),
-            Verdict::Succeeded(it) => successors.push((id, [i64::from(it.broker), it.broker_epoch])),
+            Verdict::Succeeded(it) => successors.push(it),
             Verdict::Unconfirmed => unconfirmed.extend(
                 locate(broker, &image, id)
                     .and_then(|(it, rules)| Some((id, Suspension::new(it, broker.node_id(), rules)?))),
@@ -117,20 +143,67 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
         register_with(broker, SUSPECTS_TAG, write_partitions(report)).await?;
     }
     for report in successors.chunks(REPORTED_AT_ONCE) {
-        register_with(broker, SUCCESSORS_TAG, write_partition_values(report.iter().copied())).await?;
+        let entries = report.iter().map(|it| (it.partition, [i64::from(it.broker), it.broker_epoch]));
+        register_with(broker, SUCCESSORS_TAG, write_partition_values(entries)).await?;
     }
-    suspensions::suspend(broker, &unconfirmed).await
+    suspensions::suspend(broker, &unconfirmed).await?;
+    Ok(successors)
+}
+
+/// The `compared` partitions in which `node` may be eligible only because another replica has changed during the check: its
+/// successor has restarted or was removed, or a replica is no longer awaited, such as one that has returned as suspect.
+/// Other restarts do not count, so a broker that keeps crashing does not block this one's startup.
+fn outdated_verdicts(
+    [before, after]: [&Image; 2],
+    node: i32,
+    compared: &[PartitionId],
+    successors: &[Successor],
+) -> Vec<PartitionId> {
+    let is_current = |it: &Successor| {
+        after.broker_of_epoch(it.broker, it.broker_epoch).is_some()
+            && partition_image(after, it.partition).is_some_and(|partition| partition.replicas.contains(&it.broker))
+    };
+    let not_transferred: BTreeSet<_> = successors.iter().filter(|it| !is_current(it)).map(|it| it.partition).collect();
+    let awaited = |image: &Image, id: PartitionId| -> BTreeSet<i32> {
+        partition_image(image, id).into_iter().flat_map(|it| awaited_by(it, node)).collect()
+    };
+    let is_outdated = |id| not_transferred.contains(&id) || !awaited(before, id).is_subset(&awaited(after, id));
+    compared.iter().copied().filter(|id| is_eligible(after, *id, node) && is_outdated(*id)).collect()
+}
+
+/// The metadata with everything that the controller has committed so far.
+async fn current_metadata(broker: &Arc<Broker>) -> Result<Arc<Image>, Refused> {
+    join::catch_up(broker).await;
+    let quorum = broker.topics.quorum();
+    quorum.check_running().map_err(|error| Refused { reason: error.to_string() })?;
+    let version = quorum.catalog().image().version;
+    wait_for_metadata(broker, version).await;
+    Ok(broker.topics.image())
+}
+
+/// Whether a directory lacks the mark of a clean shutdown, other than one that was added since.
+fn has_crashed(broker: &Broker) -> bool {
+    let dirs = || broker.flushers().iter().map(|it| it.dir()).filter(|dir| !dir.is_fresh());
+    let has_clean_dir = dirs().any(|dir| dir.previous_broker_epoch() >= 0);
+    // After a failed startup, an added directory is no longer fresh, but still has no logs. One that has lost all its logs looks the
+    // same; the checks for missing and outdated logs cover it, as they do a replaced disk.
+    dirs().any(|dir| dir.previous_broker_epoch() < 0 && !(has_clean_dir && dir.logs().is_empty()))
 }
 
 /// Waits until this broker's metadata has its current registration.
 async fn wait_for_registration(broker: &Broker) {
-    let (epoch, mut warn_at) = (broker.lifecycle.epoch(), Some(broker.clock.monotonic() + TIMEOUT));
-    while i64::try_from(broker.topics.image().version).is_ok_and(|version| version < epoch) {
-        if warn_at.take_if(|at| broker.clock.monotonic() >= *at).is_some() {
+    wait_for_metadata(broker, broker.lifecycle.epoch().try_into().unwrap_or(0)).await;
+}
+
+async fn wait_for_metadata(broker: &Broker, awaited_version: u64) {
+    let mut warn_at = broker.clock.monotonic() + TIMEOUT;
+    while broker.topics.image().version < awaited_version {
+        if broker.clock.monotonic() >= warn_at {
+            warn_at = broker.clock.monotonic() + WARNING_INTERVAL;
             let version = broker.topics.image().version;
             tracing::warn!(
                 version,
-                broker_epoch = epoch,
+                awaited_version,
                 "startup waits for the metadata with this broker's registration; check its connection to the controllers"
             );
         }
@@ -202,14 +275,13 @@ struct Evidence {
 /// Compares these replicas with those of broker `other`. Retries the pending ones, which count as offline after the timeout.
 async fn evidence(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Evidence {
     let (began, mut remaining, mut pause) = (broker.clock.monotonic(), partitions.to_vec(), POLL_INTERVAL);
-    let (mut findings, mut comparisons) = (Findings::default(), Vec::new());
+    let (mut findings, mut comparisons) = (Findings::default(), BTreeMap::new());
     while high_watermarks::compare(broker, other, &remaining, &mut findings).await.is_some() {
         let compared = longer_logs::comparisons(broker, other, &remaining, &findings.pending).await;
         let retries = broker.clock.monotonic() < began + timeout_for(broker, other);
         if let Some(compared) = compared {
-            let (retried, settled): (Vec<_>, Vec<_>) = compared.into_iter().partition(|it| retries && it.is_pending);
-            comparisons.extend(settled);
-            remaining = retried.iter().map(|it| it.replica.partition).collect();
+            remaining = compared.iter().filter(|it| it.is_pending).map(|it| it.replica.partition).collect();
+            compared.into_iter().for_each(|it| merge_comparison(&mut comparisons, it, retries));
         }
         if remaining.is_empty() || !retries {
             break;
@@ -217,7 +289,18 @@ async fn evidence(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Ev
         tokio::time::sleep(pause).await;
         pause = MAX_PAUSE.min(pause * 2);
     }
-    Evidence { incomplete: findings.into_incomplete(&broker.topics.image(), other), comparisons }
+    let incomplete = findings.into_incomplete(&broker.topics.image(), other);
+    Evidence { incomplete, comparisons: comparisons.into_values().collect() }
+}
+
+/// Adds the result of one attempt. A longer log remains evidence if its broker stops, or cannot read it, before the retry.
+fn merge_comparison(known: &mut BTreeMap<PartitionId, Comparison>, new: Comparison, retries: bool) {
+    let id = new.replica.partition;
+    if !matches!(new.relation, Relation::Offline | Relation::Unknown) {
+        known.insert(id, new);
+    } else if !(retries && new.is_pending) {
+        known.entry(id).or_insert(new);
+    }
 }
 
 fn timeout_for(broker: &Broker, other: i32) -> Duration {

@@ -19,6 +19,8 @@ pub(super) struct Findings {
     /// The logs that lack committed records, each with its end offset and the other replica's high watermark. While a log is
     /// pending, these offsets alone decide.
     incomplete: BTreeMap<PartitionId, (i64, i64)>,
+    /// Those that were incomplete with both leader epochs known. No later response clears them.
+    proven: BTreeSet<PartitionId>,
     /// Those of the last response that were [`PENDING`] on either side.
     pub(super) pending: BTreeSet<PartitionId>,
 }
@@ -36,7 +38,10 @@ impl Findings {
         }
         if is_short || lacks_epoch {
             self.incomplete.insert(id, (end, high_watermark));
-        } else if !is_pending && end < high_watermark {
+            if !is_pending {
+                self.proven.insert(id);
+            }
+        } else if !is_pending && end < high_watermark && !self.proven.contains(&id) {
             self.incomplete.remove(&id);
         }
     }

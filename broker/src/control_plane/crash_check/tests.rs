@@ -108,7 +108,32 @@ fn short_log_is_incomplete_unless_a_retry_shows_an_unclean_election() {
     assert!(is_incomplete(&[[9, PENDING]]), "[DATA_LOSS]");
     assert!(is_incomplete(&[[9, PENDING], [UNKNOWN, PENDING]]), "[DATA_LOSS]");
     assert!(is_incomplete(&[[9, PENDING], [3, 1]]), "[DATA_LOSS] a restart has lowered the high watermark");
+    assert!(is_incomplete(&[[9, 1], [7, 0]]), "[DATA_LOSS] a restart has lowered it into an earlier epoch");
     assert!(!is_incomplete(&[[9, PENDING], [9, 0]]));
+}
+
+/// A response of broker 2.
+fn comparison(relation: Relation, is_pending: bool) -> Comparison {
+    let replica = Successor { partition: (Uuid::nil(), 0), broker: 2, broker_epoch: 1 };
+    Comparison { replica, relation, last_epoch: 1, end: 9, is_suspended: false, lacks_disk: false, is_pending }
+}
+
+#[test]
+fn longer_log_remains_evidence_until_a_retry_has_read_it() {
+    use Relation::{Continues, Level, Offline, Unknown};
+    let result = |first: Relation, retry: Option<Relation>| {
+        let mut known = BTreeMap::new();
+        merge_comparison(&mut known, comparison(first, true), true);
+        if let Some(retry) = retry {
+            merge_comparison(&mut known, comparison(retry, retry == Offline), false);
+        }
+        known.into_values().next().map(|it| it.relation)
+    };
+    for retry in [None, Some(Offline), Some(Unknown)] {
+        assert_eq!(result(Continues, retry), Some(Continues), "[DATA_LOSS] {retry:?}");
+        assert_eq!(result(Offline, retry), retry);
+    }
+    assert_eq!(result(Continues, Some(Level)), Some(Level));
 }
 
 #[test]
@@ -117,16 +142,7 @@ fn replica_that_has_responded_before_it_became_eligible_is_awaited() {
     (partition.leader, partition.isr) = (PartitionImage::NO_LEADER, [].into());
     partition.rare.get_or_insert_default().elr = vec![1, 2];
     for relation in [Relation::Replaces, Relation::Skipped] {
-        let replica = Successor { partition: (Uuid::nil(), 0), broker: 2, broker_epoch: 1 };
-        let other = Comparison {
-            replica,
-            relation,
-            last_epoch: 1,
-            end: 9,
-            is_suspended: false,
-            lacks_disk: false,
-            is_pending: false,
-        };
+        let other = comparison(relation, false);
         let rules = ElectionDefaults { min_insync_replicas: 1, ..DEFAULTS };
         assert!(matches!(verdict(&partition, rules, 1, &[other], |_| false), Verdict::Unconfirmed), "[DATA_LOSS]");
     }
@@ -142,4 +158,21 @@ async fn startup_that_fails_after_the_registration_does_not_hide_a_crash() {
     running.abandon().await;
     let running = testing::start(config).await;
     assert_eq!(running.broker.flushers()[0].dir().previous_broker_epoch(), -1, "[DATA_LOSS]");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[allow(clippy::disallowed_methods, reason = "a test removes the mark of a clean shutdown")]
+async fn directory_that_was_added_in_a_failed_startup_is_no_crash() {
+    let (test, _) = with_two_records().await;
+    let (mut config, data) = (Config::clone(&test.broker().config()), test.data_dir());
+    let (running, dir) = test.into_parts();
+    running.stop().await;
+    config.log_dirs.push(dir.path().join("added"));
+    testing::start(config.clone()).await.stop().await;
+    for (unmarked, is_crash) in [(dir.path().join("added"), false), (data, true)] {
+        std::fs::remove_file(unmarked.join(".kafka_cleanshutdown")).unwrap();
+        let running = testing::start(config.clone()).await;
+        assert_eq!(has_crashed(&running.broker), is_crash, "{}", unmarked.display());
+        running.stop().await;
+    }
 }

@@ -107,10 +107,14 @@ pub(super) fn take_snapshot(cluster: &mut Cluster, id: i32) {
     fs::remove_file(snapshot.join(".kafka_cleanshutdown")).unwrap();
 }
 
-fn start_on_snapshot(cluster: &mut Cluster, id: i32) {
+fn restore_snapshot(cluster: &Cluster, id: i32) {
     hide_rollback(cluster.data_dir(id), &cluster.data_dir(id).with_extension("snapshot"));
     fs::remove_dir_all(cluster.data_dir(id)).unwrap();
     fs::rename(cluster.data_dir(id).with_extension("snapshot"), cluster.data_dir(id)).unwrap();
+}
+
+fn start_on_snapshot(cluster: &mut Cluster, id: i32) {
+    restore_snapshot(cluster, id);
     start(cluster, id);
 }
 
@@ -223,6 +227,45 @@ fn snapshot_waits_for_the_replica_that_has_left_the_elr_to_wait_for_it() {
     wait_until_awaited(&cluster, 3);
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
+}
+
+/// All brokers are down. Only 3 has the last round, above its checkpointed high watermark, and 2 is rolled back.
+fn cluster_with_one_complete_log() -> Cluster {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    stop(&mut cluster, 4);
+    produce(&cluster);
+    [3, 2].into_iter().for_each(|id| crash_before_a_checkpoint(&mut cluster, id));
+    restore_snapshot(&cluster, 2);
+    cluster
+}
+
+#[test]
+fn snapshot_yields_to_a_suspect_log_that_returns_during_the_comparison() {
+    let mut cluster = cluster_with_one_complete_log();
+    fs::write(cluster.data_dir(3).join("suspect-logs"), "").unwrap();
+    start(&mut cluster, 4);
+    // Broker 2 waits longer for this broker, which is not fenced yet, than for broker 3.
+    cluster.pause(4);
+    cluster.launch(2);
+    cluster.wait_for("the timeout", |cluster| cluster.said(2).contains("cannot compare logs").then_some(()));
+    start(&mut cluster, 3);
+    cluster.resume(4);
+    assert_records(&cluster, &[2, 3, 4], 2);
+}
+
+#[test]
+fn snapshot_yields_to_a_longer_log_whose_broker_restarts_during_the_comparison() {
+    let mut cluster = cluster_with_one_complete_log();
+    start(&mut cluster, 3);
+    cluster.launch(2);
+    // Broker 2 compares its log as soon as it listens, but reports the result only after its timeout for broker 4.
+    cluster.wait_for("the listener of broker 2", |cluster| cluster.metadata_of(2, None));
+    stop(&mut cluster, 3);
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3], 2);
 }
 
 #[test]
