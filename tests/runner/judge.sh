@@ -20,14 +20,23 @@ say() { printf '\n== %s (%d:%02d)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
 count() { grep -cE "$1" "$2" 2>/dev/null || true; } # PATTERN FILE
 
 below() { # PID: it and all that it started
-  local child
-  echo "$1"
-  for child in $(ps -o pid= --ppid "$1"); do below "$child"; done
+  local generation=("$1")
+  while ((${#generation[@]})); do
+    printf '%d\n' "${generation[@]}"
+    read -r -d '' -a generation < <(ps -o pid= --ppid "${generation[*]}")
+  done
 }
 end_children() { # of this whole run: asked first, for they tidy up
-  local all
-  mapfile -t all < <(below $$ | tail -n +2)
+  local all=() pid known=-1
+  # Suspended first, because a process that a lane starts after the listing would outlive the run.
+  while ((known != ${#all[@]})); do
+    known=${#all[@]}
+    for pid in $(below $$ | tail -n +2); do
+      if [[ " ${all[*]} " != *" $pid "* ]] && kill -STOP "$pid" 2>/dev/null; then all+=("$pid"); fi
+    done
+  done
   kill "${all[@]}" 2>/dev/null
+  kill -CONT "${all[@]}" 2>/dev/null
   for _ in $(seq 100); do kill -0 "${all[@]}" 2>/dev/null || return 0; sleep 0.1; done
   kill -KILL "${all[@]}" 2>/dev/null
 }
