@@ -453,9 +453,12 @@ impl Leader {
     }
 
     /// Precedes a fetch of follower `id`, when this log starts at `own`. An earlier leader may have acknowledged a deletion up
-    /// to there, so a follower that is new to this leader must have followed it before it joins the ISR.
-    pub(super) fn inherit_deletions(&mut self, id: i32, own: i64) {
-        if own < self.deleted || self.followers.iter().any(|follower| follower.id == id && follower.end.is_none()) {
+    /// to there, so a follower that is new to this leader must have followed it before it joins the ISR. So must one that has
+    /// restarted, perhaps with another log: this log has no epochs below its start, so it cannot find a divergence there.
+    #[doc(hidden)]
+    pub fn inherit_deletions(&mut self, id: i32, broker_epoch: i64, own: i64) {
+        let is_new = |follower: &Follower| follower.end.is_none() || follower.broker_epoch < broker_epoch;
+        if own < self.deleted || self.followers.iter().any(|follower| follower.id == id && is_new(follower)) {
             self.deleted = own;
         }
     }

@@ -437,7 +437,7 @@ impl Partition {
         let log = self.log();
         let end = log.log_end_offset();
         let mut state = leading.state.lock();
-        state.inherit_deletions(replica, log.log_start_offset());
+        state.inherit_deletions(replica, broker_epoch, log.log_start_offset());
         let log_start_before = state.log_start_of(replica);
         state.fetched(replica, broker_epoch, offset, log_start, end, leading.view.now())?;
         state.went_on(replica, session);

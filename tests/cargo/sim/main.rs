@@ -34,6 +34,8 @@ const KEPT: &[(u64, &str)] = &[
     (0, "records are said to be deleted that a replica in sync still has"),
     (8, "a follower keeps records that its leader never had, in the place of what the leader has deleted"),
 ];
+/// With lost logs, a follower fetches at the leader's log start offset, and has an uncommitted record below it.
+const DIVERGES_BELOW_THE_LOG_START: u64 = 734_714_312;
 /// Each mistake is found within so many seeds.
 const SEEDS_FOR_A_MISTAKE: u64 = 400;
 
@@ -78,7 +80,7 @@ fn nothing_acknowledged_is_lost_whatever_happens_to_brokers_and_network() {
 #[test]
 fn nothing_acknowledged_is_lost_when_brokers_lose_single_logs() {
     let seeds = std::env::var("SIM_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
-    for seed in jackdaw_test_seeds::seeds(seeds.div_ceil(4)) {
+    for seed in jackdaw_test_seeds::seeds(seeds.div_ceil(4)).chain([DIVERGES_BELOW_THE_LOG_START]) {
         let mut world = World::new(seed, Mistake::None);
         world.loses_logs = true;
         world.run().unwrap_or_else(|broken| panic!("[DATA_LOSS] seed {seed} with lost logs: {broken}"));

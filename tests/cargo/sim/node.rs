@@ -397,6 +397,7 @@ impl Node {
         if ask.offset > log.end() || ask.offset < log.start() {
             return Some(tell(Some(Refusal::OutOfRange), None, vec![]));
         }
+        machine.inherit_deletions(ask.from, ask.broker_epoch, log.start());
         machine.fetched(ask.from, ask.broker_epoch, ask.offset, ask.log_start, log.end(), now).ok()?;
         let from = ask.offset as usize;
         let entries = log.entries[from..].iter().copied().take(AT_ONCE).collect();

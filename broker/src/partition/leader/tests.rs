@@ -486,8 +486,19 @@ fn follower_joins_only_after_the_deletions_of_earlier_leaders() {
     fetch(&mut leader, 2, 120, 120, 1);
     // Retention moves the leader's start meanwhile, which the follower need not reach.
     for (own, log_start, joins) in [(50, 0, false), (60, 50, true)] {
-        leader.inherit_deletions(3, own);
+        leader.inherit_deletions(3, 30, own);
         leader.fetched(3, 30, 120, log_start, 120, at(1)).unwrap();
+        assert_eq!(leader.propose(&around(1, 120, 120)).is_some(), joins);
+    }
+}
+
+#[test]
+fn restarted_follower_joins_only_without_records_that_the_leader_cannot_compare() {
+    let mut leader = leader(&[1, 2]);
+    fetch(&mut leader, 2, 120, 120, 1);
+    for (broker_epoch, own, log_start, joins) in [(29, 0, 0, false), (30, 120, 0, false), (30, 120, 120, true)] {
+        leader.inherit_deletions(3, broker_epoch, own);
+        leader.fetched(3, broker_epoch, 120, log_start, 120, at(1)).unwrap();
         assert_eq!(leader.propose(&around(1, 120, 120)).is_some(), joins);
     }
 }
