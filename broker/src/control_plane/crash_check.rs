@@ -64,11 +64,14 @@ pub(super) fn is_needed(image: &Image, node: i32, previous_epoch: i64) -> bool {
     previous_epoch < 0 && image.topics().any(|topic| topic.partitions.iter().any(|it| is_counted_on(it, node)))
 }
 
+/// The replicas that had a longer log in an earlier round of the check, by partition and broker.
+type EarlierSuccessors = BTreeSet<(PartitionId, i32)>;
+
 /// The result of the check for one replica.
 enum Verdict {
     /// Another replica confirms it, or no eligible one is left to wait for.
     Trusted,
-    /// It lacks committed records.
+    /// It lacks committed records, or may lack some that only an absent replica outside the ELR has.
     Incomplete,
     /// It may lack some, which this replica has.
     Succeeded(Successor),
@@ -94,9 +97,11 @@ pub(crate) async fn run(broker: &Arc<Broker>) -> Result<(), Refused> {
     let has_crashed = has_crashed(broker);
     let mut eligible = eligible_replicas(broker).await;
     eligible.retain(|id| !rolled_back.contains(id));
+    let mut earlier = EarlierSuccessors::new();
     loop {
         let before = broker.topics.image();
-        let successors = compare_and_report(broker, &eligible, has_crashed).await?;
+        let successors = compare_and_report(broker, &eligible, has_crashed, &earlier).await?;
+        earlier.extend(successors.iter().map(|it| (it.partition, it.broker)));
         if !eligible.is_empty() {
             // The controller ignores an outdated report without an error, so only the metadata shows the result.
             let after = current_metadata(broker).await?;
@@ -118,9 +123,10 @@ async fn compare_and_report(
     broker: &Arc<Broker>,
     eligible: &[PartitionId],
     has_crashed: bool,
+    earlier: &EarlierSuccessors,
 ) -> Result<Vec<Successor>, Refused> {
     let is_wait_over = !has_crashed || suspensions::wait(broker).is_zero();
-    let verdicts = verdicts(broker, eligible, is_wait_over).await;
+    let verdicts = verdicts(broker, eligible, is_wait_over, earlier).await;
     let (image, mut incomplete, mut successors, mut unconfirmed) =
         (broker.topics.image(), Vec::new(), Vec::new(), Vec::new());
     for (id, verdict) in verdicts {
@@ -223,7 +229,12 @@ async fn eligible_replicas(broker: &Broker) -> Vec<PartitionId> {
 }
 
 /// Compares these replicas with all others. One whose log cannot be compared gets no verdict.
-async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: bool) -> Vec<(PartitionId, Verdict)> {
+async fn verdicts(
+    broker: &Broker,
+    partitions: &[PartitionId],
+    is_wait_over: bool,
+    earlier: &EarlierSuccessors,
+) -> Vec<(PartitionId, Verdict)> {
     let (image, mut by_broker) = (broker.topics.image(), BTreeMap::<i32, Vec<PartitionId>>::new());
     for id in partitions {
         let Some(partition) = partition_image(&image, *id) else { continue };
@@ -250,7 +261,20 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: boo
         let located = locate(broker, &image, id).filter(|_| longer_logs::is_comparable(broker, id));
         let judged = located.map(|(it, rules)| {
             let stands_in = |other: &Comparison| trusts_ineligible && may_have_lost_power_too(&image, it, other);
-            verdict(it, rules, broker.node_id(), &others, stands_in)
+            let was_longer = |replica| earlier.contains(&(id, replica));
+            match verdict(it, rules, broker.node_id(), &others, stands_in) {
+                Verdict::Trusted | Verdict::Succeeded(_)
+                    if !rules.unclean && lacks_longer_log(it, &others, was_longer) =>
+                {
+                    tracing::warn!(
+                        topic = image.topic_by_id(id.0).map(|it| &*it.name),
+                        partition = id.1,
+                        "this log may lack records: the replica with a longer log has stopped; start all replicas"
+                    );
+                    Verdict::Incomplete
+                }
+                verdict => verdict,
+            }
         });
         let best = others.iter().max_by_key(|it| (it.last_epoch, it.end)).map(|it| it.replica);
         match judged {
@@ -263,6 +287,14 @@ async fn verdicts(broker: &Broker, partitions: &[PartitionId], is_wait_over: boo
         }
     };
     partitions.iter().filter_map(verdict_of).collect()
+}
+
+/// Whether a replica whose log `was_longer` can no longer be compared, and no eligible one has responded in its place.
+fn lacks_longer_log(partition: &PartitionImage, others: &[Comparison], was_longer: impl Fn(i32) -> bool) -> bool {
+    let has_log = |it: &&Comparison| !it.lacks_disk && !matches!(it.relation, Relation::Offline | Relation::Unknown);
+    let compared = || others.iter().filter(has_log);
+    partition.replicas.iter().any(|replica| was_longer(*replica) && compared().all(|it| it.replica.broker != *replica))
+        && !compared().any(|it| it.is_suspended || is_counted_on(partition, it.replica.broker))
 }
 
 /// What one other broker has shown.
@@ -288,6 +320,10 @@ async fn evidence(broker: &Broker, other: i32, partitions: &[PartitionId]) -> Ev
         }
         tokio::time::sleep(pause).await;
         pause = MAX_PAUSE.min(pause * 2);
+    }
+    let longer = comparisons.values().filter(|it| it.relation == Relation::Continues).count();
+    if longer > 0 {
+        tracing::info!(other_broker = other, partitions = longer, "another broker has longer logs");
     }
     let incomplete = findings.into_incomplete(&broker.topics.image(), other);
     Evidence { incomplete, comparisons: comparisons.into_values().collect() }

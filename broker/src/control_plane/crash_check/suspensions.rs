@@ -109,7 +109,7 @@ fn remaining(broker: &Broker, image: &Image) -> BTreeMap<PartitionId, i32> {
 
 async fn resume(broker: &Arc<Broker>, due: &BTreeMap<PartitionId, i32>, is_wait_over: bool) -> Result<(), Refused> {
     let (partitions, mut entries): (Vec<PartitionId>, _) = (due.keys().copied().collect(), Vec::new());
-    for (partition, verdict) in verdicts(broker, &partitions, is_wait_over).await {
+    for (partition, verdict) in verdicts(broker, &partitions, is_wait_over, &super::EarlierSuccessors::new()).await {
         let successor = match verdict {
             Verdict::Trusted => {
                 Successor { partition, broker: broker.node_id(), broker_epoch: broker.lifecycle.epoch() }

@@ -269,6 +269,44 @@ fn snapshot_yields_to_a_longer_log_whose_broker_restarts_during_the_comparison()
 }
 
 #[test]
+fn only_eligible_snapshot_waits_for_a_longer_log_whose_broker_stops_during_the_comparison() {
+    stop_the_longest_log_during_the_comparison(0);
+}
+
+#[test]
+fn only_eligible_snapshot_does_not_yield_to_a_shorter_log_than_one_that_it_has_compared() {
+    stop_the_longest_log_during_the_comparison(1);
+}
+
+/// Broker 4 has `extra_rounds` more than the snapshot on broker 2, and broker 3 one more than that.
+fn stop_the_longest_log_during_the_comparison(extra_rounds: u8) {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
+    take_snapshot(&mut cluster, 2);
+    start(&mut cluster, 2);
+    cluster.wait_isr("orders", 0, &[2, 3, 4]);
+    for _ in 0..extra_rounds {
+        produce(&cluster);
+    }
+    crash_before_a_checkpoint(&mut cluster, 4);
+    produce(&cluster);
+    [3, 2].into_iter().for_each(|id| crash_before_a_checkpoint(&mut cluster, id));
+    restore_snapshot(&cluster, 2);
+    [3, 4].into_iter().for_each(|id| start(&mut cluster, id));
+    // Broker 2 reports its comparison with broker 3 only after this one has responded.
+    cluster.pause(4);
+    cluster.launch(2);
+    cluster.wait_for("the comparison", |cluster| cluster.said(2).contains("has longer logs").then_some(()));
+    stop(&mut cluster, 3);
+    start(&mut cluster, 3);
+    stop(&mut cluster, 3);
+    cluster.resume(4);
+    wait_active(&cluster, 2, true);
+    start(&mut cluster, 3);
+    assert_records(&cluster, &[2, 3, 4], (2 + extra_rounds).into());
+}
+
+#[test]
 fn snapshot_waits_for_a_waiting_replica_that_returns_with_a_failed_disk() {
     let mut cluster = cluster_with_a_stopped_waiting_replica();
     let disk = cluster.data_dir(3).to_owned();
