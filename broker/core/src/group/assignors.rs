@@ -5,6 +5,7 @@
 //! number of partitions.
 
 mod pools;
+mod racks;
 mod range;
 mod simple;
 mod uniform;
@@ -14,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 use pools::Pools;
+pub(crate) use racks::Racks;
 
 /// Partitions by topic id. The assignors return no topic without partitions.
 pub type Assignment = BTreeMap<Uuid, BTreeSet<i32>>;
@@ -60,11 +62,21 @@ impl Assignor {
 
     /// The new target assignment of each of `members`, given the number of partitions of each topic.
     pub fn assign(self, members: &[Member<'_>], partition_counts: &BTreeMap<Uuid, i32>) -> Vec<Assignment> {
+        self.assign_in_racks(members, partition_counts, None)
+    }
+
+    /// Like [`Assignor::assign`], and prefers the partitions that a member can read in its rack.
+    pub(crate) fn assign_in_racks(
+        self,
+        members: &[Member<'_>],
+        partition_counts: &BTreeMap<Uuid, i32>,
+        racks: Option<&Racks<'_>>,
+    ) -> Vec<Assignment> {
         let partitions_of = |topic: &Uuid| Some(0..*partition_counts.get(topic)?);
         let pools = Pools::new(members, partitions_of);
         match self {
-            Assignor::Uniform => uniform::assign(&pools),
-            Assignor::Range => range::assign(&pools),
+            Assignor::Uniform => uniform::assign(&pools, racks),
+            Assignor::Range => range::assign(&pools, racks),
         }
     }
 }

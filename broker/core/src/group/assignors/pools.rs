@@ -2,7 +2,7 @@
 //!
 //! Within a pool, any partition may go to any subscriber. A group whose members subscribe alike has one pool.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use uuid::Uuid;
 
@@ -92,6 +92,11 @@ impl Pools {
         Pools { pools, ranked }
     }
 
+    /// The values of the pool's subscribers, from those of all members in the order of the input.
+    pub(super) fn of_subscribers<T: Copy>(&self, pool: &Pool, values: &[T]) -> Vec<T> {
+        pool.subscribers.iter().map(|rank| values[self.ranked[*rank]]).collect()
+    }
+
     pub(super) fn member_count(&self) -> usize {
         self.ranked.len()
     }
@@ -128,4 +133,31 @@ fn distinct_subscriptions<'a>(by_rank: impl Iterator<Item = &'a [Uuid]>) -> Vec<
         distinct[index].1.push(rank);
     }
     distinct
+}
+
+/// Each subscriber gets its `preferred` partitions up to its quota. The others are dealt out in turn, which spreads each
+/// topic over the subscribers.
+pub(super) fn fill_quotas<'a>(
+    partitions: usize,
+    preferred: impl Iterator<Item = &'a Claim>,
+    mut quotas: Vec<usize>,
+) -> Vec<Claim> {
+    let mut claims = Vec::with_capacity(partitions);
+    let mut owned = vec![false; partitions];
+    for claim in preferred {
+        if quotas[claim.subscriber] > 0 && !std::mem::replace(&mut owned[claim.partition], true) {
+            quotas[claim.subscriber] -= 1;
+            claims.push(*claim);
+        }
+    }
+    let mut unfilled: VecDeque<usize> = (0..quotas.len()).filter(|&subscriber| quotas[subscriber] > 0).collect();
+    for partition in (0..owned.len()).filter(|&partition| !owned[partition]) {
+        let subscriber = unfilled.pop_front().expect("the quotas add up to the number of partitions");
+        claims.push(Claim { subscriber, partition });
+        quotas[subscriber] -= 1;
+        if quotas[subscriber] > 0 {
+            unfilled.push_back(subscriber);
+        }
+    }
+    claims
 }

@@ -299,3 +299,31 @@ fn ten_thousand_members_share_a_hundred_thousand_partitions() {
         }
     }
 }
+
+/// Member `n` is in rack `n % 3`, and so is partition `n` of each topic.
+fn in_racks(assignor: Assignor, members: &[Member<'_>], counts: &Counts) -> Vec<Assignment> {
+    const RACKS: [&str; 3] = ["a", "b", "c"];
+    let of_members = (0..members.len()).map(|at| Some(RACKS[at % 3])).collect();
+    let racks = Racks { of_members, of_partition: &|_, number| vec![RACKS[number as usize % 3]] };
+    assignor.assign_in_racks(members, counts, Some(&racks))
+}
+
+#[test]
+fn members_get_the_partitions_of_their_racks_without_losing_balance_or_stability() {
+    let uniform: Assign = |members, counts| in_racks(Assignor::Uniform, members, counts);
+    let range: Assign = |members, counts| in_racks(Assignor::Range, members, counts);
+    for (assign, is_co_partitioned) in [(uniform, false), (range, true)] {
+        let mut group = Group::with_topics(&[60, 60]);
+        for members in 1..=6 {
+            group.join([0, 1]);
+            group.assign(assign);
+            assert_eq!(group.assign(assign), 0);
+            assert_eq!(group.sizes(), vec![120 / members; members]);
+            assert_eq!(BTreeSet::from_iter(group.consumers.iter().flat_map(|it| flat(&it.current))).len(), 120);
+            for (at, Consumer { current, .. }) in group.consumers.iter().enumerate() {
+                assert!(members % 3 != 0 || flat(current).all(|(_, number)| number as usize % 3 == at % 3));
+                assert!(!is_co_partitioned || current[&topic(0)] == current[&topic(1)]);
+            }
+        }
+    }
+}

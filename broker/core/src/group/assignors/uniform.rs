@@ -1,23 +1,24 @@
-//! The `uniform` assignor: balanced first, sticky second.
+//! The `uniform` assignor: balanced first, then within racks, then sticky.
 //!
 //! The result is balanced when no member owns a partition that could go to a member with at least two fewer. With equal
-//! subscriptions, the sizes then differ by at most one, and no balanced assignment moves fewer partitions.
+//! subscriptions, the sizes then differ by at most one, and without racks no balanced assignment moves fewer partitions.
 //!
 //! Balancing changes only quotas: how many partitions of each pool a subscriber gets. Partitions are chosen last, so a
 //! quota that falls and rises again moves nothing.
 
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, VecDeque};
+use std::collections::BinaryHeap;
 
 use super::Assignment;
-use super::pools::{Claim, Pool, Pools};
+use super::pools::{Pool, Pools, fill_quotas};
+use super::racks::{Racks, local_claims};
 
 /// Balancing one pool can unbalance another that shares a subscriber, so the pools are visited repeatedly. The limit
 /// bounds the time for long chains of overlapping subscriptions, whose next assignment continues from this one. Kafka
 /// stops after 10 passes.
 const MAX_PASSES: usize = 32;
 
-pub(super) fn assign(pools: &Pools) -> Vec<Assignment> {
+pub(super) fn assign(pools: &Pools, racks: Option<&Racks<'_>>) -> Vec<Assignment> {
     // The sum of each member's quotas, by rank.
     let mut loads = vec![0; pools.member_count()];
     let mut quotas: Vec<Vec<usize>> = pools.pools.iter().map(|pool| previous_quotas(pool, &mut loads)).collect();
@@ -37,7 +38,15 @@ pub(super) fn assign(pools: &Pools) -> Vec<Assignment> {
             break;
         }
     }
-    pools.assignments(|index, pool| choose_partitions(pool, std::mem::take(&mut quotas[index])))
+    pools.assignments(|index, pool| {
+        let quotas = std::mem::take(&mut quotas[index]);
+        let local = racks.map(|racks| {
+            let partitions =
+                pool.partitions.iter().map(|&(topic, number)| (racks.of_partition)(topic, number)).collect();
+            local_claims(&pools.of_subscribers(pool, &racks.of_members), partitions, &pool.previous, quotas.clone())
+        });
+        fill_quotas(pool.partitions.len(), local.iter().flatten().chain(&pool.previous), quotas)
+    })
 }
 
 /// How many partitions each subscriber had. A partition with several previous owners counts for the first.
@@ -107,27 +116,4 @@ fn balance(pool: &Pool, quotas: &mut [usize], loads: &mut [usize]) -> bool {
         }
     }
     true
-}
-
-/// Each subscriber keeps previous partitions up to its quota. The others are dealt out in turn, which spreads each
-/// topic over the subscribers.
-fn choose_partitions(pool: &Pool, mut quotas: Vec<usize>) -> Vec<Claim> {
-    let mut claims = Vec::with_capacity(pool.partitions.len());
-    let mut owned = vec![false; pool.partitions.len()];
-    for claim in &pool.previous {
-        if quotas[claim.subscriber] > 0 && !std::mem::replace(&mut owned[claim.partition], true) {
-            quotas[claim.subscriber] -= 1;
-            claims.push(*claim);
-        }
-    }
-    let mut unfilled: VecDeque<usize> = (0..quotas.len()).filter(|&subscriber| quotas[subscriber] > 0).collect();
-    for partition in (0..owned.len()).filter(|&partition| !owned[partition]) {
-        let subscriber = unfilled.pop_front().expect("the quotas add up to the number of partitions");
-        claims.push(Claim { subscriber, partition });
-        quotas[subscriber] -= 1;
-        if quotas[subscriber] > 0 {
-            unfilled.push_back(subscriber);
-        }
-    }
-    claims
 }

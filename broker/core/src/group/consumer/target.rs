@@ -6,10 +6,11 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::{ConsumerGroup, values};
-use crate::group::assignors::{self, Assignment, Assignor};
+use crate::group::assignors::{self, Assignment, Assignor, Racks};
 use crate::group::effects::JobKind;
 use crate::group::modern::{Context, encode_target};
 use crate::group::{GroupError, MemberId};
+use crate::metadata::image::Image;
 
 /// The largest number of members, subscriptions and partitions that is assigned under the shard's lock.
 const MAX_INLINE_SIZE: usize = 5000;
@@ -20,11 +21,16 @@ struct Input {
     members: Vec<InputMember>,
     topic_ids: HashMap<Arc<str>, Uuid>,
     partition_counts: BTreeMap<Uuid, i32>,
+    /// The metadata, if members and brokers have racks.
+    image: Option<Arc<Image>>,
+    /// Whether consumers can fetch from followers.
+    selects_replicas: bool,
 }
 
 struct InputMember {
     id: MemberId,
     instance_id: Option<Arc<str>>,
+    rack: Option<Arc<str>>,
     /// The topics that it names, and those that match its regular expression.
     topics: [Arc<[Arc<str>]>; 2],
     target: Option<Arc<Assignment>>,
@@ -47,9 +53,21 @@ impl Input {
             topics: &subscriptions[&member.topics],
             current: member.target.as_deref().unwrap_or(&nothing),
         });
-        let targets = self.assignor.assign(&members.collect::<Vec<_>>(), &self.partition_counts);
+        let of_partition = |topic, index| self.racks_of(topic, index).unwrap_or_default();
+        let of_members = || self.members.iter().map(|member| member.rack.as_deref()).collect();
+        let racks = self.image.is_some().then(|| Racks { of_members: of_members(), of_partition: &of_partition });
+        let targets =
+            self.assignor.assign_in_racks(&members.collect::<Vec<_>>(), &self.partition_counts, racks.as_ref());
         let changed = self.members.iter().zip(targets).filter(|(member, new)| member.target.as_deref() != Some(new));
         changed.map(|(member, target)| (member.id.clone(), target)).collect()
+    }
+
+    /// The racks of the replicas that serve consumers. The preferred leader counts, so that a failover moves nothing.
+    fn racks_of(&self, topic: Uuid, index: i32) -> Option<Vec<&str>> {
+        let image = self.image.as_ref()?;
+        let replicas = &image.topic_by_id(topic)?.partitions.get(usize::try_from(index).ok()?)?.replicas;
+        let serving = replicas.iter().take(if self.selects_replicas { replicas.len() } else { 1 });
+        Some(serving.filter_map(|id| image.brokers.get(id)?.registration.rack.as_deref()).collect())
     }
 }
 
@@ -91,10 +109,18 @@ impl ConsumerGroup {
         let members = self.members.iter().map(|(id, member)| InputMember {
             id: id.clone(),
             instance_id: member.spec.instance_id.clone(),
+            rack: member.spec.rack_id.clone(),
             topics: [member.spec.topics.clone(), self.regexes.topics_of(&member.spec.regex)],
             target: self.targets.get(id).cloned(),
         });
+        let has_racks = self.members.iter().any(|(_, member)| member.spec.rack_id.is_some())
+            && cx.image().brokers.values().any(|broker| broker.registration.rack.is_some());
         Input {
+            image: has_racks.then(|| cx.image().clone()),
+            selects_replicas: cx
+                .broker()
+                .get("replica.selector.class")
+                .is_some_and(|class| class.contains("RackAwareReplicaSelector")),
             assignor: self.assignor(&cx.broker().consumer_groups.assignors),
             members: members.collect(),
             topic_ids: self.topics.names().filter_map(|name| Some((name.clone(), self.topics.get(name)?.0))).collect(),
