@@ -23,6 +23,7 @@
 pub mod api;
 pub mod authentication;
 pub mod authorizer;
+mod balancer;
 pub mod broker;
 pub mod cleaner;
 mod clients;

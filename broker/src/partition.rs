@@ -53,7 +53,7 @@ mod view;
 mod workers;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
@@ -164,6 +164,9 @@ pub struct Partition {
     waits: Mutex<Waits>,
     /// Shared with the topic and its other partitions.
     traffic: Arc<Traffic>,
+    /// The bytes that were appended as the leader, and sent to consumers.
+    produced: AtomicU64,
+    consumed: AtomicU64,
 }
 
 /// Whether `flush.messages` or `flush.ms` is set.
@@ -212,6 +215,8 @@ impl Partition {
             tier: LazyTierState::default(),
             replicated_offset: AtomicI64::new(0),
             copied: Mutex::default(),
+            produced: AtomicU64::new(0),
+            consumed: AtomicU64::new(0),
             is_lag_watched: AtomicBool::new(false),
             fetcher_link: Mutex::default(),
             fetchers: FetchWaiters::default(),
@@ -341,6 +346,26 @@ impl Partition {
         (epoch < last_epoch || end_offset < offset).then_some(Divergence { epoch, end_offset })
     }
 
+    pub(crate) fn count_produced(&self, bytes: u64) {
+        self.traffic.add(Flow::BytesIn, bytes);
+        self.produced.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn count_consumed(&self, bytes: u64) {
+        if bytes > 0 {
+            self.traffic.add(Flow::BytesOut, bytes);
+            self.consumed.fetch_add(bytes, Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn produced_bytes(&self) -> u64 {
+        self.produced.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn consumed_bytes(&self) -> u64 {
+        self.consumed.load(Ordering::Relaxed)
+    }
+
     /// The topic's configuration in effect.
     pub fn topic_config(&self) -> Arc<TopicConfig> {
         self.config.load_full()
@@ -436,7 +461,7 @@ impl Partition {
         }
         if end >= 0 {
             self.traffic.add(Flow::MessagesIn, records);
-            self.traffic.add(Flow::BytesIn, bytes as u64);
+            self.count_produced(bytes as u64);
             if origin != Origin::Client && self.require_sync_of_markers(batches, end) {
                 self.ask_for_sync();
             }

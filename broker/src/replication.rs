@@ -60,6 +60,7 @@ mod isr;
 pub(crate) mod leader_offsets;
 mod log_starts;
 mod progress;
+mod recovery;
 mod replicas;
 mod round;
 pub mod session;

@@ -436,6 +436,8 @@ impl Running {
         tasks.push(spawn::task(replication::run(broker.clone())));
         tasks.push(spawn::task(crate::mirror::leaders::run(broker.clone())));
         tasks.push(spawn::task(leader_balance::run(broker.clone())));
+        tasks.push(spawn::task(crate::balancer::rounds::run(broker.clone())));
+        tasks.push(spawn::task(crate::balancer::reports::run(broker.clone())));
         tasks.push(spawn::task(log_reports::run(broker.clone())));
         tasks.push(spawn::task(log_elections::run(broker.clone())));
         tasks.push(spawn::task(write_times::commit(broker.clone())));

@@ -21,6 +21,15 @@ groups:
           summary: "{{ $labels.instance }} cannot be scraped"
           description: The node has stopped, or Prometheus cannot reach its metrics listener.
 
+      - alert: JackdawBalancerBlocked
+        expr: max by (job) (jackdaw_balancer_blocked_replicas) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} replicas stay on lost or cordoned brokers"
+          description: The balancer cannot move them. Run jackdaw cluster balancer status for the cause.
+
       - alert: JackdawNodeNotReady
         expr: jackdaw_ready == 0
         for: 10m

@@ -83,6 +83,10 @@ pub const COPY_IDS_TAG: i32 = FIRST_TAG + 2;
 /// With [`COPY_IDS_TAG`]: the version of the broker's metadata, 8 bytes. In the response: the version that has the ids. Internal.
 #[doc(hidden)]
 pub const COPY_IDS_VERSION_TAG: i32 = FIRST_TAG + 3;
+/// AlterPartition without topics: the broker's disks, and the partitions whose load has changed, as JSON. In the response: 1 if
+/// the controller has stored them, or 0 if it needs a full report first. Internal.
+#[doc(hidden)]
+pub const LOAD_REPORT_TAG: i32 = FIRST_TAG + 4;
 
 /// ElectLeaders: the election type that elects the replica in [`REPLICA_TAG`], uncleanly. It is a type of its own so that
 /// a controller that does not know the tag rejects the request. Internal.
@@ -94,6 +98,9 @@ pub const REPLICA_TAG: i32 = FIRST_TAG;
 /// ListPartitionReassignments: empty. In the response: the pending elections of the requested partitions, as JSON. Internal.
 #[doc(hidden)]
 pub const ELECTIONS_TAG: i32 = FIRST_TAG;
+/// ListPartitionReassignments: empty. In the response: the balancer's status, as JSON. Internal.
+#[doc(hidden)]
+pub const BALANCER_TAG: i32 = FIRST_TAG + 1;
 
 /// A partition in ListOffsets: offsets, 8 bytes each. In the response: for each of them, the timestamp of the first record
 /// from there on, 8 bytes; `i64::MAX` if there is none below the high watermark, and negative if it is unknown.

@@ -127,7 +127,7 @@ soak_client_lane() { clients "${soak_clients[@]}"; scenarios "${soak_scenarios[@
 soak_example_lane() { examples "${soak_examples[@]}"; suites "${soak_suites[@]}"; }
 soak_compute_lane() {
   within "$build_limit" judge cargo test-storage run_tests storage model::
-  within "$build_limit" judge cargo test-sim run_tests sim nothing_acknowledged_is_lost
+  within "$build_limit" judge cargo test-sim run_tests sim nothing_acknowledged_is_lost balancer_keeps_its_rules
 }
 soak_cluster_lane() {
   within "$build_limit" judge cargo test-pipes run_tests pipes pipe::

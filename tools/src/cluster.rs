@@ -33,6 +33,9 @@ enum ClusterCommand {
     AbandonBucket(abandon_bucket::AbandonBucketArgs),
     #[command(flatten)]
     Brokers(BrokersCommand),
+    /// Show, pause or resume the balancer
+    #[command(subcommand)]
+    Balancer(cluster::balancer::BalancerCommand),
 }
 
 /// Runs a `cluster` command.
@@ -40,6 +43,7 @@ pub(crate) fn run(args: ClusterArgs) -> ExitCode {
     match &args.command {
         ClusterCommand::Quorum(command) => cluster::run_quorum(command, &args.connect, args.output),
         ClusterCommand::Brokers(command) => cluster::run_brokers(command, &args.connect, args.output),
+        ClusterCommand::Balancer(command) => cluster::balancer::run(*command, &args.connect, args.output),
         ClusterCommand::Restore(restore) => runtime::run(restore::run(restore, args.output)),
         ClusterCommand::AbandonBucket(abandon) => runtime::run(abandon_bucket::run(abandon, args.output)),
         ClusterCommand::ConfirmRestore(confirm) => runtime::run(async {

@@ -7,6 +7,7 @@
 //! - `liveness`: who is heard.
 //! - `size_rule`: every broker can fetch what any broker or topic accepts.
 //! - `reassign`: partitions move to other brokers, and back.
+//! - `balancer`: which reassignments the cluster starts by itself. Internal.
 //! - `leaders`: elections that were asked for, and preferred leaders.
 //! - `log_election`: elections that compare the logs of the replicas. Internal.
 //! - `internal_topics`: the coordinators' topics grow to their replication factor.
@@ -15,6 +16,8 @@
 //! - `recovery`: what changes when a new quorum is formed from one surviving controller.
 //! - `restore`: the metadata of a cluster that is restored from its bucket.
 
+#[doc(hidden)]
+pub mod balancer;
 pub mod disks;
 pub mod features;
 pub mod internal_topics;

@@ -24,6 +24,8 @@
 //!   (`metadata/brokers.rs`, `metadata/election.rs`).
 
 pub mod access;
+#[doc(hidden)]
+pub mod balancer;
 pub(crate) mod brokers;
 pub mod catalog;
 pub mod checkpoint;

@@ -1,8 +1,8 @@
 //! AlterPartition, 2 and 3: a leader asks for a change of in-sync replicas. Served on the controller's listener only; version
 //! 3 tells the epochs of the brokers.
 //!
-//! With a tagged field of our own, the request instead reports a broker's logs of partitions that have no leader, or the ids
-//! of its logs' current copies.
+//! With a tagged field of our own, the request instead reports a broker's logs of partitions that have no leader, the ids
+//! of its logs' current copies, or its load.
 
 use std::collections::HashSet;
 
@@ -11,7 +11,7 @@ use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
 use jackdaw_broker_core::controller::log_election::decode_reports;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
-use jackdaw_protocol::extensions::{COPY_IDS_TAG, LOG_REPORTS_TAG, MIN_ISR_TAG};
+use jackdaw_protocol::extensions::{COPY_IDS_TAG, LOAD_REPORT_TAG, LOG_REPORTS_TAG, MIN_ISR_TAG};
 use jackdaw_protocol::messages::alter_partition_request::PartitionData as Asked;
 use jackdaw_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use jackdaw_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerId, ResponseError};
@@ -19,6 +19,7 @@ use jackdaw_security::acl::Operation;
 use uuid::Uuid;
 
 use super::{Context, Handler, Reply, errors};
+use crate::balancer;
 use crate::control_plane::{copy_ids, log_elections};
 
 const BROKER_EPOCHS_SINCE: i16 = 3;
@@ -31,6 +32,9 @@ impl Handler for AlterPartitionRequest {
         }
         if let Some(reports) = self.unknown_tagged_fields.get(&LOG_REPORTS_TAG) {
             return Reply::Now(report_logs(ctx, (self.broker_id.0, self.broker_epoch), reports));
+        }
+        if let Some(report) = self.unknown_tagged_fields.get(&LOAD_REPORT_TAG) {
+            return Reply::Now(report_load(ctx, (self.broker_id.0, self.broker_epoch), report));
         }
         if let Some(entries) = self.unknown_tagged_fields.get(&COPY_IDS_TAG) {
             let failed = |error| AlterPartitionResponse::default().with_error_code(errors::change(&error).error.code());
@@ -62,6 +66,14 @@ fn report_logs(ctx: &Context<'_>, sender: (i32, i64), reports: &[u8]) -> AlterPa
     match ctx.broker.blocking(|| log_elections::report(ctx.broker, sender, &decode_reports(reports))) {
         Ok(Ok(term)) => response.with_unknown_tagged_field(LOG_REPORTS_TAG, term.to_be_bytes().to_vec().into()),
         Ok(Err(stale)) => response.with_error_code(errors::broker_epoch(stale).error.code()),
+        Err(error) => response.with_error_code(errors::change(&error).error.code()),
+    }
+}
+
+fn report_load(ctx: &Context<'_>, sender: (i32, i64), report: &[u8]) -> AlterPartitionResponse {
+    let response = AlterPartitionResponse::default();
+    match ctx.broker.blocking(|| balancer::reports::receive(ctx.broker, sender, report)) {
+        Ok(is_stored) => response.with_unknown_tagged_field(LOAD_REPORT_TAG, vec![u8::from(is_stored)].into()),
         Err(error) => response.with_error_code(errors::change(&error).error.code()),
     }
 }

@@ -207,6 +207,7 @@ impl Fetch {
             id,
             view: broker.topics.view(),
             throttled_rate: &|| rate().unwrap_or(f64::MAX),
+            recovery_rate: &|| crate::partition::throttle::recovery_rate(&broker.config()),
             is_electable: &|partition: &Partition| replica::is_electable(broker, partition, id),
         };
         set.read(&ReadFor::Follower(follower), self.bounds, &broker.cold_reads)

@@ -1,13 +1,13 @@
 //! ListPartitionReassignments, 0 (KIP-455): the partitions whose replicas are coming and going, all or those named.
 //!
 //! A named partition that does not move, or does not exist, is not in the answer. With a tagged field of our own, the
-//! response also has the pending elections of those partitions.
+//! response also has the pending elections of those partitions, and with another one the balancer's status.
 
 use std::collections::HashSet;
 
 use jackdaw_broker_core::controller::reassign::in_progress;
 use jackdaw_broker_core::metadata::image::{PartitionImage, TopicImage};
-use jackdaw_protocol::extensions::ELECTIONS_TAG;
+use jackdaw_protocol::extensions::{BALANCER_TAG, ELECTIONS_TAG};
 use jackdaw_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
@@ -18,6 +18,7 @@ use jackdaw_security::acl::Operation;
 
 use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Forwarded, Handler, Reply};
+use crate::balancer;
 use crate::control_plane::log_elections;
 
 /// The most elections that a response lists. Its totals cover all of them.
@@ -31,6 +32,16 @@ impl Handler for ListPartitionReassignmentsRequest {
         let mut response = ListPartitionReassignmentsResponse::default().with_error_message(None);
         if self.unknown_tagged_fields.contains_key(&ELECTIONS_TAG) {
             response.unknown_tagged_fields.insert(ELECTIONS_TAG, ctx.broker.blocking(|| elections(&self, ctx)).into());
+        }
+        if self.unknown_tagged_fields.contains_key(&BALANCER_TAG) {
+            let Some(status) = balancer::rounds::status(ctx.broker) else {
+                return Reply::Now(self.refuse(
+                    ctx.api_version,
+                    ResponseError::NotController,
+                    "the controller has changed",
+                ));
+            };
+            response.unknown_tagged_fields.insert(BALANCER_TAG, serde_json::to_vec(&status).unwrap_or_default().into());
         }
         let image = ctx.broker.topics.image();
         let mut limit = ResponseLimit::new(ctx);

@@ -392,12 +392,15 @@ impl Fetch {
 fn count_traffic(broker: &Broker, topics: &[(Uuid, Vec<PartitionData>)]) {
     let registry = broker.topics.glance();
     for (id, partitions) in topics {
-        let Some(traffic) = registry.topic_by_id(*id).map(|topic| topic.traffic()) else { continue };
+        let Some(topic) = registry.topic_by_id(*id) else { continue };
+        let traffic = topic.traffic();
         // As in Fetch, a principal without permission does not change a topic's metrics.
         for partition in partitions.iter().filter(|it| it.error_code != ResponseError::TopicAuthorizationFailed.code())
         {
             traffic.add(Flow::FetchRequests, 1);
-            traffic.add(Flow::BytesOut, partition.records.as_ref().map_or(0, |records| records.len() as u64));
+            if let (Some(records), Ok(hosted)) = (&partition.records, topic.partition(partition.partition_index)) {
+                hosted.count_consumed(records.len() as u64);
+            }
             if partition.error_code != 0 {
                 topic_failures::count(traffic, Flow::FailedFetchRequests, partition.error_code);
             }

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use jackdaw_balancer::status::Status;
+use jackdaw_broker_core::controller::balancer::loads::Loads;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::Liveness;
 use jackdaw_broker_core::controller::log_election::{LogElections, PartitionId};
@@ -153,6 +155,9 @@ pub struct Members {
     /// The write times that brokers have reported, until they are committed.
     pub(crate) write_times: Mutex<WriteTimes>,
     pub(crate) write_times_due: Notify,
+    /// What the brokers have reported for the balancer, and the result of its last round.
+    pub(crate) loads: Mutex<Loads>,
+    pub(crate) balancer_status: Mutex<Option<Arc<Status>>>,
 }
 
 /// How far a broker that does not vote has come in the log of the metadata, by its last heartbeat.
@@ -198,6 +203,8 @@ impl Members {
             elections_due: Arc::default(),
             write_times: Mutex::default(),
             write_times_due: Notify::new(),
+            loads: Mutex::default(),
+            balancer_status: Mutex::default(),
             news: Notify::new(),
         }
     }

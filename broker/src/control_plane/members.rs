@@ -13,6 +13,7 @@ use jackdaw_broker_core::controller::registration::{
 };
 use jackdaw_broker_core::controller::{election_defaults, features};
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::balancer;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_broker_core::metadata::image::Image;
@@ -81,6 +82,7 @@ pub(crate) fn register_with_suspects(
                     return (records, None);
                 }
                 granted.records.extend(registration::first_settings(catalog.image(), wish, defaults));
+                granted.records.extend(balancer::new_cluster_record(catalog.image()));
                 if is_own
                     && !granted.records.is_empty()
                     && !crash_check::is_needed(catalog.image(), wish.broker, wish.previous_epoch)

@@ -3,7 +3,7 @@
 //! A scrape takes no lock that is held during disk IO. What may wait for a disk or for another node is read in the
 //! background (`sampler`, `probe`), one reading at a time, and only when a scrape begins.
 //!
-//! - `partitions`, `controller`, `quorum`: the metadata and the local replicas.
+//! - `partitions`, `controller`, `balancer`, `quorum`: the metadata and the local replicas.
 //! - `lag` reads the groups and their lag, and `groups` renders them. `mirrors`: the state and lag of mirrors.
 //! - `tiering`: the sizes and upload lag of tiered partitions, and the requests to the object store.
 //! - `disks`: log directories and corruption. `node`: the cleaner, quotas, connections and certificates. `process`: CPU,
@@ -21,6 +21,7 @@
 //!   ListOffsets (`replication/leader_offsets.rs`). It keeps a timestamp while the group stays at that offset, so an
 //!   idle log is read once.
 
+mod balancer;
 mod controller;
 mod disks;
 mod groups;
@@ -66,6 +67,7 @@ pub fn text(broker: &Broker) -> Result<String, std::fmt::Error> {
 pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -> Result<String, std::fmt::Error> {
     let hosted = broker.topics.registry();
     controller::collect(&mut scrape, broker, &hosted.image);
+    balancer::collect(&mut scrape, broker);
     quorum::collect(&mut scrape, broker, &readings.rates);
     partitions::collect(&mut scrape, broker, &hosted);
     groups::collect(&mut scrape, broker, &hosted.image, readings.lag.as_deref());

@@ -92,7 +92,7 @@ impl<'a> MirrorLeader<'a> {
             let bytes: usize = stored().map(Batch::size_in_bytes).sum();
             let records = stored().map(|batch| u64::from(batch.header().record_count().unsigned_abs())).sum();
             self.partition.traffic().add(Flow::MessagesIn, records);
-            self.partition.traffic().add(Flow::BytesIn, bytes as u64);
+            self.partition.count_produced(bytes as u64);
             self.partition.require_sync_of_markers(batches, end);
             let has_marker = batches.iter().any(|batch| batch.header().is_control());
             self.partition.sync_and_publish(end, bytes, if has_marker { UNKNOWN_BYTES } else { bytes });

@@ -358,7 +358,6 @@ impl FetchSet {
     pub(crate) fn report(&mut self, round: &mut Round, is_incremental: bool) {
         self.lacks_history = false;
         let is_follower = self.client.as_ref().is_some_and(|client| client.follower.is_some());
-        let bytes_out = if is_follower { Flow::ReplicationBytesOut } else { Flow::BytesOut };
         round.visits.retain(|visit| {
             let read = visit.result.as_ref().ok();
             let summary = ReadSummary {
@@ -372,7 +371,12 @@ impl FetchSet {
             member.last_stable_offset = read.map_or(-1, |read| read.offsets.last_stable_offset);
             if let Some(partition) = member.watch.as_ref().and_then(Watch::partition) {
                 partition.traffic().add(Flow::FetchRequests, 1);
-                partition.traffic().add(bytes_out, read.map_or(0, |read| read.records.len() as u64));
+                let bytes = read.map_or(0, |read| read.records.len() as u64);
+                if is_follower {
+                    partition.traffic().add(Flow::ReplicationBytesOut, bytes);
+                } else {
+                    partition.count_consumed(bytes);
+                }
             }
             if summary.has_records {
                 (member.load, member.download) = (None, None);

@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use jackdaw_balancer::disks::Space;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
@@ -53,6 +54,7 @@ pub struct Flusher {
     clock: Arc<Clock>,
     queue: DiskQueue,
     hang: HangWatch,
+    space: Mutex<Option<Space>>,
     asked: Mutex<Asked>,
     wake: Condvar,
     /// How long it took to make logs durable through the journal.
@@ -67,6 +69,23 @@ impl Flusher {
         Flusher::start_for(dir, clock, Workers::unlimited())
     }
 
+    /// The disk space at its last measurement, if the directory is available.
+    pub(crate) fn space(&self) -> Option<Space> {
+        let space = *self.space.lock();
+        space.filter(|_| self.is_available())
+    }
+
+    /// Waits for the disk. Discarded records count as free, because they are evicted when space is needed.
+    pub(crate) fn measure_space(&self) {
+        let discarded: u64 = self.dir.discarded().iter().map(|kept| kept.bytes).sum();
+        let space = |(capacity, usable): (u64, u64)| Space {
+            capacity,
+            used: capacity.saturating_sub(usable).saturating_sub(discarded),
+        };
+        let space = self.dir.total_and_usable_bytes().ok().map(space);
+        *self.space.lock() = space;
+    }
+
     /// [`Flusher::start`] for a directory that request workers append to.
     pub(crate) fn start_for(
         dir: Arc<LogDir>,
@@ -78,6 +97,7 @@ impl Flusher {
             queue: DiskQueue::new(clock.clone(), workers),
             clock,
             hang: HangWatch::default(),
+            space: Mutex::default(),
             asked: Mutex::default(),
             wake: Condvar::new(),
             journal_syncs: Histogram::default(),

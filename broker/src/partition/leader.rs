@@ -13,6 +13,7 @@ mod session;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::throttle::Allowance;
 pub(crate) use session::SessionActivity;
 
 /// A refused change is not asked for again before: the controller may have to learn something first.
@@ -74,6 +75,7 @@ pub struct Follower {
     copied_at: Option<Duration>,
     /// Its end offset when `copied_at` was set, if it was not empty then: only the follower knows whether it may continue.
     resumed_from: Option<i64>,
+    allowance: Allowance,
 }
 
 impl Follower {
@@ -95,6 +97,7 @@ impl Follower {
             asks: true,
             copied_at: None,
             resumed_from: None,
+            allowance: Allowance::default(),
         }
     }
 
@@ -352,6 +355,7 @@ impl Leader {
         leader_end: i64,
         now: Duration,
     ) -> Result<(), FetchRefused> {
+        let has_backlog = offset < self.committed && !self.counts(id);
         let follower = self.followers.iter_mut().find(|follower| follower.id == id);
         let follower = follower.ok_or(FetchRefused::NotAReplica(id))?;
         if broker_epoch < follower.broker_epoch {
@@ -366,6 +370,9 @@ impl Leader {
         } else if offset >= follower.leader_end_then && follower.end.is_some() {
             // It has all that was there when it asked last.
             follower.caught_up_at = follower.caught_up_at.max(Some(follower.fetched_at));
+        } else if has_backlog {
+            // It may be throttled, so the high watermark must not wait for it.
+            follower.caught_up_at = None;
         }
         if offset >= leader_end || follower.end.is_none_or(|end| offset > end) {
             follower.is_stuck = false;
@@ -492,6 +499,16 @@ impl Leader {
     pub(super) fn may_continue(&self, id: i32) -> bool {
         let began_empty = |follower: &Follower| follower.copied_at.is_some() && follower.resumed_from.is_none();
         self.counts(id) || self.followers.iter().any(|follower| follower.id == id && began_empty(follower))
+    }
+
+    /// Whether the recovery rate applies to a follower: neither `min_isr` nor the high watermark waits for it.
+    pub(super) fn is_recovering(&self, id: i32, min_isr: usize, caught_up_since: Duration) -> bool {
+        let is_behind = |f: &Follower| f.id == id && f.caught_up_at().is_none_or(|at| at < caught_up_since);
+        !self.counts(id) && self.isr.len() >= min_isr && self.followers.iter().any(is_behind)
+    }
+
+    pub(super) fn allowance(&mut self, id: i32) -> Option<&mut Allowance> {
+        self.followers.iter_mut().find(|follower| follower.id == id).map(|follower| &mut follower.allowance)
     }
 
     /// Whether a replica is in sync, or will be if what is proposed is committed.
@@ -639,6 +656,7 @@ impl Leader {
         for follower in &mut self.followers {
             match (before.contains(&follower.id), self.isr.contains(&follower.id)) {
                 (true, false) => {
+                    follower.allowance = Allowance::default();
                     (follower.caught_up_at, follower.leader_end_then, follower.asks) = (None, i64::MAX, false);
                 }
                 (false, true) => follower.caught_up_at = follower.caught_up_at.max(Some(self.proposed_at)),

@@ -36,6 +36,8 @@ pub(crate) struct FollowerRead<'a> {
     pub(crate) view: &'a View,
     /// `leader.replication.throttled.rate`, in bytes a second.
     pub(crate) throttled_rate: &'a dyn Fn() -> f64,
+    /// The limit of all recovery traffic, in bytes a second.
+    pub(crate) recovery_rate: &'a dyn Fn() -> f64,
     /// Whether the controller may elect the follower as a replica that has every acknowledged record.
     pub(crate) is_electable: &'a dyn Fn(&Partition) -> bool,
 }
@@ -284,6 +286,10 @@ impl Partition {
             return Ok(());
         }
         let is_behind = params.fetch_offset < read.offsets.high_watermark;
+        let is_recovering = is_behind && self.is_recovering(follower);
+        if is_recovering && !view.recovery_sent.is_open((follower.recovery_rate)(), view.now()) {
+            return Ok(());
+        }
         let source = if is_behind { self.copy_source(follower.id, params) } else { None };
         read_records(log, params, limit, false, read).map_err(|error| match error {
             ReadError::OutOfRange { start, .. } => ReadFailure::OutOfRange { log_start_offset: Some(start) },
@@ -296,8 +302,21 @@ impl Partition {
             if is_throttled {
                 view.sent.spend(read.records.len());
             }
+            if is_recovering {
+                self.change_leader_state(|leader| {
+                    let Some(allowance) = leader.allowance(follower.id) else { return };
+                    let excess = allowance.excess(read.records.len() as u64, self.produced_bytes(), view.now());
+                    view.recovery_sent.spend(excess as usize);
+                });
+            }
         }
         Ok(())
+    }
+
+    fn is_recovering(&self, follower: &FollowerRead<'_>) -> bool {
+        let min_isr = self.with_config(|config| usize::try_from(config.min_insync_replicas).unwrap_or(1));
+        let caught_up_since = follower.view.now().saturating_sub(follower.view.lag_max());
+        self.with_leader(|leader| leader.is_recovering(follower.id, min_isr, caught_up_since)) == Some(true)
     }
 
     /// Whether the replication throttle applies. It never does to a follower in the ISR.

@@ -1,8 +1,36 @@
-//! Pure: bounds for replication that is only catching up (`leader.replication.throttled.rate` and its counterpart).
+//! Pure: bounds for replication that is only catching up (the recovery rate, and Kafka's replication throttles).
 
 use std::time::Duration;
 
+use jackdaw_broker_core::config::Config;
 use parking_lot::Mutex;
+
+/// After so long without a response, what was produced meanwhile counts as backlog.
+const ALLOWANCE_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The limit of this broker's recovery traffic in each direction, in bytes a second.
+pub(crate) fn recovery_rate(config: &Config) -> f64 {
+    let names = ["replica.recovery.override.bytes.per.second", "replica.recovery.max.bytes.per.second"];
+    names.iter().find_map(|name| config.get(name)?.trim().parse().ok()).unwrap_or(f64::MAX)
+}
+
+/// A replica that is catching up gets as much as is produced in addition to the recovery rate, so it catches up at any rate.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Allowance {
+    /// How much of the produced total has been granted, and when. Boxed, because few replicas have it.
+    granted: Option<Box<(u64, Duration)>>,
+}
+
+impl Allowance {
+    /// How much of `sent` counts against the recovery rate, when the leader has `produced` in total. Both are bytes, or both offsets.
+    pub(crate) fn excess(&mut self, sent: u64, produced: u64, now: Duration) -> u64 {
+        let recent = self.granted.as_deref().filter(|(_, at)| now.saturating_sub(*at) < ALLOWANCE_TIMEOUT);
+        let granted = recent.map_or(produced, |(granted, _)| produced.min(*granted));
+        let free = sent.min(produced - granted);
+        **self.granted.get_or_insert_default() = (granted + free, now);
+        sent - free
+    }
+}
 
 #[derive(Debug, Default)]
 struct Bucket {

@@ -84,6 +84,9 @@ pub struct View {
     has_tier_steps: Notify,
     /// Of what this broker sends to replicas that are throttled.
     pub(crate) sent: Throttle,
+    /// Of the recovery traffic in each direction.
+    pub(crate) recovery_sent: Throttle,
+    pub(crate) recovery_received: Throttle,
     /// Partitions that this broker leads and where writers wait for followers.
     waited_for: Mutex<Vec<Arc<Partition>>>,
     has_waits: Notify,
@@ -122,6 +125,8 @@ impl View {
             tier_steps: Mutex::default(),
             has_tier_steps: Notify::new(),
             sent: Throttle::default(),
+            recovery_sent: Throttle::default(),
+            recovery_received: Throttle::default(),
             waited_for: Mutex::default(),
             has_waits: Notify::new(),
             missed: Mutex::default(),

@@ -262,7 +262,7 @@ impl Fetcher {
         let (followed, is_accepted, is_bulk) = (replica.followed.clone(), replica.is_accepted, replica.is_bulk);
         let may_overlap = replica.is_catching_up && self.overlapped_bytes < OVERLAP_BYTES && !replica.has_slow_sync;
         let is_throttled = is_throttled(&self.broker, &key, replica);
-        if !followed.turn.has_come() {
+        if !followed.turn.has_come() || replica.recovery.must_wait(&self.broker, &followed.partition, now) {
             self.defer(key);
             return None;
         }
@@ -568,6 +568,7 @@ impl Fetcher {
                 if is_throttled(&self.broker, &key, replica) {
                     self.throttle.spend(bytes);
                 }
+                replica.recovery.count(&self.broker, &followed.partition, (bytes, lag), now);
                 (replica.pause, replica.caught_up) = (Pause::default(), lag == 0);
                 (replica.is_accepted, replica.is_bulk) = (true, bytes >= BULK_BYTES);
                 self.progress.note(&followed.partition, lag, now);

@@ -10,6 +10,7 @@ use std::time::Duration;
 use foldhash::{HashMap, HashSet};
 use jackdaw_protocol::backoff::Backoff;
 
+use super::recovery::Recovery;
 use super::round::{Followed, Key};
 
 /// The first pause after an error; it doubles up to `replica.fetch.backoff.ms`.
@@ -44,6 +45,7 @@ pub(super) struct Replica {
     pub(super) is_bulk: bool,
     /// Its last response had records, and left it below the leader's high watermark.
     pub(super) is_catching_up: bool,
+    pub(super) recovery: Recovery,
     pub(super) pause: Pause,
 }
 
@@ -90,6 +92,7 @@ impl Replicas {
                     is_accepted: false,
                     is_bulk: false,
                     is_catching_up: false,
+                    recovery: Recovery::default(),
                     pause,
                 },
             );

@@ -12,10 +12,11 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::controller::balancer::{Change, Decision};
 use jackdaw_broker_core::controller::log_election::defer_unclean_elections;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::{copy_ids, growth, record_versions};
+use jackdaw_broker_core::metadata::{copy_ids, growth, machine, record_versions};
 use tokio::sync::Semaphore;
 
 use super::command_group::CommandGroup;
@@ -111,6 +112,17 @@ impl MetadataStore {
         let (version, carrier) = (catalog.image().version, copy_ids::carrier(catalog.image(), change, epoch, base));
         drop(catalog);
         carrier.map(|carrier| self.quorum.propose_copy_ids(version, &carrier, change)).transpose()
+    }
+
+    /// Commits what still applies of the balancer's decision, and returns it.
+    pub(crate) fn change_balancer(&self, decision: &Decision) -> Result<Option<Change>, ChangeError> {
+        let mut writer = self.check_active(self.lock())?;
+        let catalog = std::mem::take(&mut writer.catalog);
+        let Some(change) = decision.change(catalog.image()) else { return Ok(None) };
+        let command =
+            machine::balancer_command(catalog.image().version, &self.admit(&catalog, &change.records)?, &change.state);
+        drop(catalog);
+        self.quorum.propose_command(command).map(|_| Some(change))
     }
 
     /// The applied state on the active controller, without the command lock.
@@ -228,8 +240,7 @@ impl MetadataStore {
         let records: Vec<Record> = format.filter(|_| !has_format).into_iter().chain(records.iter().cloned()).collect();
         // While a reference to the catalog exists, applying a change copies it.
         writer.catalog = Arc::default();
-        let proposed = jackdaw_broker_core::metadata::machine::by_command(&records)
-            .try_fold(base, |base, records| self.quorum.propose(base, records));
+        let proposed = machine::by_command(&records).try_fold(base, |base, records| self.quorum.propose(base, records));
         writer.catalog = self.quorum.catalog();
         proposed.map(drop)
     }

@@ -286,7 +286,7 @@ impl MetadataQuorum {
         self.propose_command(machine::copy_ids_command(base, carrier, change))
     }
 
-    fn propose_command(&self, command: jackdaw_quorum::Command) -> Result<u64, ChangeError> {
+    pub(super) fn propose_command(&self, command: jackdaw_quorum::Command) -> Result<u64, ChangeError> {
         let Node::Voter(quorum) = &self.node else {
             let leader = self.leadership().borrow().leader.and_then(|id| i32::try_from(id).ok());
             return Err(ChangeError::NotController { leader });

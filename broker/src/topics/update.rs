@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::controller::balancer::{Mode, Settings};
 use parking_lot::MutexGuard;
 use uuid::Uuid;
 
@@ -163,12 +164,19 @@ impl<'a> Update<'a> {
     fn candidates(&mut self) -> &[Candidate] {
         let hosting = self.hosting;
         if self.candidates.is_empty() {
-            self.candidates.extend(hosting.dirs.iter().enumerate().map(|(dir, flusher)| Candidate {
-                partitions: 0,
-                is_online: flusher.dir().is_online(),
-                // One that hangs may return, so it is a last resort too.
-                is_full: flusher.dir().is_full() || flusher.is_hung(),
-                is_cordoned: hosting.is_cordoned(dir),
+            let settings = Settings::of(&hosting.config.load(), &hosting.registry.load().image, hosting.clock.now_ms());
+            self.candidates.extend(hosting.dirs.iter().enumerate().map(|(dir, flusher)| {
+                Candidate {
+                    partitions: 0,
+                    free: flusher
+                        .space()
+                        .filter(|_| settings.mode >= Mode::Heal)
+                        .map(|it| it.free_below(settings.disk_threshold)),
+                    is_online: flusher.dir().is_online(),
+                    // One that hangs may return, so it is a last resort too.
+                    is_full: flusher.dir().is_full() || flusher.is_hung(),
+                    is_cordoned: hosting.is_cordoned(dir),
+                }
             }));
         }
         for (candidate, load) in self.candidates.iter_mut().zip(&self.queues.loads) {

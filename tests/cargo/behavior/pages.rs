@@ -160,6 +160,7 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ),
     ("docs/transactions.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/benchmarks.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/balancer.md", "", "begin jackdaw-data 'jackdaw serve'"),
     (
         "docs/commands.md",
         "",

@@ -6,6 +6,7 @@
 
 mod admin;
 mod bad_input;
+mod balancer;
 mod compaction;
 mod configs;
 mod discarded;

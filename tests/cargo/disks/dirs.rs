@@ -50,7 +50,7 @@ impl Pair {
         let (volume, scratch) = (Volume::new(kind, mib), TempDir::new().unwrap());
         let dirs = [scratch.path().join("sound"), volume.path().join("failing")];
         let dirs = dirs.map(|dir| dir.display().to_string()).join(",");
-        let broker = Options::new().data_dir(Path::new(&dirs)).start();
+        let broker = Options::new().set("balancer.mode", "off").data_dir(Path::new(&dirs)).start();
         let mut client = broker.client();
         requests::create_topic_with(&mut client, TOPIC, 2, &[("segment.bytes", "1048576")]);
         for partition in 0..2 {

@@ -16,8 +16,10 @@ const STORAGE_ERROR: i16 = 56;
 fn fetch_from_a_failed_disk(restarts: bool, is_offline: bool) {
     let (volume, scratch) = (Volume::new(FileSystem::Ext4, 64), TempDir::new().unwrap());
     let dirs = [scratch.path().join("healthy"), volume.path().join("failing")];
-    let mut broker =
-        Options::new().data_dir(Path::new(&dirs.each_ref().map(|dir| dir.to_str().unwrap()).join(","))).start();
+    let mut broker = Options::new()
+        .set("balancer.mode", "off")
+        .data_dir(Path::new(&dirs.each_ref().map(|dir| dir.to_str().unwrap()).join(",")))
+        .start();
     let mut client = broker.client();
     requests::create_topic(&mut client, "t", 2);
     let failing = i32::from(place(&mut client, "t", 0) != "failing");

@@ -9,6 +9,7 @@
 //! `SIM_SEED=n` runs one seed and tells what happens; `SIM_SEEDS=n` so many.
 #![allow(clippy::unwrap_used, reason = "a test that meets a surprise should stop right there")]
 
+mod balancer;
 mod committed;
 mod disk;
 mod node;

@@ -17,6 +17,7 @@ const CRATES: &[(&str, usize)] = &[
     ("storage", 10),
     ("quorum", 10),
     ("tiered", 10),
+    ("balancer", 10),
     ("broker", 10),
     ("broker/core", 10),
     ("tools", 10),

@@ -8,12 +8,13 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ("storage", &["jackdaw-protocol"], &["tokio", "mio", "socket2", "kafka-protocol"]),
     (
         "broker/core",
-        &["jackdaw-protocol", "jackdaw-storage", "jackdaw-quorum", "jackdaw-security"],
+        &["jackdaw-balancer", "jackdaw-protocol", "jackdaw-storage", "jackdaw-quorum", "jackdaw-security"],
         &["tokio", "mio", "socket2", "clap", "memmap2", "kafka-protocol"],
     ),
     (
         "broker",
         &[
+            "jackdaw-balancer",
             "jackdaw-protocol",
             "jackdaw-storage",
             "jackdaw-quorum",
@@ -48,7 +49,11 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
         ],
         &["kafka-protocol"],
     ),
-    ("tools/admin", &["jackdaw-client", "jackdaw-protocol", "jackdaw-security"], &["kafka-protocol"]),
+    (
+        "tools/admin",
+        &["jackdaw-balancer", "jackdaw-client", "jackdaw-protocol", "jackdaw-security"],
+        &["kafka-protocol"],
+    ),
     ("tools/bench", &["jackdaw-client", "jackdaw-protocol", "jackdaw-terminal", "jackdaw-tiered"], &["kafka-protocol"]),
     (
         "tools/chaos",
@@ -66,12 +71,27 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ("tools/client", &["jackdaw-oauth", "jackdaw-protocol", "jackdaw-security"], &["clap", "kafka-protocol"]),
     (
         "tools/commands",
-        &["jackdaw-admin", "jackdaw-client", "jackdaw-protocol", "jackdaw-security", "jackdaw-terminal"],
+        &[
+            "jackdaw-balancer",
+            "jackdaw-admin",
+            "jackdaw-client",
+            "jackdaw-protocol",
+            "jackdaw-security",
+            "jackdaw-terminal",
+        ],
         &["kafka-protocol"],
     ),
     (
         "tools/console",
-        &["jackdaw-admin", "jackdaw-client", "jackdaw-protocol", "jackdaw-security", "jackdaw-terminal"],
+        &[
+            "jackdaw-balancer",
+            "jackdaw-admin",
+            "jackdaw-client",
+            "jackdaw-commands",
+            "jackdaw-protocol",
+            "jackdaw-security",
+            "jackdaw-terminal",
+        ],
         &["kafka-protocol"],
     ),
     (
@@ -104,6 +124,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ("tools/records", &["jackdaw-client", "jackdaw-protocol", "jackdaw-terminal"], &["kafka-protocol"]),
     ("tools/terminal", &["jackdaw-client", "jackdaw-security"], &["kafka-protocol"]),
     ("tiered", &["jackdaw-protocol", "jackdaw-storage"], &["clap", "memmap2", "kafka-protocol"]),
+    ("balancer", &[], &["tokio", "mio", "socket2", "rustix", "tracing", "clap", "kafka-protocol"]),
     ("quorum", &[], &["mio", "socket2", "clap", "kafka-protocol"]),
     ("security", &[], &["tokio", "mio", "socket2", "clap", "kafka-protocol"]),
     ("kerberos", &["jackdaw-security"], &["mio", "socket2", "clap", "kafka-protocol"]),

@@ -37,6 +37,7 @@ const PURE: &[&str] = &[
     "storage/src/epochs.rs",
     "protocol/src/",
     "security/src/",
+    "balancer/src/",
     "tools/checker/src/",
 ];
 

@@ -43,6 +43,7 @@ const LAYERS: &[&[&str]] = &[
         "control_plane",
         "errors",
         "http",
+        "balancer",
         "mirror",
         "replication",
         "share",

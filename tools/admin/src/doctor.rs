@@ -1,5 +1,6 @@
 //! Checks of machines, configuration and cluster. `facts` gathers what they need, and each check is a pure function.
 
+mod balancer;
 mod consumers;
 mod discarded;
 mod facts;
@@ -37,6 +38,8 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("tiered storage", tiering::findings, &[Source::Tiering]),
     ("deletion hold", safeguards::deletion_hold, &[Source::Stats]),
     ("ACL enforcement", safeguards::acl_enforcement, &[Source::Stats]),
+    ("racks", balancer::racks, &[Source::Configs]),
+    ("balancer", balancer::findings, &[Source::Controller, Source::Balancer]),
 ];
 
 /// Gathers the facts and runs all checks.

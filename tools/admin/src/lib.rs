@@ -20,6 +20,7 @@
 //! | `mirrors::verify::topic(&source, &client, &request)` | a `Verified` for each partition: the first difference from the source |
 //! | `tiering::describe(&client, &topic)` | `Tiering`: local and remote sizes, and upload lag |
 //! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
+//! | `balancer::status(&client)` | the balancer's mode, the brokers' loads, and its moves |
 //! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
 //! | `records::read(&client, topic, &scan)`, `records::produce(&client, topic, &record)` | a `Page` of records; the new offset |
 //!
@@ -40,6 +41,7 @@
 #![doc(hidden)]
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
+pub mod balancer;
 pub mod clients;
 pub mod disks;
 pub mod doctor;

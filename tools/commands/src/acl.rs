@@ -130,7 +130,8 @@ impl Shown {
         self.row().join(" ")
     }
 
-    fn row(&self) -> Vec<String> {
+    /// The resource's type, name and pattern type, then the permission, operation, principal and host.
+    pub fn row(&self) -> Vec<String> {
         let Shown { resource_type, resource, pattern_type, principal, host, operation, permission } = self;
         let own = [resource, principal, host].map(Clone::clone);
         let [resource, principal, host] = own;
@@ -263,7 +264,8 @@ async fn add(client: &Client, rules: &[Acl], report: &mut Report) -> Result<(), 
     Ok(())
 }
 
-fn deletion_filter(filter: &Filter) -> DeleteAclsFilter {
+/// A filter as DeleteAcls takes it.
+pub fn deletion_filter(filter: &Filter) -> DeleteAclsFilter {
     DeleteAclsFilter::default()
         .with_resource_type_filter(filter.resource_type.map_or(ANY, ResourceType::code))
         .with_resource_name_filter(filter.resource.as_deref().map(text))

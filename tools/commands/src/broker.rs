@@ -38,6 +38,9 @@ enum BrokerCommand {
         id: i32,
         #[command(flatten)]
         moving: MovingArgs,
+        /// Cancel the reassignments away from the broker, and uncordon it
+        #[arg(long, conflicts_with_all = ["at_once", "throttle"])]
+        cancel: bool,
     },
     /// Allow a drained broker to receive new replicas again
     Uncordon {
@@ -56,9 +59,12 @@ async fn execute(args: BrokerArgs) -> Result<(), CliError> {
     let client = args.connect.client().await?;
     match args.command {
         BrokerCommand::List => list(&client, args.output).await,
-        BrokerCommand::Drain { id, moving } => {
+        BrokerCommand::Drain { id, moving, cancel } => {
             let mut report = Report::new(args.output);
-            let result = drain::drain(&client, id, &moving, &mut report).await;
+            let result = match cancel {
+                true => drain::cancel(&client, id, &moving, &mut report).await,
+                false => drain::drain(&client, id, &moving, &mut report).await,
+            };
             report.end(result)
         }
         BrokerCommand::Uncordon { id } => {

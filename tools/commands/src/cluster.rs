@@ -1,14 +1,15 @@
 //! The `jackdaw cluster` commands that are clients of a cluster: its status, its voters, its brokers and their balance.
 
-mod cordon;
+pub mod balancer;
+pub mod cordon;
 pub(crate) mod drain;
 mod election;
 mod health;
 pub mod moves;
-pub(crate) mod plan;
 pub mod quorum;
-pub(crate) mod state;
+pub mod state;
 mod status;
+mod throttle;
 pub(crate) mod topic;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
 use jackdaw_admin::members;
+pub(crate) use jackdaw_balancer::plan;
 use jackdaw_client::{Client, ClientError};
 use jackdaw_protocol::messages::{BrokerId, UnregisterBrokerRequest};
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
@@ -51,7 +53,7 @@ pub struct RebalanceArgs {
     #[command(flatten)]
     moving: MovingArgs,
     /// Cancel all partition reassignments in progress
-    #[arg(long, conflicts_with = "at_once")]
+    #[arg(long, conflicts_with_all = ["at_once", "throttle"])]
     cancel: bool,
 }
 
@@ -67,6 +69,10 @@ pub(crate) struct MovingArgs {
     /// Maximum number of partitions to reassign concurrently
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) at_once: u16,
+    /// Recovery traffic per second that each broker may send and receive meanwhile, such as 50MiB
+    /// [default: replica.recovery.max.bytes.per.second]
+    #[arg(long, value_name = "RATE", value_parser = throttle::parse)]
+    pub(crate) throttle: Option<u64>,
 }
 
 #[derive(Debug, Args)]
@@ -121,6 +127,9 @@ async fn rebalance(client: &Client, args: &MovingArgs, report: &mut Report) -> R
     let mut layout = state::to_plan(client).await?;
     let mut drained = cordon::close(client, &mut layout).await;
     layout.nodes.iter_mut().for_each(|node| node.open |= drained.contains(&node.id));
+    for unknown in jackdaw_admin::balancer::apply_topic_settings(client, &layout.topics, &mut layout.parts).await {
+        output::complain(&format!("the plan may move pinned topics: cannot read {}: {}", unknown.what, unknown.reason));
+    }
     let moves = plan::even(&layout.nodes, &layout.parts);
     drained.retain(|id| moves.iter().any(|m| m.to.contains(id)));
     for id in &drained {
@@ -134,7 +143,7 @@ async fn rebalance(client: &Client, args: &MovingArgs, report: &mut Report) -> R
     for id in drained {
         cordon::set(client, &layout, id, false).await?;
     }
-    moves::carry_out(client, &moves, &in_flight, usize::from(args.at_once), report).await
+    moves::carry_out(client, &moves, &in_flight, args, report).await
 }
 
 /// Shows a plan, asks, carries it out, and waits for all of it, and for what is under way already and concerns it. `nothing`
@@ -149,7 +158,7 @@ pub(crate) async fn follow(
     report: &mut Report,
 ) -> Result<(), CliError> {
     match approve(layout, moves, concerns, nothing, args, report)? {
-        Some(in_flight) => moves::carry_out(client, moves, &in_flight, usize::from(args.at_once), report).await,
+        Some(in_flight) => moves::carry_out(client, moves, &in_flight, args, report).await,
         None => Ok(()),
     }
 }
@@ -220,7 +229,7 @@ fn show(layout: &Layout, moves: &[Move], args: &MovingArgs, report: &Report) -> 
     report.say(format!("{verb}: {} partitions, {} to copy", moves.len(), moves::total_size(moves)))
 }
 
-/// A topic name or pattern, and which partitions it selects.
+/// A phrase such as "of topic orders", and which partitions it selects.
 type Selection<'a> = (&'a str, &'a dyn Fn(&str, i32) -> bool);
 
 /// Cancels the reassignments in progress, of all partitions or of the selected ones.
@@ -235,8 +244,7 @@ pub(crate) async fn cancel(
     let reassignments: Vec<moves::Reassignment> =
         members::named(&ongoing).filter(is_meant).map(|(topic, index)| (topic, index, None)).collect();
     if reassignments.is_empty() {
-        let what =
-            of.map_or_else(|| "no reassignment".to_owned(), |(topic, _)| format!("no reassignment of topic {topic}"));
+        let what = of.map_or_else(|| "no reassignment".to_owned(), |(name, _)| format!("no reassignment {name}"));
         return report.say(format!("{what} is in progress"));
     }
     let entry = |topic: &str, index: i32, result| json!({"topic": topic, "partition": index, "result": result});

@@ -172,7 +172,7 @@ async fn execute(args: QuotaArgs) -> Result<(), CliError> {
 }
 
 /// `KEY=VALUE`; a rate of bytes may have a unit.
-fn limit(argument: &str) -> Result<(String, f64), String> {
+pub fn limit(argument: &str) -> Result<(String, f64), String> {
     let (key, value) = argument.split_once('=').ok_or_else(|| format!("{argument:?} is not KEY=VALUE"))?;
     let (key, value) = (key.trim(), value.trim());
     let number = match value.parse::<f64>() {
@@ -276,7 +276,7 @@ async fn alter(
 }
 
 /// `user alice, client-id app`.
-fn named(names: &[(&str, Option<&str>)]) -> String {
+pub fn named(names: &[(&str, Option<&str>)]) -> String {
     let one = |(kind, name): &(&str, Option<&str>)| match name {
         Some(name) => format!("{kind} {name}"),
         None => format!("default {kind}"),

@@ -243,18 +243,28 @@ async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result
         }
     }
     if let Some(count) = args.partitions {
-        let topic =
-            CreatePartitionsTopic::default().with_name(topic_name(name)).with_count(count).with_assignments(None);
-        let request = CreatePartitionsRequest::default()
-            .with_topics(vec![topic])
-            .with_timeout_ms(TIMEOUT_MS)
-            .with_validate_only(args.dry_run);
-        let answer = client.controller().await?.send(&request).await?;
-        for result in &answer.results {
-            ClientError::check(format!("topic {name}"), result.error_code, result.error_message.as_deref())?;
-        }
+        create_partitions(client, name, count, args.dry_run).await?;
         let entry = json!({"topic": name, "partitions": count, "result": would});
         report.done(format!("{would} topic {name} to {count} partitions"), entry)?;
+    }
+    Ok(())
+}
+
+/// Increases the number of partitions to `count`.
+pub async fn create_partitions(
+    client: &Client,
+    name: &str,
+    count: i32,
+    validate_only: bool,
+) -> Result<(), ClientError> {
+    let topic = CreatePartitionsTopic::default().with_name(topic_name(name)).with_count(count).with_assignments(None);
+    let request = CreatePartitionsRequest::default()
+        .with_topics(vec![topic])
+        .with_timeout_ms(TIMEOUT_MS)
+        .with_validate_only(validate_only);
+    let response = client.controller().await?.send(&request).await?;
+    for result in &response.results {
+        ClientError::check(format!("topic {name}"), result.error_code, result.error_message.as_deref())?;
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::process::{Command, Stdio};
 
 use clap::{Args, Subcommand, ValueEnum};
-use jackdaw_client::{Client, ClientError, text};
+use jackdaw_client::{Client, ClientError, Connection, text};
 use jackdaw_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
@@ -158,18 +158,14 @@ async fn execute(args: UserArgs) -> Result<(), CliError> {
             {
                 return Err(CliError::Failed("nothing was removed".to_owned()));
             }
-            let request = |mechanism: Mechanism| {
-                let deletion =
-                    ScramCredentialDeletion::default().with_name(text(&name)).with_mechanism(mechanism.code());
-                AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion])
-            };
+            let request = |mechanism| deletion_request(&name, mechanism);
             alter(&client, &name, &mechanisms, request, "removed", args.output).await
         }
     }
 }
 
 /// Rejects a name with which no client could authenticate.
-fn check_name(name: &str) -> Result<(), CliError> {
+pub fn check_name(name: &str) -> Result<(), CliError> {
     if is_name_too_long(name) {
         return Err(CliError::Usage(format!(
             "the name has {} bytes, and a SCRAM user name can have {MAX_NAME_BYTES}, with `,` and `=` counted as three: \
@@ -226,6 +222,23 @@ pub async fn credentials(client: &Client, name: Option<&str>) -> Result<Vec<List
     Ok(listed)
 }
 
+/// The request that deletes one credential.
+pub fn deletion_request(name: &str, mechanism: Mechanism) -> AlterUserScramCredentialsRequest {
+    let deletion = ScramCredentialDeletion::default().with_name(text(name)).with_mechanism(mechanism.code());
+    AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion])
+}
+
+/// Sends a change of one user, and checks its result.
+pub async fn send(
+    controller: &Connection,
+    name: &str,
+    request: &AlterUserScramCredentialsRequest,
+) -> Result<(), ClientError> {
+    let what = format!("user {}", output::visible(name));
+    let results = controller.send(request).await?.results;
+    results.iter().try_for_each(|it| ClientError::check(&what, it.error_code, it.error_message.as_deref()))
+}
+
 /// Changes each way to log in by a request of its own: one request may change a user once.
 async fn alter(
     client: &Client,
@@ -238,12 +251,7 @@ async fn alter(
     let (controller, mut report) = (client.controller().await?, Report::new(output));
     for mechanism in mechanisms {
         let (shown, way) = (output::visible(name), mechanism.name());
-        let told = match controller.send(&request(*mechanism)).await {
-            Ok(answer) => answer.results.iter().try_for_each(|result| {
-                ClientError::check(format!("user {shown}"), result.error_code, result.error_message.as_deref())
-            }),
-            Err(error) => Err(error),
-        };
+        let told = send(&controller, name, &request(*mechanism)).await;
         let entry = json!({"user": name, "mechanism": way, "result": done});
         let told =
             told.map_err(CliError::from).and_then(|()| report.done(format!("{done} user {shown}: {way}"), entry));

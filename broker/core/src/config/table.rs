@@ -1,5 +1,6 @@
 //! Every setting once, by area. A setting that is not in these tables does not exist.
 
+mod balancer;
 mod client_metrics;
 mod group;
 mod group_kinds;
@@ -73,6 +74,7 @@ fn table(parts: &[&'static [Def]]) -> Table {
 
 static BROKER: LazyLock<Table> = LazyLock::new(|| {
     table(&[
+        balancer::BROKER_DEFS,
         group::DEFS,
         group_kinds::DEFS,
         log::DEFS,
@@ -88,7 +90,7 @@ static BROKER: LazyLock<Table> = LazyLock::new(|| {
     ])
 });
 
-static TOPIC: LazyLock<Table> = LazyLock::new(|| table(&[topic::DEFS, own::TOPIC_DEFS]));
+static TOPIC: LazyLock<Table> = LazyLock::new(|| table(&[topic::DEFS, own::TOPIC_DEFS, balancer::TOPIC_DEFS]));
 
 static GROUP: LazyLock<Table> = LazyLock::new(|| table(&[group_resource::DEFS]));
 

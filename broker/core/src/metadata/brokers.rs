@@ -38,6 +38,7 @@ impl Catalog {
         unclean: bool,
         defaults: ElectionDefaults,
     ) {
+        super::balancer::note_registration(self.image_mut(), broker);
         let known = self.image().brokers.get(&broker);
         // An unknown one may be a new machine under the id of one that was unregistered.
         let dirs = known.map(|known| &known.registration.dirs);

@@ -69,6 +69,8 @@ pub struct Image {
     pub(super) write_times: Arc<WriteTimes>,
     /// The current copies of the logs that were moved or replaced.
     pub(super) copy_ids: Arc<AllCopies>,
+    /// What the balancer is doing. It may change without the version.
+    pub(super) balancer: Arc<super::balancer::State>,
     /// What partitions have in the object store.
     pub tiered: Tiered,
     /// The first producer id that no broker has.

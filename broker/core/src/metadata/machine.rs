@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
+use super::balancer;
 use super::catalog::Catalog;
 use super::copy_ids;
 use super::record::Record;
@@ -34,6 +35,7 @@ struct Envelope<'a> {
     #[serde(default)]
     write_times: WriteTimes,
     copy_ids: Option<copy_ids::Change>,
+    balancer: Option<balancer::State>,
 }
 
 /// What became of a command.
@@ -78,6 +80,14 @@ pub fn copy_ids_command(base: u64, carrier: &Record, change: &copy_ids::Change) 
     Command(format!("{{\"v\":{VERSION},\"base\":{base},\"records\":[{record}],\"copy_ids\":{change}}}"))
 }
 
+/// The command that applies `records` and replaces the balancer's state, on version `base`. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn balancer_command(base: u64, records: &[Record], state: &balancer::State) -> Command {
+    let (Command(text), state) =
+        (command(base, records), serde_json::to_string(state).expect("the state is plain data"));
+    Command(format!("{},\"balancer\":{state}}}", text.trim_end_matches('}')))
+}
+
 /// The records of a change by the commands that they go in. Partitions that change are many when a broker comes or goes, and
 /// each stands for itself: all in one command, they would keep the quorum from its heartbeats, and might not fit into its
 /// log. All else is carried out whole: also where one partition changes twice, since both changes were decided on one state, and
@@ -120,9 +130,9 @@ impl MetadataMachine {
         if let Some(stuck) = &self.stuck {
             return CommandResult::Refused(stuck.clone());
         }
-        let (records, copy_ids) = match decode(command) {
-            Ok(Decoded::Records { base, records, copy_ids }) if base == self.catalog.image().version => {
-                (records, copy_ids)
+        let (records, copy_ids, balancer) = match decode(command) {
+            Ok(Decoded::Records { base, records, copy_ids, balancer }) if base == self.catalog.image().version => {
+                (records, copy_ids, balancer)
             }
             Ok(Decoded::WriteTimes(times)) => {
                 write_times::record(Arc::make_mut(&mut self.catalog).image_mut(), times);
@@ -155,6 +165,9 @@ impl MetadataMachine {
         if let Some(change) = copy_ids {
             copy_ids::apply(catalog.image_mut(), change);
         }
+        if let Some(state) = balancer {
+            catalog.image_mut().balancer = Arc::new(state);
+        }
         let version = catalog.image().version;
         self.news.tell(version, touched);
         CommandResult::Applied(version)
@@ -162,7 +175,7 @@ impl MetadataMachine {
 }
 
 enum Decoded {
-    Records { base: u64, records: Vec<Record>, copy_ids: Option<copy_ids::Change> },
+    Records { base: u64, records: Vec<Record>, copy_ids: Option<copy_ids::Change>, balancer: Option<balancer::State> },
     WriteTimes(WriteTimes),
 }
 
@@ -177,7 +190,7 @@ fn decode(command: &Command) -> Result<Decoded, String> {
     let records = envelope.records.iter().map(|raw| Record::decode(raw.get().as_bytes()));
     let records: Result<Vec<Record>, _> = records.collect();
     let records = records.map_err(|error| error.to_string())?;
-    Ok(Decoded::Records { base: envelope.base, records, copy_ids: envelope.copy_ids })
+    Ok(Decoded::Records { base: envelope.base, records, copy_ids: envelope.copy_ids, balancer: envelope.balancer })
 }
 
 impl Machine for MetadataMachine {

@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use uuid::Uuid;
 
 use super::access::Access;
+use super::balancer;
 use super::copy_ids::AllCopies;
 use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, RarePartition, TopicImage};
 use super::losses::AllLosses;
@@ -56,6 +57,8 @@ struct Stored<Topics> {
     write_times: WriteTimes,
     #[serde(default, skip_serializing_if = "AllCopies::is_empty")]
     copy_ids: AllCopies,
+    #[serde(default, skip_serializing_if = "balancer::State::is_empty")]
+    balancer: balancer::State,
     #[serde(default, skip_serializing_if = "Tiered::is_empty")]
     tiered: Tiered,
 }
@@ -138,6 +141,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         crashed_brokers,
         write_times,
         copy_ids,
+        balancer,
         tiered,
     } = image;
     let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
@@ -161,6 +165,7 @@ pub fn encode(image: &Image) -> Vec<u8> {
         crashed_brokers: BTreeSet::clone(crashed_brokers),
         write_times: WriteTimes::clone(write_times),
         copy_ids: AllCopies::clone(copy_ids),
+        balancer: balancer::State::clone(balancer),
         tiered: tiered.clone(),
     };
     serde_json::to_vec(&stored).expect("an image is maps of strings and numbers")
@@ -202,6 +207,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         crashed_brokers: Arc::new(stored.crashed_brokers),
         write_times: Arc::new(stored.write_times),
         copy_ids: Arc::new(stored.copy_ids),
+        balancer: Arc::new(stored.balancer),
         tiered: stored.tiered,
         ..Image::default()
     };

@@ -502,3 +502,16 @@ fn restarted_follower_joins_only_without_records_that_the_leader_cannot_compare(
         assert_eq!(leader.propose(&around(1, 120, 120)).is_some(), joins);
     }
 }
+
+#[test]
+fn high_watermark_does_not_wait_for_the_backlog_of_a_follower_that_was_recently_caught_up() {
+    let mut leader = leader(&[1, 2]);
+    // Its last fetch before a restart.
+    leader.fetched(3, 29, 120, 0, 120, at(1)).unwrap();
+    fetch(&mut leader, 2, 900, 900, 2);
+    assert_eq!(leader.high_watermark(&around(2, 900, 120)), Some(900));
+    fetch(&mut leader, 3, 120, 900, 3);
+    fetch(&mut leader, 3, 130, 900, 3);
+    fetch(&mut leader, 2, 910, 910, 3);
+    assert_eq!(leader.high_watermark(&around(3, 910, 900)), Some(910));
+}

@@ -1,7 +1,7 @@
 use super::*;
 
 const fn dir(partitions: usize) -> Candidate {
-    Candidate { partitions, is_online: true, is_full: false, is_cordoned: false }
+    Candidate { partitions, free: None, is_online: true, is_full: false, is_cordoned: false }
 }
 
 #[test]
@@ -39,4 +39,13 @@ fn a_cordoned_directory_is_chosen_only_where_there_is_no_other() {
 fn a_wish_goes_before_the_count() {
     assert_eq!(choose(&[dir(0), dir(7)], Some(1)), Some(1));
     assert_eq!(choose(&[dir(0), dir(7)], Some(2)), Some(0));
+}
+
+#[test]
+fn directories_get_partitions_in_proportion_to_their_free_space() {
+    let mut dirs = [8000, 7900, 2000, 0].map(|free| Candidate { free: Some(free), ..dir(0) });
+    for _ in 0..90 {
+        dirs[choose(&dirs, None).unwrap()].partitions += 1;
+    }
+    assert_eq!(dirs.map(|dir| dir.partitions), [40, 40, 10, 0]);
 }

@@ -14,7 +14,7 @@ use crate::settings::{self, Values};
 use crate::status::{self, MIN_ISR, Node, Status};
 use crate::survey::{Cause, Survey, TIMEOUT, Unknown};
 use crate::tiering::{self, Tiering};
-use crate::{disks, groups, nodes};
+use crate::{balancer, disks, groups, liveness, nodes};
 
 pub(super) const RETENTION_MS: &str = "retention.ms";
 pub(super) const RETENTION_BYTES: &str = "retention.bytes";
@@ -37,6 +37,8 @@ const CONFIGS: &[&str] = &[
     LOCAL_RETENTION_BYTES,
     TIERED,
     COPY_DISABLED,
+    jackdaw_balancer::PINNED,
+    jackdaw_balancer::LEADER_RACKS,
 ];
 
 /// The write rate of a log is the lower one of two periods, so that a single burst does not count: the last ten
@@ -58,6 +60,7 @@ pub(super) enum Source {
     Clients,
     Mirrors,
     Tiering,
+    Balancer,
 }
 
 /// Everything that the checks know.
@@ -73,6 +76,7 @@ pub(super) struct Facts {
     pub(super) misuse: Vec<Misused>,
     pub(super) mirrors: Vec<Mirror>,
     pub(super) tiering: Tiering,
+    pub(super) balancer: Option<jackdaw_balancer::status::Status>,
     pub(super) unknown: Vec<(Source, Unknown)>,
 }
 
@@ -204,6 +208,13 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     });
     facts.mirrors = mirrors.mirrors;
     facts.add_unknown(Source::Mirrors, mirrors.unknown);
+
+    if facts.status.controller_unknown().is_none() {
+        match liveness::of_controller_within(TIMEOUT, || balancer::status(client)).await {
+            Ok(status) => facts.balancer = status,
+            Err(error) => facts.add_unknown(Source::Balancer, vec![Unknown::new("the balancer", &error)]),
+        }
+    }
     Ok(facts)
 }
 

@@ -308,3 +308,20 @@ fn a_group_with_a_long_id_and_many_topics_has_few_short_findings() {
     assert!(findings.len() < 100_000, "{} bytes", findings.len());
     assert!(findings.contains("before group readers read") && findings.contains("2900 more"), "{findings}");
 }
+
+#[test]
+fn replicas_that_could_be_in_more_racks_and_misspelled_racks_are_found() {
+    let mut facts = healthy();
+    facts.status.nodes.push(Node { id: 3, ..facts.status.nodes[0].clone() });
+    facts.status.nodes.iter_mut().zip(["a", "a", "b", "c"]).for_each(|(node, rack)| node.rack = Some(rack.to_owned()));
+    assert_eq!(kinds(&facts), ["rack-violation"]);
+    facts.status.nodes[3].rack = Some("b".to_owned());
+    set(&mut facts, "preferred.leader.racks", "b,A");
+    assert_eq!(kinds(&facts), ["unknown-leader-rack"]);
+}
+
+#[test]
+fn paused_balancer_with_a_lost_broker_is_found() {
+    let balancer = Some(jackdaw_balancer::status::Status { paused: true, blocked_replicas: 3, ..Default::default() });
+    assert_eq!(kinds(&Facts { balancer, ..healthy() }), ["balancer-paused", "balancer-blocked"]);
+}

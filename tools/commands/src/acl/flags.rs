@@ -249,7 +249,8 @@ impl Entries {
     }
 }
 
-fn check(resource_type: ResourceType, operation: Operation) -> Result<(), String> {
+/// Rejects an operation that the resource type does not have.
+pub fn check(resource_type: ResourceType, operation: Operation) -> Result<(), String> {
     if operation == Operation::All || resource_type.operations().contains(&operation) {
         return Ok(());
     }

@@ -27,7 +27,7 @@ enum Cordon {
 
 /// Closes the cordoned brokers of a layout to new replicas. Returns those that are drained: cordoned as `broker drain` does it,
 /// and empty.
-pub(super) async fn close(client: &Client, layout: &mut Layout) -> BTreeSet<i32> {
+pub async fn close(client: &Client, layout: &mut Layout) -> BTreeSet<i32> {
     let mut drained = BTreeSet::new();
     for node in layout.nodes.iter_mut().filter(|node| node.open) {
         let id = node.id;
@@ -62,9 +62,18 @@ async fn describe(client: &Client, id: i32) -> Result<Cordon, ClientError> {
 }
 
 /// Cordons a broker, or lifts its dynamic cordon. The request goes to the broker itself if it is running, as Kafka requires.
-pub(super) async fn set(client: &Client, layout: &Layout, id: i32, cordoned: bool) -> Result<(), ClientError> {
+pub async fn set(client: &Client, layout: &Layout, id: i32, cordoned: bool) -> Result<(), ClientError> {
+    alter(client, layout, id, cordoned, false).await
+}
+
+/// Checks that the cluster would accept [`set`].
+pub async fn validate(client: &Client, layout: &Layout, id: i32, cordoned: bool) -> Result<(), ClientError> {
+    alter(client, layout, id, cordoned, true).await
+}
+
+async fn alter(client: &Client, layout: &Layout, id: i32, cordoned: bool, dry_run: bool) -> Result<(), ClientError> {
     let is_unfenced = layout.members.brokers.iter().any(|broker| broker.id == id && !broker.fenced);
     let is_running = is_unfenced && !layout.silent.contains_key(&id);
     let connection = if is_running { client.broker(id).await? } else { client.controller().await? };
-    connection.alter_configs((RESOURCE_BROKER, &id.to_string()), &[(CORDONED, cordoned.then_some(ALL))], false).await
+    connection.alter_configs((RESOURCE_BROKER, &id.to_string()), &[(CORDONED, cordoned.then_some(ALL))], dry_run).await
 }

@@ -1,5 +1,7 @@
 //! `jackdaw broker drain` and `jackdaw broker uncordon`.
 
+use std::collections::BTreeSet;
+
 use jackdaw_client::Client;
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
@@ -38,9 +40,23 @@ pub(crate) async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &
         }
     }
     match in_flight {
-        Some(in_flight) => moves::carry_out(client, &planned, &in_flight, usize::from(args.at_once), report).await,
+        Some(in_flight) => moves::carry_out(client, &planned, &in_flight, args, report).await,
         None => Ok(()),
     }
+}
+
+/// Uncordons a broker, so that the balancer does not continue its drain, and cancels the reassignments that remove its replicas.
+pub(crate) async fn cancel(client: &Client, id: i32, args: &MovingArgs, report: &mut Report) -> Result<(), CliError> {
+    let layout = state::to_plan(client).await?;
+    check_exists(&layout, id)?;
+    let leaving = layout.moving.iter().filter(|it| it.from.contains(&id) && !it.to.contains(&id));
+    let leaving: BTreeSet<_> = leaving.map(Move::key).collect();
+    let is_leaving = |topic: &str, index| leaving.contains(&(topic.to_owned(), index));
+    super::cancel(client, args, Some((&format!("from broker {id}"), &is_leaving)), report).await?;
+    if args.dry_run {
+        return report.say(format!("would uncordon broker {id}"));
+    }
+    uncordon(client, id, report).await
 }
 
 /// Lets a drained broker take replicas again.

@@ -15,7 +15,7 @@ use jackdaw_terminal::report::Report;
 use serde::Serialize;
 
 use super::plan::Move;
-use super::state;
+use super::{MovingArgs, state, throttle};
 
 const TIMEOUT_MS: i32 = 30_000;
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -196,13 +196,18 @@ impl<'a> Journey<'a> {
         self.asked = Instant::now();
     }
 
+    /// After `--cancel` in another terminal, the next batch must not start.
+    fn is_cancelled(&self) -> bool {
+        self.ended.iter().any(|ended| ended.result == GIVEN_UP)
+    }
+
     fn is_over(&self) -> bool {
-        self.waiting.is_empty() && self.moving.is_empty()
+        (self.waiting.is_empty() || self.is_cancelled()) && self.moving.is_empty()
     }
 
     /// Sends the next ones on their way, and looks which have arrived. After an error nothing is lost or done twice.
     async fn go_on(&mut self, tally: &mut Tally) -> Result<(), ClientError> {
-        let free = self.at_once.saturating_sub(self.moving.len());
+        let free = if self.is_cancelled() { 0 } else { self.at_once.saturating_sub(self.moving.len()) };
         let next: Vec<&Move> = self.waiting.iter().take(free).copied().collect();
         if !next.is_empty() {
             let reassignments: Vec<Reassignment> =
@@ -255,22 +260,26 @@ fn end_of(step: &Move, replicas: Option<&[i32]>, is_settled: bool) -> Option<&'s
     }
 }
 
-/// Carries the moves out, at most `at_once` partitions at a time, until the last has arrived, and those that are under way
+/// Carries the moves out, at most `--at-once` partitions at a time, until the last has arrived, and those that are under way
 /// already; then the preferred leaders of these partitions lead. It waits while an obstacle passes, such as an election of the
 /// controller.
 pub(crate) async fn carry_out(
     client: &Client,
     moves: &[Move],
     under_way: &[Move],
-    at_once: usize,
+    args: &MovingArgs,
     report: &mut Report,
 ) -> Result<(), CliError> {
+    if let Some(rate) = args.throttle {
+        throttle::set(client, rate, report).await?;
+    }
     let count = moves.len() + under_way.len();
     let bar = ProgressBar::new(moves.iter().chain(under_way).filter_map(|m| m.bytes).sum());
-    if let Ok(style) = ProgressStyle::with_template("{bar:30} {bytes}/{total_bytes} {bytes_per_sec} {msg}") {
+    if let Ok(style) = ProgressStyle::with_template("{bar:30} {bytes}/{total_bytes} {bytes_per_sec}, {eta} left, {msg}")
+    {
         bar.set_style(style);
     }
-    let mut journey = Journey::new(client, moves, under_way, at_once);
+    let mut journey = Journey::new(client, moves, under_way, usize::from(args.at_once));
     let mut failing: Option<Instant> = None;
     let result = loop {
         match journey.go_on(report.tally()).await {
@@ -296,6 +305,15 @@ pub(crate) async fn carry_out(
         tokio::time::sleep(LOOK_EVERY).await;
     };
     bar.finish_and_clear();
+    if args.throttle.is_some() && result.is_ok() {
+        throttle::remove(client).await;
+    }
+    if journey.is_cancelled() && !journey.waiting.is_empty() {
+        report.failed(&format!(
+            "{} reassignments were not started, because others were cancelled",
+            journey.waiting.len()
+        ));
+    }
     let arrived: Vec<(String, i32)> = journey.arrived().map(Move::key).collect();
     let led = lead(client, &arrived).await;
     let bytes = total_size(journey.arrived());
@@ -318,7 +336,7 @@ pub(crate) async fn carry_out(
 }
 
 /// How much these moves copy: a size, a lower bound if some sizes are unknown, or "an unknown size".
-pub(super) fn total_size<'a>(moves: impl IntoIterator<Item = &'a Move>) -> String {
+pub fn total_size<'a>(moves: impl IntoIterator<Item = &'a Move>) -> String {
     let sizes: Vec<Option<u64>> = moves.into_iter().map(|m| m.bytes).collect();
     match (sizes.iter().flatten().sum::<u64>(), sizes.contains(&None)) {
         (known, false) => HumanBytes(known).to_string(),

@@ -9,13 +9,13 @@ use jackdaw_client::{Client, ClientError, Topic};
 use jackdaw_protocol::messages::{BrokerId, DescribeLogDirsRequest, ListPartitionReassignmentsResponse};
 use jackdaw_terminal::output;
 
-use super::plan::{Move, Node, Part};
+use super::plan::{Move, Node, Part, Reason};
 
 /// Brokers and partitions, as plans need them.
-pub(crate) struct Layout {
+pub struct Layout {
     pub(crate) members: Members,
-    pub(crate) nodes: Vec<Node>,
-    pub(crate) parts: Vec<Part>,
+    pub nodes: Vec<Node>,
+    pub parts: Vec<Part>,
     pub(crate) topics: BTreeMap<String, Topic>,
     /// Brokers that are not fenced and do not answer all the same, and why.
     pub(crate) silent: BTreeMap<i32, ClientError>,
@@ -30,7 +30,8 @@ pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
     let silent = liveness::silent(client, &members.active()).await;
     let sizes = sizes(client, &members, &silent).await?;
     let is_open = |broker: &Broker| !broker.fenced && !silent.contains_key(&broker.id);
-    let node = |broker: &Broker| Node { id: broker.id, rack: broker.rack.clone(), open: is_open(broker) };
+    let node =
+        |broker: &Broker| Node { id: broker.id, rack: broker.rack.clone(), open: is_open(broker), ..Node::default() };
     let nodes = members.brokers.iter().map(node).collect();
     let mut parts = Vec::new();
     for topic in topics.values() {
@@ -38,14 +39,20 @@ pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
         for (&index, partition) in &topic.partitions {
             let of = |replica: &i32| sizes.get(&(*replica, topic.name.clone(), index)).copied();
             let bytes = partition.replicas.iter().filter_map(of).max();
-            parts.push(Part { topic: name.clone(), index, replicas: partition.replicas.clone(), bytes });
+            parts.push(Part {
+                topic: name.clone(),
+                index,
+                replicas: partition.replicas.clone(),
+                bytes,
+                ..Part::default()
+            });
         }
     }
     Ok(Layout { members, nodes, parts, topics, silent, moving: Vec::new() })
 }
 
 /// The same to make a plan with: a moving replica counts as arrived, and a broker that does not answer gets nothing.
-pub(crate) async fn to_plan(client: &Client) -> Result<Layout, ClientError> {
+pub async fn to_plan(client: &Client) -> Result<Layout, ClientError> {
     let mut layout = layout(client).await?;
     for (id, error) in &layout.silent {
         output::complain(&format!("broker {id} is not responding and gets no new replicas: {error}"));
@@ -71,7 +78,7 @@ fn arrive(parts: &mut [Part], ongoing: &ListPartitionReassignmentsResponse) -> V
         let (from, to) = (without(&partition.adding_replicas), without(&partition.removing_replicas));
         part.replicas.clone_from(&to);
         let bytes = part.bytes_to_copy(partition.adding_replicas.len() as u64);
-        Some(Move { topic: part.topic.clone(), index: part.index, from, to, bytes })
+        Some(Move { topic: part.topic.clone(), index: part.index, from, to, bytes, reason: Reason::Requested })
     });
     arrived.collect()
 }

@@ -32,7 +32,7 @@ pub(crate) struct ReassignArgs {
     #[arg(short, long, value_parser = clap::value_parser!(u16).range(1..))]
     replication_factor: Option<u16>,
     /// Cancel the reassignments in progress
-    #[arg(long)]
+    #[arg(long, conflicts_with = "throttle")]
     cancel: bool,
     #[command(flatten)]
     moving: MovingArgs,
@@ -82,7 +82,7 @@ pub(crate) async fn reassign(client: &Client, args: &ReassignArgs, report: &mut 
         chosen.contains(topic) && (args.partitions.is_empty() || args.partitions.contains(&index))
     };
     if args.cancel {
-        return super::cancel(client, &args.moving, Some((&args.name, &wanted)), report).await;
+        return super::cancel(client, &args.moving, Some((&format!("of topic {}", args.name), &wanted)), report).await;
     }
     let moves = match args.replication_factor {
         Some(factor) => {
@@ -115,6 +115,7 @@ fn to_replicas(part: &Part, replicas: &[i32]) -> Option<Move> {
         from: part.replicas.clone(),
         to: replicas.to_vec(),
         bytes: part.bytes_to_copy(new),
+        reason: plan::Reason::Requested,
     })
 }
 

@@ -213,6 +213,8 @@ fn each_topic_setting_has_an_effect_or_says_that_it_has_none() {
             let is_refused = crate::config::topic::validate_all("t", &own, &broker).is_err();
             with(&own) != default || is_refused && def.kind == Type::Boolean
         });
+        // The balancer reads these from the metadata; `tests/cargo/sim/balancer.rs` checks their effects.
+        let is_read = is_read || [jackdaw_balancer::PINNED, jackdaw_balancer::LEADER_RACKS].contains(&def.name);
         assert_eq!(is_read, !says_that_it_has_no_effect(def), "whether {} has an effect", def.name);
     }
 }

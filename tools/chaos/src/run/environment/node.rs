@@ -122,6 +122,8 @@ impl Plan {
             "min.insync.replicas=2".to_owned(),
             "group.initial.rebalance.delay.ms=0".to_owned(),
             "auto.create.topics.enable=false".to_owned(),
+            // Faults choose where replicas are, and need them on the small second disk too.
+            "balancer.mode=plan".to_owned(),
             "log.retention.ms=-1".to_owned(),
             "log.retention.check.interval.ms=1000".to_owned(),
             format!("metadata.log.max.record.bytes.between.snapshots={snapshot_bytes}"),

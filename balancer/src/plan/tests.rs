@@ -1,9 +1,11 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+mod goals;
+
 use super::*;
 
 fn node(id: i32, rack: &str) -> Node {
-    Node { id, rack: (!rack.is_empty()).then(|| rack.to_owned()), open: true }
+    Node { id, rack: (!rack.is_empty()).then(|| rack.to_owned()), open: true, ..Node::default() }
 }
 
 fn nodes(count: i32) -> Vec<Node> {
@@ -11,7 +13,7 @@ fn nodes(count: i32) -> Vec<Node> {
 }
 
 fn part(index: i32, replicas: &[i32], bytes: u64) -> Part {
-    Part { topic: "t".into(), index, replicas: replicas.to_vec(), bytes: Some(bytes) }
+    Part { topic: "t".into(), index, replicas: replicas.to_vec(), bytes: Some(bytes), ..Part::default() }
 }
 
 /// Numbers that look random and are the same each time.
@@ -64,9 +66,9 @@ fn leadership_goes_along_a_chain_where_no_partition_joins_the_two() {
     // 1 leads too much and 3 too little, and only 2 shares partitions with both.
     let parts =
         [part(0, &[1, 2], 1), part(1, &[1, 2], 1), part(2, &[2, 3], 1), part(3, &[1, 2], 1), part(4, &[3, 1], 1)];
-    let mut board = Board::new(&nodes(3), &parts);
-    board.even_leaders();
-    let moves = board.moves(&parts);
+    let mut assignment = Assignment::new(&nodes(3), &parts);
+    assignment.even_leaders();
+    let moves = assignment.moves();
     let loads = loads(&after(&parts, &moves));
     assert!(loads.values().all(|load| (1..=2).contains(&load.leaders)), "{loads:?}");
 }

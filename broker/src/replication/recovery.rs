@@ -1,0 +1,48 @@
+//! Limits the recovery traffic that this broker receives. The leaders limit what they send (`partition/read.rs`).
+
+use std::time::Duration;
+
+use crate::broker::Broker;
+use crate::partition::Partition;
+use crate::partition::throttle::{Allowance, recovery_rate};
+
+/// The catch-up of one replica.
+#[derive(Default)]
+pub(super) struct Recovery {
+    /// The log end offset after the last response, if that left the replica below the leader's high watermark.
+    end: Option<i64>,
+    /// So did the response before it. The fetch between them has shown the leader that the high watermark must not wait.
+    is_known_to_lag: bool,
+    /// In offsets, because a follower does not know the bytes that it lacks.
+    allowance: Allowance,
+}
+
+impl Recovery {
+    /// Whether the replica must not fetch now.
+    pub(super) fn must_wait(&self, broker: &Broker, partition: &Partition, now: Duration) -> bool {
+        self.is_known_to_lag
+            && !broker.topics.view().recovery_received.is_open(recovery_rate(&broker.config()), now)
+            && is_limited(broker, partition)
+    }
+
+    /// Counts a response of `bytes` that has left the replica `lag` offsets below the high watermark.
+    pub(super) fn count(&mut self, broker: &Broker, partition: &Partition, (bytes, lag): (usize, i64), now: Duration) {
+        if lag == 0 || !is_limited(broker, partition) {
+            *self = Recovery::default();
+            return;
+        }
+        self.is_known_to_lag = self.end.is_some();
+        let end = partition.log().log_end_offset();
+        let offsets = self.end.replace(end).map_or(1, |before| end.abs_diff(before));
+        let excess = self.allowance.excess(offsets, end.saturating_add(lag).unsigned_abs(), now);
+        let counted = bytes as f64 * excess as f64 / offsets.max(1) as f64;
+        broker.topics.view().recovery_received.spend(counted as usize);
+    }
+}
+
+/// Whether the partition accepts writes without this replica.
+fn is_limited(broker: &Broker, partition: &Partition) -> bool {
+    let (image, min_isr) = (broker.topics.image(), partition.with_config(|config| config.min_insync_replicas));
+    let state = image.topic_by_id(partition.topic_id()).and_then(|it| it.partitions.get(partition.index() as usize));
+    state.is_some_and(|it| !it.isr.contains(&broker.node_id()) && it.isr.len() as i32 >= min_isr)
+}
