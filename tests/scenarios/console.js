@@ -150,6 +150,48 @@ async function main() {
     await click("link", "Mirrors");
     await see("No mirrors");
   });
+
+  async function fill(fields) {
+    for (const [name, value] of Object.entries(fields)) await page.locator(`[name=${name}]:visible`).fill(value);
+  }
+  // Follows the links to a change, submits its form if it has one, checks the preview, and confirms it.
+  async function change(name, links, form, expected, confirmation = {}) {
+    await check(name, async () => {
+      for (const link of links) await click("link", link);
+      if (form) await fill(form).then(() => click("button", "Preview"));
+      await page.locator(".preview").getByText(expected).first().waitFor();
+    });
+    await fill(confirmation);
+    await page.locator(".preview button").click();
+    await click("link", "Continue");
+    await page.waitForLoadState();
+  }
+  const configs = "retention.ms=2d\nsegment.bytes=64MiB";
+  await change("create-topic", ["Topics", "Create topic"], { name: "drafts", configs }, "(64MiB)");
+  await change("alter-topic", ["drafts", "Alter"], { configs: "retention.ms=1h", partitions: "4" }, "may be deleted");
+  await change("delete-topic", ["Delete"], null, "All records", { confirm: "drafts" });
+  await change("add-acl", ["Security", "Add ACL"], { name: MARKUP, principal: "User:alice" }, "first ACL");
+  await check("acls", () => see(MARKUP));
+  await change("delete-acl", ["Delete"], null, "last ACL", { confirm: MARKUP });
+  await change("add-user", ["Users", "Add user"], { name: GROUP }, "SCRAM-SHA-512", { password: "pw", repeated: "pw" });
+  await check("users", () => see(GROUP));
+  await change("delete-user", ["Delete"], null, "no longer", { confirm: GROUP });
+  await change("set-quota", ["Quotas", "Set quota"], { user: "alice", limit: "10MiB" }, "10.0 MiB/s");
+  await check("quotas", () => see("user alice"));
+  await change("delete-quota", ["Delete"], null, "not set", { confirm: "alice" });
+  await change("pause", ["Balance", "Pause balancer"], null, "will start no moves");
+  await change("drain", ["Drain"], null, "Broker 1 will be cordoned");
+  await check("balance", async () => {
+    await see("Paused");
+    await page.getByRole("row", { name: /^Node 1 Cordoned (0 B|–) 0 0 / }).waitFor();
+  });
+  await change("uncordon", ["Uncordon"], null, "Broker 1 will accept");
+  await check("planned-moves", async () => {
+    run(["config", "set", "--all-brokers", "balancer.mode=plan", "balancer.stabilization.ms=0", "balancer.disk.max.percent=100"]);
+    await page.reload();
+    await page.getByRole("cell", { name: "Planned" }).first().waitFor();
+  });
+  await change("resume", ["Resume balancer"], null, "balancer.mode is plan");
   await check("dark", async () => {
     await page.keyboard.press("t");
     await page.reload();

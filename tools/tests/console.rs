@@ -1,5 +1,6 @@
 //! The web console over HTTP. `tests/scenarios/console` is the test with a browser.
 
+mod changes;
 mod large_state;
 mod messages;
 mod process;

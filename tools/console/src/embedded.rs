@@ -21,7 +21,7 @@ pub struct EmbeddedArgs {
     /// Also serve the web console on this address, such as 127.0.0.1:8080
     #[arg(long, value_name = "HOST:PORT")]
     console: Option<String>,
-    /// Do not allow producing records or resetting offsets in the console
+    /// Do not allow any change to the cluster in the console, including producing records
     #[arg(long, requires = "console")]
     console_read_only: bool,
     /// Require the token in this file to sign in; JACKDAW_CONSOLE_TOKEN can hold the token instead

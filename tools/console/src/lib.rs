@@ -18,6 +18,8 @@
 //! - Connections, cached results and history belong to one set of credentials (`viewer.rs`). Nothing is read
 //!   while the console is unused.
 //! - A GET creates no topic and joins no group.
+//! - An administrative change writes only after `Change::confirm` has matched its effect with the preview
+//!   (`pages/change.rs`). No page contains a password.
 //! - All HTML passes `visit::html`. Templates escape every value, and use `|safe` only for other templates and for
 //!   `editable`, which escapes form values itself. Scripts never build markup from strings.
 //! - The console of `serve` and `dev` is a child process with limited memory, so no fault in it ends a broker
@@ -67,7 +69,7 @@ pub struct ConsoleArgs {
     /// Address to serve the console on; port 0 selects a free port
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8080")]
     listen: String,
-    /// Do not allow producing records or resetting offsets
+    /// Do not allow any change to the cluster, including producing records
     #[arg(long)]
     read_only: bool,
     /// Require the token in this file to sign in; JACKDAW_CONSOLE_TOKEN can hold the token instead

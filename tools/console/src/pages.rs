@@ -1,18 +1,27 @@
-//! The routes. A GET changes nothing in the cluster; the two changes, producing and resetting, are POSTs.
+//! The routes. A GET changes nothing in the cluster; every change is a POST.
 
+mod acls;
+mod balance;
 mod brokers;
+mod change;
 mod clients;
 mod doctor;
+mod drain;
 mod groups;
 mod listing;
 mod messages;
 mod mirrors;
 mod overview;
 mod produce;
+mod quotas;
 mod reset;
+mod security;
 mod settings;
 mod sign_in;
+mod table;
+mod topic_changes;
 mod topics;
+mod users;
 
 use std::sync::Arc;
 
@@ -31,6 +40,7 @@ const MAX_SIGN_IN_BYTES: usize = 8 << 10;
 
 pub(crate) fn router(gate: Arc<Gate>) -> Router {
     // A group's name is a parameter, because a browser would normalize a path segment such as `..`.
+    // No topic can have the name `@new`.
     let cluster = Router::new()
         .route("/", get(overview::page))
         .route("/history", get(overview::history))
@@ -50,6 +60,23 @@ pub(crate) fn router(gate: Arc<Gate>) -> Router {
         .route("/mirrors", get(mirrors::list))
         .route("/mirrors/detail", get(mirrors::detail))
         .route("/doctor", get(doctor::page))
+        .route("/balance", get(balance::page))
+        .route("/security", get(acls::list))
+        .route("/security/users", get(users::list))
+        .route("/security/quotas", get(quotas::list))
+        .route("/balance/pause", change::route(|it| Box::pin(balance::set_paused(it, true))))
+        .route("/balance/resume", change::route(|it| Box::pin(balance::set_paused(it, false))))
+        .route("/brokers/{id}/drain", change::route(|it| Box::pin(drain::drain(it))))
+        .route("/brokers/{id}/uncordon", change::route(|it| Box::pin(drain::uncordon(it))))
+        .route("/topics/@new", change::route(|it| Box::pin(topic_changes::create(it))))
+        .route("/topics/{topic}/alter", change::route(|it| Box::pin(topic_changes::alter(it))))
+        .route("/topics/{topic}/delete", change::route(|it| Box::pin(topic_changes::delete(it))))
+        .route("/security/acls/add", change::route(|it| Box::pin(acls::add(it))))
+        .route("/security/acls/delete", change::route(|it| Box::pin(acls::delete(it))))
+        .route("/security/users/set", change::route(|it| Box::pin(users::set(it))))
+        .route("/security/users/delete", change::route(|it| Box::pin(users::delete(it))))
+        .route("/security/quotas/set", change::route(|it| Box::pin(quotas::set(it))))
+        .route("/security/quotas/delete", change::route(|it| Box::pin(quotas::delete(it))))
         .fallback(|| async { Problem::not_found("The console has no page at this address.") })
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(&gate), gate::authenticate));

@@ -126,6 +126,10 @@ impl Viewer {
         self.topics.get(Box::pin(topics::list(&client))).await
     }
 
+    pub(crate) async fn forget_topics(&self) {
+        *self.topics.0.lock().await = None;
+    }
+
     pub(crate) async fn groups(&self) -> Shared<Groups> {
         let client = self.client().await?;
         self.groups.get(Box::pin(groups::describe_all(&client))).await

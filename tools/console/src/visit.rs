@@ -13,12 +13,14 @@ use crate::show::{self, Text};
 use crate::viewer::Viewer;
 
 /// The navigation: path, label, and the key that follows `g`.
-const SECTIONS: [(&str, &str, char); 7] = [
+const SECTIONS: [(&str, &str, char); 9] = [
     ("/", "Overview", 'o'),
     ("/brokers", "Brokers", 'b'),
+    ("/balance", "Balance", 'a'),
     ("/topics", "Topics", 't'),
     ("/groups", "Groups", 'g'),
     ("/clients", "Clients", 'c'),
+    ("/security", "Security", 's'),
     ("/mirrors", "Mirrors", 'm'),
     ("/doctor", "Doctor", 'd'),
 ];
@@ -110,7 +112,7 @@ impl Problem {
     }
 
     pub(crate) fn read_only() -> Problem {
-        let detail = "This console was started as read-only, so it cannot produce records or reset offsets.".to_owned();
+        let detail = "This console was started as read-only, so it cannot change anything in the cluster.".to_owned();
         Problem { status: StatusCode::FORBIDDEN, title: "Read-only console", detail }
     }
 

@@ -5,7 +5,7 @@ use jackdaw_test_support::Options;
 use super::*;
 
 const TOKEN: &str = "a-token-of-some-length";
-const PAGES: [&str; 16] = [
+const PAGES: [&str; 20] = [
     "/",
     "/history",
     "/brokers",
@@ -22,6 +22,25 @@ const PAGES: [&str; 16] = [
     "/mirrors",
     "/mirrors/detail?name=absent",
     "/doctor",
+    "/balance",
+    "/security",
+    "/security/users",
+    "/security/quotas",
+];
+const CHANGES: [&str; 13] = [
+    "/balance/pause",
+    "/balance/resume",
+    "/brokers/1/drain",
+    "/brokers/1/uncordon",
+    "/topics/@new",
+    "/topics/absent/alter",
+    "/topics/absent/delete",
+    "/security/acls/add",
+    "/security/acls/delete",
+    "/security/users/set",
+    "/security/users/delete",
+    "/security/quotas/set",
+    "/security/quotas/delete",
 ];
 
 #[test]
@@ -42,7 +61,7 @@ fn a_token_opens_a_session_until_sign_out() {
         Console::spawn(jackdaw(&broker, &["console", "--listen", "127.0.0.1:0"]).env("JACKDAW_CONSOLE_TOKEN", TOKEN));
     let rejected = console.sign_in(&[("token", &TOKEN[1..])]);
     assert!(rejected.status == 403 && console.cookie.is_empty() && !rejected.body.contains(&TOKEN[1..]));
-    for path in PAGES {
+    for path in PAGES.iter().chain(&CHANGES) {
         assert!(console.get(path).header("location").starts_with("/sign-in?next="), "{path}");
     }
     assert!(console.post("/topics/absent/produce", &[]).header("location").starts_with("/sign-in"));
@@ -99,7 +118,7 @@ fn foreign_hosts_and_origins_are_rejected() {
 fn a_get_changes_nothing_and_every_response_has_the_policy() {
     let broker = Options::new().argument("--console=127.0.0.1:0").start();
     let console = Console::of(&broker);
-    for path in PAGES.iter().chain(&["/assets/console.js", "/no/such/page", "/sign-out"]) {
+    for path in PAGES.iter().chain(&CHANGES).chain(&["/assets/console.js", "/no/such/page", "/sign-out"]) {
         let response = console.get(path);
         let policy = response.header("content-security-policy");
         assert!(policy.starts_with("default-src 'none'") && !policy.contains("unsafe"), "{path}: {policy}");
@@ -118,7 +137,13 @@ fn a_read_only_console_neither_offers_nor_accepts_changes() {
     let console = Console::start(&broker, &["--read-only"]);
     let page = console.page("/topics/console-read-only/messages");
     assert!(page.contains("only") && !page.contains("/produce"));
-    for path in ["/topics/console-read-only/produce", "/groups/reset?name=any"] {
+    for path in ["/topics", "/topics/console-read-only", "/brokers/1", "/balance", "/security/users"] {
+        let page = console.page(path);
+        for action in ["@new", "alter", "delete", "drain", "pause", "set"] {
+            assert!(!page.contains(&format!("/{action}\"")), "{path}: {action}");
+        }
+    }
+    for path in ["/topics/console-read-only/produce", "/groups/reset?name=any"].iter().chain(&CHANGES) {
         assert_eq!((console.get(path).status, console.post(path, &[("value", "x")]).status), (403, 403), "{path}");
     }
     assert_eq!(run(&broker, &["consume", "console-read-only", "--from-beginning", "--exit"], "").out, "only\n");
@@ -165,6 +190,21 @@ fn on_a_secured_broker_each_session_has_its_users_permissions() {
     assert!(bob.page("/topics/news/messages").contains("public"));
     assert_eq!(bob.get("/topics/salaries/messages").status, 403);
     assert_eq!(bob.post("/topics/news/produce", &[("value", "x")]).status, 403);
+    for (path, form) in [
+        ("/topics/@new", &[("name", "more")][..]),
+        ("/topics/news/alter", &[("partitions", "9")]),
+        ("/topics/news/delete", &[("confirm", "news")]),
+        ("/security/acls/add", &changes::ACL),
+        ("/security/users/set", &[("name", "eve"), ("mechanism", "Both"), ("password", "pw-e"), ("repeated", "pw-e")]),
+        ("/security/quotas/set", &[("user", "bob"), ("key", "producer_byte_rate"), ("limit", "1GiB")]),
+        ("/brokers/1/uncordon", &[]),
+    ] {
+        let preview = alice.preview(path, form);
+        assert_eq!([&bob, &alice].map(|user| user.confirm(path, &preview, form).status), [403, 200], "{path}");
+    }
+    for path in ["/balance", "/balance/pause", "/brokers/1/drain", "/security", "/security/users", "/security/quotas"] {
+        assert_eq!(bob.get(path).status, 403, "{path}");
+    }
     assert!(!broker.said().contains("pw-"));
 }
 

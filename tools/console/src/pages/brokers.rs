@@ -26,6 +26,7 @@ struct Brokers<'a> {
 struct Broker<'a> {
     node: &'a Node,
     state: State,
+    can_drain: bool,
     disks: Disks<'a>,
     settings: Result<Settings, Problem>,
 }
@@ -52,13 +53,13 @@ pub(super) struct State(pub(super) &'static str, pub(super) String);
 /// A bar for the used share of a disk.
 #[derive(Template)]
 #[template(path = "usage.html")]
-struct Usage {
+pub(super) struct Usage {
     percent: Option<f64>,
     class: &'static str,
 }
 
 impl Usage {
-    fn new(share: Option<f64>) -> Usage {
+    pub(super) fn new(share: Option<f64>) -> Usage {
         let class = match share {
             Some(0.95..) => "bad",
             Some(0.85..) => "warn",
@@ -112,6 +113,7 @@ pub(super) async fn detail(
         true => Settings::read(&visit, Resource::Broker(id), &listing).await,
         false => Err(Problem::not_found("Only a broker that is online reports its settings.")),
     };
-    let page = Broker { node, state: state(node), disks: disks(std::slice::from_ref(node)), settings };
+    let can_drain = node.broker.is_some() && !visit.gate.read_only;
+    let page = Broker { node, can_drain, state: state(node), disks: disks(std::slice::from_ref(node)), settings };
     visit.page(&format!("Node {id}"), &page)
 }

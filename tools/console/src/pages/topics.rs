@@ -40,6 +40,7 @@ struct Topics<'a> {
     q: &'a str,
     sort: &'a str,
     internal: bool,
+    can_create: bool,
     total: usize,
     partitions: usize,
     bootstrap: String,
@@ -54,13 +55,13 @@ struct Topics<'a> {
 #[template(path = "topic_heading.html")]
 pub(super) struct Heading<'a> {
     pub(super) topic: &'a str,
-    pub(super) can_produce: bool,
+    pub(super) can_change: bool,
     tab: &'static str,
 }
 
 impl<'a> Heading<'a> {
     pub(super) fn new(visit: &Visit, topic: &'a str, tab: &'static str) -> Heading<'a> {
-        Heading { topic, can_produce: !visit.gate.read_only, tab }
+        Heading { topic, can_change: !visit.gate.read_only, tab }
     }
 }
 
@@ -107,6 +108,7 @@ pub(super) async fn list(
         q: &listing.q,
         sort: &listing.sort,
         internal,
+        can_create: !visit.gate.read_only,
         total: all().count(),
         partitions: all().map(|topic| topic.partitions).sum(),
         bootstrap: escape::shell_word(&visit.gate.bootstrap.join(",")),

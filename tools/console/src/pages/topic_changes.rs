@@ -1,0 +1,183 @@
+//! Creates, alters and deletes a topic.
+
+use jackdaw_admin::settings::{self, Resource, Setting};
+use jackdaw_admin::topics::{self, id_text};
+use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
+use jackdaw_client::{RESOURCE_TOPIC, human};
+use jackdaw_commands::topic::create_partitions;
+
+use super::change::{Applied, Change, Effect, Field, Halt, failed_after, invalid};
+use super::table::Row;
+use crate::show::{Number, Text};
+
+const CONFIGS_HINT: &str = "KEY=VALUE on each line, such as retention.ms=7d.";
+const DEFAULT: &str = "the broker's default";
+
+pub(super) async fn create(change: &mut Change) -> Applied {
+    let fields = vec![
+        Field::text("name", "Name", ""),
+        Field::text("partitions", "Partitions", "Empty for the broker's default."),
+        Field::text("replicas", "Replication factor", "Empty for the broker's default."),
+        Field::lines("configs", "Settings", CONFIGS_HINT),
+    ];
+    change.form("Create topic", ("Topics", "/topics"), fields)?;
+    let replicas = count(change.value("replicas"), "replication factor")?.map(i16::try_from).transpose();
+    let mut topic = NewTopic {
+        partitions: count(change.value("partitions"), "number of partitions")?,
+        replication_factor: replicas.map_err(|_| invalid("The replication factor is too large."))?,
+        configs: configs(change.value("configs"))?,
+        ..NewTopic::named(change.value("name"))
+    };
+    if topic.name.is_empty() {
+        return Err(invalid("Enter the name of the topic."));
+    }
+    let client = change.client().await?;
+    let controller = client.controller().await?;
+    let results = controller.create_topics(std::slice::from_ref(&topic), TIMEOUT_MS, true).await?;
+    for result in results {
+        check_created(&result)?;
+        // Only a principal that may describe the configs gets these.
+        if result.num_partitions > 0 && result.replication_factor > 0 {
+            topic.partitions = Some(result.num_partitions);
+            topic.replication_factor = Some(result.replication_factor);
+        }
+    }
+    let number = |number: Option<i32>| number.map_or_else(|| DEFAULT.to_owned(), |number| number.grouped());
+    let mut rows = vec![
+        Row::new(&["Name", &topic.name]),
+        Row::new(&["Partitions", &number(topic.partitions)]),
+        Row::new(&["Replication factor", &number(topic.replication_factor.map(i32::from))]),
+    ];
+    rows.extend(topic.configs.iter().map(|(key, value)| Row::new(&[key, &with_unit(key, value)])));
+    let summary = "The cluster has validated this topic.".to_owned();
+    change.confirm(Effect { summary, headings: &["Setting", "Value"], rows, ..Effect::default() })?;
+    controller.create_topic(&topic, TIMEOUT_MS).await?;
+    Ok(format!("Created topic {}.", topic.name))
+}
+
+pub(super) async fn alter(change: &mut Change) -> Applied {
+    let name = change.parameter("topic").to_owned();
+    let fields = vec![
+        Field::lines("configs", "Settings to change", CONFIGS_HINT),
+        Field::text("reset", "Settings to reset to their defaults", "Names, separated by spaces."),
+        Field::text("partitions", "Partitions", "The new total, or empty. It can only increase."),
+    ];
+    change.form("Alter topic", (&name, &format!("/topics/{}/settings", name.url())), fields)?;
+    let set = configs(change.value("configs"))?;
+    let reset: Vec<String> = change.value("reset").replace(',', " ").split_whitespace().map(str::to_owned).collect();
+    let client = change.client().await?;
+    let topic = client.topic(&name).await?;
+    let partitions = count(change.value("partitions"), "number of partitions")?;
+    let partitions = partitions.filter(|total| *total as usize != topic.partitions.len());
+    let has_configs = !set.is_empty() || !reset.is_empty();
+    if !has_configs && partitions.is_none() {
+        return Err(invalid("Enter a setting or a larger number of partitions."));
+    }
+    let mut effect = Effect {
+        summary: format!("The cluster has validated these changes to topic {name}."),
+        headings: &["Setting", "Now", "Afterwards"],
+        state: id_text(topic.id),
+        ..Effect::default()
+    };
+    if has_configs {
+        client.alter_configs((RESOURCE_TOPIC, &name), &set, &reset, true).await?;
+        let current = settings::describe(&client, Resource::Topic(&name)).await?;
+        set.iter().try_for_each(|(key, value)| add_setting(&mut effect, &current, key, Some(value)))?;
+        reset.iter().try_for_each(|key| add_setting(&mut effect, &current, key, None))?;
+    }
+    if let Some(total) = partitions {
+        create_partitions(&client, &name, total, true).await?;
+        effect.rows.push(Row::new(&["Partitions", &topic.partitions.len().grouped(), &total.grouped()]));
+        let warning = "Partitions cannot be removed again. Keys will map to other partitions, so consumers may read \
+                       the new records of a key before its old ones.";
+        effect.warnings.push(warning.to_owned());
+    }
+    change.confirm(effect)?;
+    if has_configs {
+        client.alter_configs((RESOURCE_TOPIC, &name), &set, &reset, false).await?;
+    }
+    if let Some(total) = partitions {
+        let applied = if has_configs { "The settings were changed." } else { "" };
+        create_partitions(&client, &name, total, false).await.map_err(|error| failed_after(applied, error))?;
+    }
+    Ok(format!("Altered topic {name}."))
+}
+
+pub(super) async fn delete(change: &mut Change) -> Applied {
+    change.form("Delete topic", ("Topics", "/topics"), Vec::new())?;
+    let (name, client) = (change.parameter("topic").to_owned(), change.client().await?);
+    let topic = client.topic(&name).await?;
+    if topic.internal {
+        return Err(invalid(format!("Topic {name} is internal, so the console does not delete it.")));
+    }
+    let contents = topics::describe(&client, &name).await?.summary;
+    change.confirm(Effect {
+        summary: format!("Records: {}. Size: {}.", contents.records.grouped(), contents.bytes.size()),
+        headings: &["Topic", "Id", "Partitions"],
+        rows: vec![Row::new(&[&name, &id_text(topic.id), &topic.partitions.len().grouped()])],
+        warnings: vec!["All records of the topic will be deleted, and so will its committed offsets.".to_owned()],
+        name_to_confirm: Some(name.clone()),
+        ..Effect::default()
+    })?;
+    let controller = client.controller().await?;
+    if topic.id.is_nil() {
+        // Apache Kafka before 2.8 has no topic ids.
+        controller.delete_topics(&[&name], TIMEOUT_MS).await?.into_iter().try_for_each(|(_, result)| result)?;
+    } else {
+        controller.delete_topic_by_id(topic.id, TIMEOUT_MS).await?;
+    }
+    Ok(format!("Deleted topic {name}."))
+}
+
+/// Adds the change of one setting to a preview. Without a value, the setting returns to its default.
+fn add_setting(effect: &mut Effect, current: &[Setting], key: &str, after: Option<&str>) -> Result<(), Halt> {
+    let setting = current.iter().find(|setting| setting.key == key);
+    if after.is_none() && setting.is_none_or(|setting| setting.source != "DYNAMIC_TOPIC_CONFIG") {
+        return Err(invalid(format!("The topic does not set {key}, so it cannot be reset.")));
+    }
+    let before = setting.and_then(|setting| setting.value.as_deref());
+    let shown = |value: Option<&str>| with_unit(key, value.unwrap_or(DEFAULT));
+    effect.rows.push(Row::new(&[key, &shown(before), &shown(after)]));
+    if may_delete_records(key, before.unwrap_or_default(), after) {
+        effect.warnings.push(format!("With this change of {key}, existing records may be deleted at once."));
+    }
+    Ok(())
+}
+
+/// `after` is `None` for the default, whose value is unknown here.
+fn may_delete_records(key: &str, before: &str, after: Option<&str>) -> bool {
+    // A negative limit is none.
+    let limit = |value: &str| value.parse::<u64>().unwrap_or(u64::MAX);
+    let has_more = |list: &str, other: &str| {
+        list.split(',').map(str::trim).any(|entry| !entry.is_empty() && !other.split(',').any(|it| it.trim() == entry))
+    };
+    match key {
+        "retention.ms"
+        | "retention.bytes"
+        | "retention.hold.max.ms"
+        | "retention.hold.max.bytes"
+        | "delete.retention.ms"
+        | "min.compaction.lag.ms" => after.is_none_or(|after| limit(after) < limit(before)),
+        "cleanup.policy" => after.is_none_or(|after| has_more(after, before)),
+        "retention.hold.groups" => has_more(before, after.unwrap_or_default()),
+        "remote.storage.enable" => before == "true" && after != Some("true"),
+        _ => false,
+    }
+}
+
+fn with_unit(key: &str, value: &str) -> String {
+    human::in_words(key, value).map_or_else(|| value.to_owned(), |words| format!("{value} ({words})"))
+}
+
+fn configs(text: &str) -> Result<Vec<(String, String)>, Halt> {
+    text.lines().filter(|line| !line.trim().is_empty()).map(|line| human::setting(line).map_err(invalid)).collect()
+}
+
+/// `None` for an empty field.
+fn count(text: &str, what: &str) -> Result<Option<i32>, Halt> {
+    match text.parse::<i32>() {
+        Ok(count @ 1..) => Ok(Some(count)),
+        _ if text.is_empty() => Ok(None),
+        _ => Err(invalid(format!("The {what} must be a positive integer, not {text:?}."))),
+    }
+}

@@ -1,0 +1,147 @@
+//! The administrative changes: their previews, confirmations and errors.
+
+use jackdaw_test_support::Options;
+
+use super::*;
+
+type Form<'a> = &'a [(&'a str, &'a str)];
+
+pub(super) const ACL: [(&str, &str); 6] = [
+    ("type", "TOPIC"),
+    ("name", "salaries"),
+    ("pattern", "LITERAL"),
+    ("permission", "ALLOW"),
+    ("operation", "READ"),
+    ("principal", "User:bob"),
+];
+
+impl Console {
+    pub(super) fn preview(&self, path: &str, form: Form<'_>) -> String {
+        let response = self.post(path, form);
+        assert_eq!(response.status, 200, "{path}: {}", response.body);
+        response.body
+    }
+
+    pub(super) fn confirm(&self, path: &str, preview: &str, form: Form<'_>) -> Response {
+        self.post(path, &[form, &[("digest", digest(preview))]].concat())
+    }
+
+    /// The target of the first Delete link of a list.
+    fn deletion_link(&self, path: &str) -> String {
+        let page = self.page(path);
+        page.split_once("\">Delete<").unwrap().0.rsplit('"').next().unwrap().replace("&#38;", "&")
+    }
+}
+
+impl Response {
+    #[track_caller]
+    fn assert(&self, status: u16, text: &str) -> &Response {
+        assert!(self.status == status && self.body.contains(text), "{}: {}", self.status, self.body);
+        self
+    }
+}
+
+fn digest(preview: &str) -> &str {
+    between(preview, "name=\"digest\" value=\"", "\"")[0]
+}
+
+#[test]
+fn a_topic_is_created_and_altered_only_as_previewed() {
+    let broker = Broker::start();
+    let console = Console::start(&broker, &[]);
+    let (path, form) = ("/topics/@new", [("name", "orders"), ("partitions", "2"), ("configs", "retention.ms=2d")]);
+    for invalid in [("partitions", "many"), ("replicas", "7"), ("configs", "no.such.key=1"), ("configs", "no-value")] {
+        console.post(path, &[form[0], invalid]).assert(400, "value=\"orders\"").assert(400, invalid.1);
+    }
+    let preview = console.preview(path, &form);
+    console.confirm(path, &preview, &form[..2]).assert(400, "out of date");
+    assert!(!console.page("/topics").contains("orders"));
+    console.confirm(path, &preview, &form).assert(200, "Created topic");
+    assert!(console.page("/topics").contains("orders"));
+
+    let path = "/topics/orders/alter";
+    for (field, warns) in [
+        (("configs", "retention.ms=1d"), true),
+        (("configs", "retention.ms=3d"), false),
+        (("configs", "retention.ms=-1"), false),
+        (("configs", "retention.bytes=1GiB"), true),
+        (("configs", "cleanup.policy=compact"), true),
+        (("reset", "retention.ms"), true),
+    ] {
+        assert_eq!(console.preview(path, &[field]).contains("may be deleted"), warns, "{field:?}");
+    }
+    console.post(path, &[("partitions", "1")]).assert(400, "role=\"alert\"");
+    let form = [("partitions", "3"), ("configs", "retention.ms=1h")];
+    let preview = console.preview(path, &form);
+    assert!(preview.contains("172800000 (2d)"), "{preview}");
+    console.confirm(path, &preview, &form).assert(200, "Altered topic");
+    assert!(run(&broker, &["topic", "describe", "orders", "--json"], "").out.contains("3600000"));
+    console.post(path, &form[..1]).assert(400, "a larger number");
+}
+
+#[test]
+fn deleting_a_topic_needs_a_post_with_its_name_and_the_previewed_id() {
+    let broker = Broker::start();
+    run(&broker, &["topic", "create", "orders"], "");
+    let (console, path, name) = (Console::start(&broker, &[]), "/topics/orders/delete", [("confirm", "orders")]);
+    let preview = console.page(path);
+    let confirmation = format!("confirm=orders&digest={}", digest(&preview));
+    console.page(&format!("{path}?{confirmation}"));
+    console.preview(path, &name);
+    console.confirm(path, &preview, &[("confirm", "order")]).assert(400, "The name does not match");
+    Console::start(&broker, &["--read-only"]).confirm(path, &preview, &name).assert(403, "Read-only");
+    let foreign = ["Host: localhost", "Origin: http://other.test"];
+    assert_eq!(console.send("POST", path, &foreign, &confirmation).status, 403);
+
+    run(&broker, &["topic", "delete", "orders", "--yes"], "");
+    run(&broker, &["topic", "create", "orders"], "");
+    console.confirm(path, &preview, &name).assert(400, "out of date");
+    console.confirm(path, &console.page(path), &name).assert(200, "Deleted topic");
+    assert_eq!(console.get(path).status, 404);
+}
+
+#[test]
+fn acls_users_and_quotas_are_added_and_deleted() {
+    let options =
+        Options::new().set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let broker = options.set("super.users", "User:ANONYMOUS").start();
+    let (console, name) = (Console::start(&broker, &[]), "\"><i>a&b");
+    let mut acl = ACL;
+    acl[1].1 = name;
+    let user = [("name", name), ("mechanism", "Both"), ("password", "hunter2"), ("repeated", "hunter2")];
+    let quota = [("user", name), ("client-id", "<default>"), ("key", "producer_byte_rate"), ("limit", "1MiB")];
+    let path = "/security/users/set";
+    let rejected = console.confirm(path, &console.preview(path, &user), &user[..3]);
+    assert!(!rejected.assert(400, "passwords do not match").body.contains("hunter2"));
+    for (noun, list, path, form, expected) in [
+        ("acl", "/security", "/security/acls/add", &acl[..], "first ACL"),
+        ("user", "/security/users", path, &user[..], "SCRAM-SHA-512"),
+        ("quota", "/security/quotas", "/security/quotas/set", &quota[..], "default client-id"),
+    ] {
+        let exists = || run(&broker, &[noun, "list"], "").out.contains("<i>a&b");
+        console.post(path, &[]).assert(400, "role=\"alert\"");
+        let preview = console.preview(path, form);
+        assert!(preview.contains(expected) && !exists(), "{preview}");
+        let added = console.confirm(path, &preview, form);
+        added.assert(200, "notice good");
+        let link = console.deletion_link(list);
+        let deletion = console.page(&link);
+        for page in [&preview, &added.body, &console.page(list), &deletion] {
+            assert!(!page.contains("<i>") && !page.contains("hunter2"), "{page}");
+        }
+        assert!(!Console::start(&broker, &["--read-only"]).page(list).contains("Delete"));
+        console.confirm(&link, &deletion, &[("confirm", "other")]).assert(400, "The name does not match");
+        assert!(exists(), "{noun}");
+        console.confirm(&link, &deletion, &[("confirm", name)]).assert(200, "Deleted");
+        assert!(!exists(), "{noun}");
+    }
+}
+
+#[test]
+fn the_only_broker_cannot_be_drained() {
+    let broker = Broker::start();
+    run(&broker, &["topic", "create", "orders"], "");
+    let console = Console::start(&broker, &[]);
+    console.get("/brokers/1/drain").assert(400, "cannot be drained");
+    console.get("/brokers/9/drain").assert(400, "no broker 9");
+}
