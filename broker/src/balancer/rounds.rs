@@ -137,7 +137,7 @@ fn log(change: &Change, image: &Image) {
             topic = image.topic_by_id(it.partition.0).map(|topic| &*topic.name),
             partition = it.partition.1,
             broker = it.to,
-            "the balancer cancelled a reassignment to a broker that is lost, cordoned or full"
+            "the balancer cancelled a reassignment: its target is lost, cordoned or full, or the lost replica has returned"
         );
     }
 }

@@ -119,3 +119,20 @@ fn throttled_drain_is_cancelled_from_another_terminal() {
     });
     assert_eq!(cluster.read_all("orders", 0).len(), 8, "[DATA_LOSS]");
 }
+
+#[test]
+fn drain_warns_of_blocked_writes_and_pinned_topics_and_fails_for_hidden_ones() {
+    let options = ClusterOptions::nodes(2).set("allow.everyone.if.no.acl.found", true);
+    let cluster =
+        options.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer").start();
+    cluster.create_topic("orders", 1, 1, &[("min.insync.replicas", "2"), ("balancer.pinned", "true")]);
+    let id = cluster.leader("orders", 0);
+    let (broker, cordon) = (id.to_string(), format!("cordoned.log.dirs={}", cluster.data_dir(id).display()));
+    cluster.jackdaw(&["config", "set", "--broker", &broker, &cordon]);
+    let drain = |cluster: &Cluster| cluster.try_jackdaw(&["broker", "drain", &broker, "--dry-run"]);
+    let warnings = ["reject acks=all", "pinned partitions move too: orders-0", &cordon];
+    cluster
+        .wait_for("the warnings", |it| drain(it).ok().filter(|output| warnings.iter().all(|it| output.contains(it))));
+    cluster.jackdaw(&["acl", "add", "--allow-principal", "User:bob", "--operation", "read", "--topic", "orders"]);
+    cluster.wait_for("the failure", |it| drain(it).err().filter(|error| error.contains("may not describe")));
+}

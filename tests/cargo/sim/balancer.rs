@@ -294,3 +294,16 @@ fn reassignment_to_a_lost_broker_is_reported_and_does_not_hold_up_the_balancer()
     let warnings = cluster.plan().1.warnings;
     assert!(warnings[0].contains("over an hour") && warnings[1].contains("lost broker: orders-0"), "{warnings:?}");
 }
+
+#[test]
+fn rebuild_is_cancelled_when_the_lost_replica_rejoins_the_isr() {
+    let mut cluster = healed(&[HEAL]);
+    cluster.stop(0);
+    let started = cluster.round(HOUR).unwrap().started.len();
+    // The only target in that rack, so that no copy completes.
+    cluster.stop(RACKS);
+    cluster.start(0);
+    assert!(cluster.round(MINUTE).is_none());
+    cluster.replicate(1.0);
+    assert_eq!(cluster.round(MINUTE).unwrap().cancelled.len(), started);
+}

@@ -1,8 +1,8 @@
 //! The balancer's status, its pause, and the topic settings that plans respect.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use jackdaw_balancer::plan::{self, Mobility, Part};
+use jackdaw_balancer::plan::{self, Mobility, Move, Part};
 use jackdaw_balancer::status::Status;
 use jackdaw_balancer::{LEADER_RACKS, PAUSED, PINNED};
 use jackdaw_client::configs::RESOURCE_BROKER;
@@ -10,7 +10,9 @@ use jackdaw_client::{Client, ClientError, Topic};
 use jackdaw_protocol::extensions::BALANCER_TAG;
 use jackdaw_protocol::messages::ListPartitionReassignmentsRequest;
 
+use crate::health::examples;
 use crate::settings;
+use crate::status::MIN_ISR;
 use crate::survey::{Survey, Unknown};
 
 const TIMEOUT_MS: i32 = 30_000;
@@ -49,4 +51,27 @@ pub async fn apply_topic_settings(
         }
     }
     survey.take_unknown()
+}
+
+/// What a user should know before these moves start. The balancer itself avoids all of these cases.
+pub async fn move_warnings(client: &Client, topics: &BTreeMap<String, Topic>, moves: &[Move]) -> Vec<String> {
+    let (survey, names) = (Survey::patient(client), BTreeSet::from_iter(moves.iter().map(|it| &*it.topic)));
+    let configs = settings::of_topics(&survey, &Vec::from_iter(names), &[PINNED, MIN_ISR]).await;
+    let config = |it: &Move, name| configs.get(&*it.topic)?.0.get(name);
+    let leader = |it: &Move| Some(topics.get(&*it.topic)?.partitions.get(&it.index)?.leader);
+    let warning = |applies: &dyn Fn(&Move) -> bool, text: &str| {
+        let names =
+            Vec::from_iter(moves.iter().filter(|it| applies(it)).map(|it| format!("{}-{}", it.topic, it.index)));
+        (!names.is_empty()).then(|| format!("{text}: {}", examples(&names)))
+    };
+    let warnings = [
+        warning(
+            &|it| config(it, MIN_ISR).and_then(|min| min.parse().ok()) > Some(it.from.len()),
+            "partitions with fewer replicas than min.insync.replicas reject acks=all during their unthrottled copy",
+        ),
+        warning(&|it| leader(it) < Some(0), "partitions without a leader move only when they have one again"),
+        warning(&|it| config(it, PINNED).is_some_and(|it| it == "true"), "pinned partitions move too"),
+    ];
+    let unknown = survey.take_unknown().into_iter().map(|it| format!("cannot check {}: {}", it.what, it.reason));
+    warnings.into_iter().flatten().chain(unknown).collect()
 }

@@ -64,6 +64,8 @@ fn a_topic_is_created_and_altered_only_as_previewed() {
         (("configs", "retention.ms=1d"), true),
         (("configs", "retention.ms=3d"), false),
         (("configs", "retention.ms=-1"), false),
+        (("configs", "retention.ms=-0"), true),
+        (("configs", "max.compaction.lag.ms=1"), true),
         (("configs", "retention.bytes=1GiB"), true),
         (("configs", "cleanup.policy=compact"), true),
         (("reset", "retention.ms"), true),

@@ -87,7 +87,7 @@ fn show(status: &Status, report: &Report) -> Result<(), CliError> {
     let rows: Vec<_> = moving.chain(status.planned.iter().map(|it| move_row(it, "planned"))).collect();
     if !rows.is_empty() {
         report.say("")?;
-        report.table(&["TOPIC", "PARTITION", "FROM", "TO", "TO COPY", "STATE", "REASON"], &rows)?;
+        report.table(&["TOPIC", "PARTITION", "FROM", "TO", "SIZE", "STATE", "REASON"], &rows)?;
     }
     let Status { moving_count, planned_count, planned_bytes, .. } = *status;
     let listed =

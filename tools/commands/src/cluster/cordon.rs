@@ -61,6 +61,26 @@ async fn describe(client: &Client, id: i32) -> Result<Cordon, ClientError> {
     })
 }
 
+/// A warning if [`set`] would drop a dynamic cordon of single directories.
+pub async fn replaced_warning(client: &Client, layout: &Layout, id: i32) -> Option<String> {
+    let request = describe_request(RESOURCE_BROKER, &[&id.to_string()], Some(&[CORDONED]));
+    let configs = async { described(&format!("broker {id}"), client.broker(id).await?.send(&request).await?) };
+    let Some(configs) = (if is_running(layout, id) { configs.await.ok() } else { None }) else {
+        return Some(format!("cannot read {CORDONED} of broker {id}, whose dynamic value this replaces"));
+    };
+    let value = configs.into_iter().find(|it| it.config_source == SOURCE_DYNAMIC_BROKER)?.value?;
+    (!["", ALL].contains(&value.trim())).then(|| {
+        format!(
+            "this replaces {CORDONED}={}, so those directories get new logs once the broker is uncordoned",
+            value.as_str()
+        )
+    })
+}
+
+fn is_running(layout: &Layout, id: i32) -> bool {
+    layout.members.brokers.iter().any(|broker| broker.id == id && !broker.fenced) && !layout.silent.contains_key(&id)
+}
+
 /// Cordons a broker, or lifts its dynamic cordon. The request goes to the broker itself if it is running, as Kafka requires.
 pub async fn set(client: &Client, layout: &Layout, id: i32, cordoned: bool) -> Result<(), ClientError> {
     alter(client, layout, id, cordoned, false).await
@@ -72,8 +92,6 @@ pub async fn validate(client: &Client, layout: &Layout, id: i32, cordoned: bool)
 }
 
 async fn alter(client: &Client, layout: &Layout, id: i32, cordoned: bool, dry_run: bool) -> Result<(), ClientError> {
-    let is_unfenced = layout.members.brokers.iter().any(|broker| broker.id == id && !broker.fenced);
-    let is_running = is_unfenced && !layout.silent.contains_key(&id);
-    let connection = if is_running { client.broker(id).await? } else { client.controller().await? };
+    let connection = if is_running(layout, id) { client.broker(id).await? } else { client.controller().await? };
     connection.alter_configs((RESOURCE_BROKER, &id.to_string()), &[(CORDONED, cordoned.then_some(ALL))], dry_run).await
 }

@@ -28,6 +28,13 @@ pub(crate) async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &
             if stuck.len() > some.len() { ", …" } else { "" }
         )));
     }
+    let warnings = jackdaw_admin::balancer::move_warnings(client, &layout.topics, &planned).await;
+    for warning in warnings.into_iter().chain(cordon::replaced_warning(client, &layout, id).await) {
+        report.say(format!("warning: {warning}"))?;
+    }
+    if let Some(hidden) = layout.hidden_replicas(id) {
+        report.failed(&hidden);
+    }
     let leaves = |m: &Move| m.from.contains(&id) && !m.to.contains(&id);
     let in_flight = approve(&layout, &planned, &leaves, &format!("broker {id} has no replicas"), args, report)?;
     if !args.dry_run {

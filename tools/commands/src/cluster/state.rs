@@ -1,6 +1,6 @@
 //! What a cluster looks like: its brokers, its partitions with their sizes, and what is moving.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use jackdaw_admin::liveness;
@@ -16,11 +16,21 @@ pub struct Layout {
     pub(crate) members: Members,
     pub nodes: Vec<Node>,
     pub parts: Vec<Part>,
-    pub(crate) topics: BTreeMap<String, Topic>,
+    pub topics: BTreeMap<String, Topic>,
     /// Brokers that are not fenced and do not answer all the same, and why.
-    pub(crate) silent: BTreeMap<i32, ClientError>,
+    pub silent: BTreeMap<i32, ClientError>,
+    /// The brokers with logs of topics that the principal cannot describe.
+    with_hidden_logs: BTreeSet<i32>,
     /// What is under way already; in `parts` it has arrived. Filled by [`to_plan`].
     pub(crate) moving: Vec<Move>,
+}
+
+impl Layout {
+    /// Why a drain would not empty the broker, if so.
+    pub fn hidden_replicas(&self, id: i32) -> Option<String> {
+        let cause = "that are very new, or that you may not describe; drain it again with that permission";
+        self.with_hidden_logs.contains(&id).then(|| format!("broker {id} keeps its replicas of topics {cause}"))
+    }
 }
 
 /// Asks who holds what. Of a broker that does not say what it holds, the sizes come from the other replicas.
@@ -48,7 +58,8 @@ pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
             });
         }
     }
-    Ok(Layout { members, nodes, parts, topics, silent, moving: Vec::new() })
+    let with_hidden_logs = sizes.keys().filter(|(_, topic, _)| !topics.contains_key(topic)).map(|it| it.0).collect();
+    Ok(Layout { with_hidden_logs, members, nodes, parts, topics, silent, moving: Vec::new() })
 }
 
 /// The same to make a plan with: a moving replica counts as arrived, and a broker that does not answer gets nothing.

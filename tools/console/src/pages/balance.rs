@@ -16,7 +16,7 @@ use crate::show::{Number, Text};
 use crate::visit::{Outcome, Visit};
 
 pub(super) const BACK: (&str, &str) = ("Balance", "/balance");
-const MOVE_HEADINGS: [&str; 7] = ["Topic", "Partition", "From", "To", "To copy", "State", "Reason"];
+const MOVE_HEADINGS: [&str; 7] = ["Topic", "Partition", "From", "To", "Size", "State", "Reason"];
 
 /// A column of the brokers' table: its value and its format.
 type Metric = (fn(&BrokerStatus) -> Option<f64>, fn(&Option<f64>) -> String);

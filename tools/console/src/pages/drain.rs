@@ -19,6 +19,9 @@ pub(super) async fn drain(change: &mut Change) -> Applied {
     change.form("Drain broker", BACK, Vec::new())?;
     let client = change.client().await?;
     let (id, mut layout) = broker(&client, change.parameter("id")).await?;
+    if let Some(hidden) = layout.hidden_replicas(id) {
+        return Err(invalid(format!("Nothing was changed: {hidden}.")));
+    }
     cordon::close(&client, &mut layout).await;
     let planned = previewed_moves(change.previewed_state(), &layout, id).map_or_else(|| new_moves(&layout, id), Ok)?;
     let state = Vec::from_iter(planned.iter().map(encoded)).join(";");
@@ -29,6 +32,9 @@ pub(super) async fn drain(change: &mut Change) -> Applied {
     let count = planned.len().counted("partition");
     let row = |it: &Move| Row::new(&[&it.topic, &it.index.to_string(), &id_list(&it.from), &id_list(&it.to)]);
     let warning = "All moves start at once, even if the balancer is paused. Only the cluster's own rate limits apply.";
+    let mut found = jackdaw_admin::balancer::move_warnings(&client, &layout.topics, &planned).await;
+    found.extend(cordon::replaced_warning(&client, &layout, id).await);
+    found.extend(layout.silent.keys().map(|id| format!("broker {id} is not responding, and gets no replicas")));
     change.confirm(Effect {
         summary: format!(
             "Broker {id} will be cordoned, so that it gets no new replicas. {count} will move, which copies {}.",
@@ -36,7 +42,7 @@ pub(super) async fn drain(change: &mut Change) -> Applied {
         ),
         headings: &["Topic", "Partition", "Replicas now", "Replicas afterwards"],
         rows: planned.iter().map(row).collect(),
-        warnings: Vec::from_iter((!planned.is_empty()).then(|| warning.to_owned())),
+        warnings: found.into_iter().map(sentence).chain((!planned.is_empty()).then(|| warning.to_owned())).collect(),
         state,
         ..Effect::default()
     })?;
@@ -67,9 +73,14 @@ pub(super) async fn uncordon(change: &mut Change) -> Applied {
         "Broker {id} will accept new replicas again, unless its properties file sets cordoned.log.dirs. Moves in \
          progress continue; `jackdaw broker drain {id} --cancel` cancels them."
     );
-    change.confirm(Effect { summary, state: id.to_string(), ..Effect::default() })?;
+    let warnings = Vec::from_iter(cordon::replaced_warning(&client, &layout, id).await.map(sentence));
+    change.confirm(Effect { summary, warnings, state: id.to_string(), ..Effect::default() })?;
     cordon::set(&client, &layout, id, false).await?;
     Ok(format!("Uncordoned broker {id}."))
+}
+
+fn sentence(warning: String) -> String {
+    format!("Warning: {warning}.")
 }
 
 async fn broker(client: &Client, id: &str) -> Result<(i32, Layout), Halt> {

@@ -147,7 +147,7 @@ fn add_setting(effect: &mut Effect, current: &[Setting], key: &str, after: Optio
 /// `after` is `None` for the default, whose value is unknown here.
 fn may_delete_records(key: &str, before: &str, after: Option<&str>) -> bool {
     // A negative limit is none.
-    let limit = |value: &str| value.parse::<u64>().unwrap_or(u64::MAX);
+    let limit = |value: &str| value.trim().parse::<i64>().map_or(0, |it| u64::try_from(it).unwrap_or(u64::MAX));
     let has_more = |list: &str, other: &str| {
         list.split(',').map(str::trim).any(|entry| !entry.is_empty() && !other.split(',').any(|it| it.trim() == entry))
     };
@@ -157,6 +157,7 @@ fn may_delete_records(key: &str, before: &str, after: Option<&str>) -> bool {
         | "retention.hold.max.ms"
         | "retention.hold.max.bytes"
         | "delete.retention.ms"
+        | "max.compaction.lag.ms"
         | "min.compaction.lag.ms" => after.is_none_or(|after| limit(after) < limit(before)),
         "cleanup.policy" => after.is_none_or(|after| has_more(after, before)),
         "retention.hold.groups" => has_more(before, after.unwrap_or_default()),

@@ -76,7 +76,10 @@ impl Decision {
         let (mut records, mut next, mut started) = (Vec::new(), self.state.clone(), Vec::new());
         let cancel = |it: &mut StartedMove| {
             let topic = image.topic_by_id(it.partition.0);
-            let topic = topic.filter(|_| self.abandoned_targets.contains(&it.to) && it.is_in_progress(image));
+            let has_returned =
+                it.reason == Reason::LostBroker && image.is_in_sync(it.from, it.partition.0, it.partition.1);
+            let is_useless = self.abandoned_targets.contains(&it.to) || (has_returned && self.settings.may_move());
+            let topic = topic.filter(|_| is_useless && it.is_in_progress(image));
             topic.and_then(|topic| request(topic, it.partition.1, None)).map(|record| records.push(record)).is_some()
         };
         let cancelled = next.moves.extract_if(.., cancel).collect();

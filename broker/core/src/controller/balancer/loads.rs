@@ -117,7 +117,7 @@ impl Loads {
             return;
         }
         self.brokers.retain(|id, _| image.brokers.contains_key(id));
-        for load in self.topics.values_mut().flat_map(|loads| Arc::make_mut(loads)) {
+        for load in self.topics.values_mut().flat_map(Arc::make_mut) {
             let totals = std::mem::take(&mut load.totals);
             load.rates = totals.map(|bytes| MAX_RATE.min((bytes as f64 / elapsed.as_secs_f64()) as u64));
             load.peaks = [load.peaks[1], load.size.unwrap_or(0)];
