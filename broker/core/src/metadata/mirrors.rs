@@ -232,7 +232,16 @@ pub fn is_local_setting(name: &str) -> bool {
         "write.caching",
         "errors.deadletterqueue.group.enable",
     ];
-    const PREFIXES: [&str; 7] =
-        ["flush.", "follower.replication.", "leader.replication.", "local.", "remote.", "retention.hold.", "internal."];
+    const PREFIXES: [&str; 9] = [
+        "flush.",
+        "follower.replication.",
+        "leader.replication.",
+        "local.",
+        "remote.",
+        "retention.hold.",
+        "internal.",
+        "balancer.",
+        "preferred.leader.",
+    ];
     NAMES.contains(&name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }

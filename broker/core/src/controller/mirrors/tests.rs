@@ -386,6 +386,7 @@ fn clients_change_only_the_local_settings_of_a_mirror_topic() {
     let site = Site::mirroring(&[source("t", &[0])]);
     let check = |pairs| read_only::check_settings(site.image(), site.image().topic("t").unwrap(), &configs(pairs));
     assert_eq!(check(&[("min.insync.replicas", "2")]), Ok(()));
+    assert_eq!(check(&[("balancer.pinned", "true"), ("preferred.leader.racks", "a")]), Ok(()));
     assert!(check(&[("retention.ms", "1")]).unwrap_err().to_string().contains("Change retention.ms at the source"));
     let more = [AddPartitions { topic: "t".to_owned(), count: 2, assignments: None }];
     let added = site.with(|catalog, around| catalog.add_partitions(&more, around.rules));
