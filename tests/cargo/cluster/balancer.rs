@@ -77,11 +77,11 @@ fn produce_megabytes(cluster: &Cluster, megabytes: usize) {
     }
 }
 
-/// Two brokers, and one replica of 8 MB. Also returns its broker and the other one.
+/// Two brokers, and one replica of 12 MB. Also returns its broker and the other one.
 fn cluster_with_one_replica() -> (Cluster, [String; 2]) {
     let cluster = ClusterOptions::nodes(2).start();
     cluster.create_topic("orders", 1, 1, &[("min.insync.replicas", "1")]);
-    produce_megabytes(&cluster, 8);
+    produce_megabytes(&cluster, 12);
     let leader = cluster.leader("orders", 0);
     (cluster, [leader, 3 - leader].map(|id| id.to_string()))
 }
@@ -93,7 +93,7 @@ fn recovery_rate_of_one_broker_limits_what_it_sends_and_what_it_receives() {
     for target in [second, first] {
         let began = Instant::now();
         cluster.jackdaw(&["topic", "reassign", "orders", "--replicas", &target, "--yes"]);
-        assert!(began.elapsed() > Duration::from_secs(2), "8 MB reached broker {target} in {:?}", began.elapsed());
+        assert!(began.elapsed() > Duration::from_secs(2), "12 MB reached broker {target} in {:?}", began.elapsed());
     }
 }
 
@@ -117,14 +117,15 @@ fn throttled_drain_is_cancelled_from_another_terminal() {
         assert_eq!(output, format!("cancelled 1 reassignments\nuncordoned broker {broker}\n"));
         assert!(drain.join().unwrap().unwrap_err().contains("cancelled or replaced"));
     });
-    assert_eq!(cluster.read_all("orders", 0).len(), 8, "[DATA_LOSS]");
+    assert_eq!(cluster.read_all("orders", 0).len(), 12, "[DATA_LOSS]");
 }
 
 #[test]
 fn drain_warns_of_blocked_writes_and_pinned_topics_and_fails_for_hidden_ones() {
-    let options = ClusterOptions::nodes(2).set("allow.everyone.if.no.acl.found", true);
-    let cluster =
+    let options = ClusterOptions::nodes(1).and_brokers(1).set("allow.everyone.if.no.acl.found", true);
+    let mut cluster =
         options.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer").start();
+    cluster.start_node(2);
     cluster.create_topic("orders", 1, 1, &[("min.insync.replicas", "2"), ("balancer.pinned", "true")]);
     let id = cluster.leader("orders", 0);
     let (broker, cordon) = (id.to_string(), format!("cordoned.log.dirs={}", cluster.data_dir(id).display()));
