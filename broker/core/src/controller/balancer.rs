@@ -4,7 +4,7 @@
 //! (`brokers`). It plans without the command lock, so `decision` starts only the moves whose premises still hold.
 //!
 //! - A move is an ordinary reassignment that replaces one replica. The old one is removed when the new one has joined the ISR.
-//! - A partition moves only while it has a leader with an intact log, and a full ISR apart from the replica on a lost broker.
+//! - A partition moves only while it has a leader with an intact log. Without a full ISR, only a lost replica is replaced.
 //! - Nothing starts while a broker has recently changed, while one is down but not lost yet, or while several or a rack are down.
 //! - The balancer cancels only its own moves, when their targets are lost, cordoned or full, or the lost replica is in the ISR again.
 
