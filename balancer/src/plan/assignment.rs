@@ -20,7 +20,7 @@ pub(super) struct Assignment<'a> {
     /// The partitions that each broker has or had.
     hosted: Vec<Vec<usize>>,
     reasons: Vec<Option<Reason>>,
-    /// With racks of different sizes, every plan tries all pairs of brokers in vain. These caches keep that cheap: the partitions
+    /// With racks of different sizes, every plan tries all pairs of brokers. These caches keep that cheap: the partitions
     /// by leader and follower, the few that may leave a broker for a rack, and those of a broker that add nothing to a metric.
     /// They may miss a partition that has changed since.
     led: BTreeMap<usize, Vec<Vec<usize>>>,

@@ -251,12 +251,12 @@ async fn alter(
     let (controller, mut report) = (client.controller().await?, Report::new(output));
     for mechanism in mechanisms {
         let (shown, way) = (output::visible(name), mechanism.name());
-        let told = send(&controller, name, &request(*mechanism)).await;
+        let sent = send(&controller, name, &request(*mechanism)).await;
         let entry = json!({"user": name, "mechanism": way, "result": done});
-        let told =
-            told.map_err(CliError::from).and_then(|()| report.done(format!("{done} user {shown}: {way}"), entry));
-        if told.is_err() {
-            return report.end(told);
+        let sent =
+            sent.map_err(CliError::from).and_then(|()| report.done(format!("{done} user {shown}: {way}"), entry));
+        if sent.is_err() {
+            return report.end(sent);
         }
     }
     report.end(Ok(()))
