@@ -15,6 +15,7 @@ mod journal;
 mod messages;
 mod records;
 mod regex;
+mod schemas;
 mod settings;
 mod telemetry;
 
@@ -25,7 +26,7 @@ use harness::{Harness, Target};
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 
-const TARGETS: [Target; 9] = [
+const TARGETS: [Target; 10] = [
     Target { name: "bucket", seeds: bucket::seeds, run: bucket::run, base_memory: 16 * MIB },
     Target { name: "certificates", seeds: certificates::seeds, run: certificates::run, base_memory: MIB },
     Target { name: "groups", seeds: groups::seeds, run: groups::run, base_memory: 64 * MIB },
@@ -33,6 +34,7 @@ const TARGETS: [Target; 9] = [
     Target { name: "messages", seeds: messages::seeds, run: messages::run, base_memory: 64 * KIB },
     Target { name: "records", seeds: records::seeds, run: records::run, base_memory: 8 * MIB },
     Target { name: "regex", seeds: regex::seeds, run: regex::run, base_memory: 256 * MIB },
+    Target { name: "schemas", seeds: schemas::seeds, run: schemas::run, base_memory: 256 * MIB },
     Target { name: "settings", seeds: settings::seeds, run: settings::run, base_memory: 64 * KIB },
     Target { name: "telemetry", seeds: telemetry::seeds, run: telemetry::run, base_memory: 4 * KIB },
 ];

@@ -18,6 +18,7 @@ const CRATES: &[(&str, usize)] = &[
     ("quorum", 10),
     ("tiered", 10),
     ("balancer", 10),
+    ("schemas", 10),
     ("broker", 10),
     ("broker/core", 10),
     ("tools", 10),

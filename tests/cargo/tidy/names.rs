@@ -38,6 +38,7 @@ const PURE: &[&str] = &[
     "protocol/src/",
     "security/src/",
     "balancer/src/",
+    "schemas/src/",
     "tools/checker/src/",
 ];
 
@@ -104,6 +105,7 @@ const RULES: &[Rule] = &[
             "broker/src/server/",
             "broker/src/peer/",
             "broker/src/http/",
+            "broker/src/schemas/server/",
             "tools/client/src/dial.rs",
             "tools/bench/src/",
             "tools/chaos/src/run/",

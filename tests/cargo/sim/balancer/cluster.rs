@@ -102,7 +102,7 @@ impl Cluster {
             let modulus = if rng.random_bool(0.1) { brokers } else { RACKS };
             while replicas.len() < factor {
                 let next = (rng.random::<f64>().powf(1.2) * f64::from(brokers)) as i32;
-                if replicas.iter().all(|it| it % modulus != next % modulus) {
+                if replicas.iter().all(|it: &i32| it % modulus != next % modulus) {
                     replicas.push(next);
                 }
             }

@@ -75,10 +75,10 @@ fn described(input: ParseStream) -> Result<String> {
         let file: Ident = input.parse()?;
         while input.parse::<Option<Token![;]>>()?.is_none() {
             skip(input)?;
-            let api: Ident = input.parse()?;
+            let (attribute, api) = (attribute(input)?, input.parse::<Ident>()?);
             let name = snake_case(&api);
-            text += &format!("pub use {file}::{name}_request::{{self, {api}Request}};");
-            text += &format!("pub use {file}::{name}_response::{{self, {api}Response}};");
+            text += &format!("{attribute} pub use {file}::{name}_request::{{self, {api}Request}};");
+            text += &format!("{attribute} pub use {file}::{name}_response::{{self, {api}Response}};");
         }
     }
     Ok(text)

@@ -1,0 +1,98 @@
+//! Deletes versions: softly, so that their ids are still served, and then permanently.
+
+use serde_json::json;
+
+use super::request::Selector;
+use super::subjects::subject_not_found;
+use super::{Call, Code, Operation, Result};
+use crate::registry::record::Key;
+use crate::registry::subject::Subject;
+use crate::registry::{Record, Version};
+
+impl Call<'_> {
+    pub(super) fn delete_subject(&mut self, subject: &Subject) -> Result<String> {
+        let all = Vec::from_iter(self.registry.versions(subject));
+        let last = all.last().ok_or_else(|| subject_not_found(subject))?.number;
+        let live = Vec::from_iter(self.registry.live_versions(subject));
+        let codes = [Code::SubjectSoftDeleted, Code::SubjectNotSoftDeleted];
+        let is_permanent = self.check_order(&format!("Subject '{subject}'"), live.is_empty(), codes)?;
+        self.check_writable(subject)?;
+        let deleted = if is_permanent { all } else { live };
+        for version in &deleted {
+            self.check_unreferenced(version, &|referrer| referrer.subject != *subject)?;
+        }
+        if is_permanent {
+            self.remove(subject, &deleted);
+        } else {
+            self.records.push(Record::of_subject_deletion(subject, last));
+            self.remove_settings(subject);
+        }
+        Ok(json!(Vec::from_iter(deleted.iter().map(|it| it.number))).to_string())
+    }
+
+    pub(super) fn delete_version(&mut self, subject: &Subject, selector: Selector) -> Result<String> {
+        let version = self.select(subject, selector, true)?;
+        let codes = [Code::VersionSoftDeleted, Code::VersionNotSoftDeleted];
+        let what = format!("Version {} of '{subject}'", version.number);
+        let is_permanent = self.check_order(&what, version.is_deleted, codes)?;
+        self.check_writable(subject)?;
+        self.check_unreferenced(version, &|_| true)?;
+        if is_permanent {
+            self.remove(subject, &[version]);
+        } else {
+            self.records.push(Record::of_version(&Version { is_deleted: true, ..version.clone() }));
+            if self.registry.live_versions(subject).nth(1).is_none() {
+                self.remove_settings(subject);
+            }
+        }
+        Ok(version.number.to_string())
+    }
+
+    /// Checks that the soft deletion comes first, and only once. Returns whether this one is permanent.
+    fn check_order(&self, what: &str, is_deleted: bool, [repeated, skipped]: [Code; 2]) -> Result<bool> {
+        match (self.request.flag("permanent"), is_deleted) {
+            (false, true) => Err(repeated.because(format!("{what} is soft-deleted: permanent=true removes it."))),
+            (true, false) => {
+                Err(skipped.because(format!("{what} is not soft-deleted: first delete it without permanent=true.")))
+            }
+            (is_permanent, _) => Ok(is_permanent),
+        }
+    }
+
+    /// A soft-deleted schema is still served, so its references must outlast it.
+    fn check_unreferenced(&self, version: &Version, remains: &dyn Fn(&Version) -> bool) -> Result<()> {
+        let mut referrers = self.registry.referrers(version);
+        let Some(referrer) = referrers.find(|it| remains(it) && (version.is_deleted || !it.is_deleted)) else {
+            return Ok(());
+        };
+        let name = match self.would_allow(Operation::Describe, &referrer.subject) {
+            true => format!("version {} of '{}'", referrer.number, referrer.subject),
+            false => "another subject".to_owned(),
+        };
+        let (Version { subject, number, .. }, how) = (version, if version.is_deleted { " permanently" } else { "" });
+        Err(Code::Referenced
+            .because(format!("Version {number} of '{subject}' is referenced by {name}: first delete that{how}.")))
+    }
+
+    /// The records may fill several batches, and every prefix of them leaves a valid state.
+    fn remove(&mut self, subject: &Subject, versions: &[&Version]) {
+        let context = subject.context();
+        self.records.push(Record::of_highest_id(&context, self.registry.highest_id(&context)));
+        for version in versions.iter().rev() {
+            self.records.extend(self.registry.tombstones(&Key::Schema(subject.clone(), version.number)));
+        }
+        if self.registry.versions(subject).nth(versions.len()).is_none() {
+            self.records.extend(self.registry.tombstones(&Key::DeleteSubject(subject.clone())));
+        }
+    }
+
+    /// A subject's own settings end with its last live version.
+    fn remove_settings(&mut self, subject: &Subject) {
+        if self.registry.own_config(subject).is_some() {
+            self.records.extend(self.registry.tombstones(&Key::Config(subject.clone())));
+        }
+        if self.registry.own_mode(subject).is_some() {
+            self.records.extend(self.registry.tombstones(&Key::Mode(subject.clone())));
+        }
+    }
+}
