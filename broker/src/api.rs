@@ -27,6 +27,7 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_protocol::messages::{
     AdvanceTieredHeadsRequest, AlterMirrorRequest, DescribeMirrorsRequest, ReportMirrorPartitionsRequest,
+    SyncSchemasRequest,
 };
 use jackdaw_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
@@ -140,6 +141,7 @@ mod streams_group_describe;
 mod streams_group_heartbeat;
 mod streams_group_topology_description_update;
 mod sync_group;
+mod sync_schemas;
 mod txn_offset_commit;
 mod unregister_broker;
 mod unregister_controller;
@@ -376,6 +378,7 @@ pub static TABLE: &[Row] = &[
     row::<DescribeTieringRequest>("DescribeTiering")
         .served_on(Scope::Everywhere)
         .asks(&[(Describe, Cluster), (Describe, Topic)]),
+    row::<SyncSchemasRequest>("SyncSchemas").exclusive().asks(&[(ClusterAction, Cluster)]),
     QUORUM,
 ];
 

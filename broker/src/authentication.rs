@@ -5,6 +5,7 @@
 //! - [`scram_users`]: credentials in the metadata; [`tokens`]: delegation tokens; `scram_credentials`: the lookup in
 //!   both.
 //! - [`keys`]: the public keys that verify OAUTHBEARER tokens; `tasks::key_refresh` reloads them.
+//! - `http`: the same credentials in the Schema Registry's requests.
 //! - `bootstrap`, `confirm`: the SCRAM users that are accepted before the metadata is loaded.
 //!
 //! `tasks::credential_upkeep` maintains users and tokens on the active controller.
@@ -22,6 +23,7 @@
 
 mod bootstrap;
 pub(crate) mod confirm;
+mod http;
 pub mod keys;
 pub mod login;
 mod scram_credentials;

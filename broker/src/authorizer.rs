@@ -15,6 +15,8 @@ use crate::topics::{Registry, Topics};
 
 /// The tracing target of the audit log.
 pub const AUDIT: &str = "audit";
+/// The API key of requests to the Schema Registry, which have none.
+pub(crate) const SCHEMA_REGISTRY_KEY: i16 = i16::MIN;
 /// What is shown of a name that a client sent.
 const SHOWN: usize = 255;
 
@@ -184,7 +186,10 @@ impl Said<'_> {
 impl fmt::Display for Said<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Asker { principal, host, api_key } = self.asker;
-        let api = guard::api(api_key).map_or_else(|| api_key.to_string(), |api| api.name.to_owned());
+        let api = match api_key {
+            SCHEMA_REGISTRY_KEY => "SchemaRegistry".to_owned(),
+            _ => guard::api(api_key).map_or_else(|| api_key.to_string(), |api| api.name.to_owned()),
+        };
         let Action { operation, resource_type, name } = self.action;
         let (is_allowed, basis) = self.result;
         let result = if is_allowed { "Allowed" } else { "Denied" };

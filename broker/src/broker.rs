@@ -31,6 +31,7 @@ use crate::partition::cold_reads::ColdReads;
 use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
 use crate::partition::{Flusher, Reader};
+use crate::schemas::state::Schemas;
 use crate::share::calls::ShareCalls;
 use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
@@ -101,6 +102,7 @@ pub struct Broker {
     pub(crate) cluster_id: String,
     pub(crate) metadata_cache: MetadataCache,
     pub(crate) mirror_status: MirrorStatuses,
+    pub(crate) schemas: Schemas,
     pub(crate) share_leader: ShareLeader,
     /// None if `remote.log.storage.url` is not set.
     pub(crate) tiering: Option<Arc<Tiering>>,

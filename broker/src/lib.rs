@@ -16,7 +16,7 @@
 //! 6. `server`: listeners and connections
 //! 7. [`start`]: the order of startup and shutdown
 //!
-//! Three features have a directory each, with modules in several layers: [`tiering`], `share` and `mirror`.
+//! Four features have a directory each, with modules in several layers: [`tiering`], `share`, `mirror` and `schemas`.
 //!
 //! Files are opened through `jackdaw_storage`, and the time comes from [`jackdaw_broker_core::clock`].
 
@@ -41,6 +41,7 @@ pub mod net;
 pub mod partition;
 pub mod peer;
 pub mod replication;
+mod schemas;
 mod server;
 mod share;
 mod spawn;

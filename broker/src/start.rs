@@ -47,6 +47,8 @@ use crate::partition::cold_reads::ColdReads;
 use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
 use crate::replication;
+use crate::schemas::server::RegistryPort;
+use crate::schemas::state::Schemas;
 use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
 use crate::share::calls::ShareCalls;
@@ -125,6 +127,8 @@ pub struct Running {
     readers: JoinSet<()>,
     liveness: DedicatedRuntime,
     metrics_listener: MetricsListener,
+    /// Has the connections of the Schema Registry, if that is on.
+    registry_runtime: Option<DedicatedRuntime>,
 }
 
 /// What there is before the data directories are open.
@@ -185,6 +189,7 @@ impl Broker {
             let bound = threads.handle().spawn(spawn::boxed(async move { bind(&name, &host, port).await })).await;
             controllers.push(bound.map_err(std::io::Error::other)??);
         }
+        let registry_port = RegistryPort::reserve(&config).await?;
         let mut metrics_listener = MetricsListener::new(&early.clock);
         if let Some((host, port)) = config.metrics_listener() {
             metrics_listener.listen(DedicatedRuntime::start("metrics")?, host, port).await?;
@@ -195,8 +200,16 @@ impl Broker {
         let (broker, earlier) = spawn::in_place(|| Broker::open(config, early, threads))?;
         let listening: Vec<_> = bound.iter().map(|bound| (bound.name.clone(), bound.address)).collect();
         broker.ports.store(Arc::new(listening.iter().map(|(name, address)| (name.clone(), address.port())).collect()));
-        let mut running = Running { broker, listening, tasks: Vec::new(), readers, liveness, metrics_listener };
-        match running.begin(controllers, bound, earlier).await {
+        let mut running = Running {
+            broker,
+            listening,
+            tasks: Vec::new(),
+            readers,
+            liveness,
+            metrics_listener,
+            registry_runtime: None,
+        };
+        match running.begin(controllers, bound, registry_port, earlier).await {
             Ok(()) => Ok(running),
             Err(error) => {
                 running.abandon().await;
@@ -290,6 +303,7 @@ impl Broker {
             cold_reads: ColdReads::new(&flushers, tiered_reads),
             new_producers: NewProducers::default(),
             retained_fetches: RetainedSets::default(),
+            schemas: Schemas::default(),
             share_leader: ShareLeader::default(),
             connections: Registry::default(),
             authorizer: Authorizer::of(&config.load()),
@@ -376,6 +390,7 @@ impl Running {
         &mut self,
         controllers: Vec<Bound>,
         reserved: Vec<Reserved>,
+        registry_port: Option<RegistryPort>,
         earlier: Option<Store>,
     ) -> Result<(), StartError> {
         let (broker, tasks) = (self.broker.clone(), &mut self.tasks);
@@ -429,7 +444,9 @@ impl Running {
         if let Some(tiering) = &broker.tiering {
             tasks.push(spawn::task(upload::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(bucket::run(broker.clone(), tiering.clone())));
+            tasks.push(spawn::task(crate::schemas::backup::run(broker.clone(), tiering.clone())));
         }
+        tasks.push(spawn::task(crate::schemas::follower::run(broker.clone())));
         tasks.push(spawn::task(sketches::run(broker.clone())));
         tasks.push(spawn::task(hot_keys::run(broker.clone())));
         tasks.push(spawn::task(producer_expiry::run(broker.clone())));
@@ -462,6 +479,10 @@ impl Running {
         // Before the first heartbeat, which unfences the broker.
         let bound = reserved.into_iter().map(Reserved::listen).collect::<Result<Vec<_>, _>>()?;
         tasks.extend(bound.into_iter().map(|bound| spawn::task(serve(bound, broker.clone()))));
+        if let Some(port) = registry_port {
+            let runtime = self.registry_runtime.insert(DedicatedRuntime::start("schemas")?);
+            tasks.push(port.serve(broker.clone(), runtime).await?);
+        }
         if broker.cluster.roles().broker {
             monitor.enter(Phase::Starting("comparing the logs with other replicas"));
             let checked = broker.clone();
@@ -513,6 +534,7 @@ impl Running {
             // Ends with "cancelled", or with what the panic hook has told already.
             let _ = task.await;
         }
+        drop(self.registry_runtime);
         let broker = self.broker;
         broker.connections.emptied(limits::STOP_DEADLINE).await;
         spawn::in_place(|| {

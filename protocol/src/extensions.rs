@@ -15,9 +15,9 @@ pub const QUORUM_MESSAGE: i16 = 0;
 /// The version of Quorum that asks a node who it is.
 pub const QUORUM_WHO: i16 = 1;
 
-/// The keys of the APIs that only our tools and nodes use: DescribeClients, DescribeNode, and those of mirrors
-/// and of tiered storage.
-pub const MONITORING_KEYS: Range<i16> = 20_000..20_007;
+/// The keys of the APIs that only our tools and nodes use: DescribeClients, DescribeNode, and those of mirrors,
+/// of tiered storage and of the Schema Registry.
+pub const MONITORING_KEYS: Range<i16> = 20_000..20_008;
 /// The software name that our tools send in ApiVersions. No other client is offered [`MONITORING_KEYS`].
 pub const OWN_SOFTWARE_NAME: &str = "jackdaw";
 
@@ -101,6 +101,9 @@ pub const ELECTIONS_TAG: i32 = FIRST_TAG;
 /// ListPartitionReassignments: empty. In the response: the balancer's status, as JSON. Internal.
 #[doc(hidden)]
 pub const BALANCER_TAG: i32 = FIRST_TAG + 1;
+/// ListPartitionReassignments: a broker's id, 4 bytes. In the response: the number of its replicas, 8 bytes. Internal.
+#[doc(hidden)]
+pub const REPLICA_COUNT_TAG: i32 = FIRST_TAG + 2;
 
 /// A partition in ListOffsets: offsets, 8 bytes each. In the response: for each of them, the timestamp of the first record
 /// from there on, 8 bytes; `i64::MAX` if there is none below the high watermark, and negative if it is unknown.

@@ -36,6 +36,7 @@ mod log_dirs;
 mod mirrors;
 mod monitoring;
 mod partitions;
+mod schemas;
 mod share_fetch;
 mod share_state;
 mod streams;
@@ -47,8 +48,8 @@ mod transactions;
 
 /// Exports the described APIs under the names that `kafka-protocol` uses, and lists their shapes for the guard.
 macro_rules! described {
-    ($($file:ident: $($api:ident),*;)*) => { pastey::paste! {
-        $($(pub use $file::{
+    ($($file:ident: $($(#[$attribute:meta])* $api:ident),*;)*) => { pastey::paste! {
+        $($($(#[$attribute])* pub use $file::{
             [<$api:snake _request>], [<$api:snake _request>]::[<$api Request>],
             [<$api:snake _response>], [<$api:snake _response>]::[<$api Response>],
         };)*)*
@@ -65,6 +66,7 @@ described! {
     mirrors: AlterMirror, DescribeMirrors, ReportMirrorPartitions;
     monitoring: DescribeClients, DescribeNode;
     partitions: ListOffsets, OffsetForLeaderEpoch;
+    schemas: #[doc(hidden)] SyncSchemas;
     share_fetch: ShareFetch, ShareAcknowledge;
     share_state: WriteShareGroupState, ReadShareGroupStateSummary, DescribeShareGroupOffsets;
     streams: StreamsGroupHeartbeat, StreamsGroupDescribe, StreamsGroupTopologyDescriptionUpdate;

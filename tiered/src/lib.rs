@@ -7,6 +7,7 @@
 //! - `cache`: the blocks of records and the decoded metadata in memory; shared downloads.
 //! - `remote`: [`Remote`], the remote part of all partitions: uploads, reads, read-ahead, lookups by time, verification.
 //! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the objects that a restore reads, and garbage collection.
+//! - `schemas`: copies of the Schema Registry's state.
 //! - `stamps`, `probe`: the renewals of a claim, and the check of a cluster before it gets the bucket.
 //! - `copy_marker`: recognizes a backup of a node's directory.
 //! - [`mock`]: an S3 server in memory with scripted faults, for tests and chaos runs.
@@ -50,6 +51,8 @@ pub mod owner;
 #[doc(hidden)]
 pub mod probe;
 mod remote;
+#[doc(hidden)]
+pub mod schemas;
 #[doc(hidden)]
 pub mod stamps;
 mod store;

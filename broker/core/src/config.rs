@@ -5,7 +5,7 @@
 //! - `providers`: `${...}` references in values. `images`: the variables of other projects' container images.
 //! - `listener`: the listeners. `advertised`: their addresses where none is given.
 //! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
-//! - [`remote`]: tiered storage.
+//! - [`remote`]: tiered storage. `schemas`: the Schema Registry.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
 mod advertised;
@@ -31,6 +31,8 @@ pub mod remote;
 pub mod sasl;
 #[doc(hidden)]
 pub mod saved;
+#[doc(hidden)]
+pub mod schemas;
 pub mod size_rule;
 mod sources;
 pub mod table;

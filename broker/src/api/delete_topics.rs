@@ -4,6 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use jackdaw_broker_core::config::schemas::{PROTECTED, is_managed};
 use jackdaw_protocol::messages::delete_topics_response::DeletableTopicResult;
 use jackdaw_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, ResponseError, StrBytes, TopicName};
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
@@ -110,7 +111,12 @@ fn resolve(named: Vec<Named>, registry: &Registry, ctx: &Context<'_>) -> (Vec<De
                 Failure::with(ResponseError::UnknownTopicOrPartition, message)
             }),
         };
-        match found.and_then(|found| if may_delete(found.name()) { Ok(found) } else { Err(denied()) }) {
+        let found = found.and_then(|found| match may_delete(found.name()) {
+            false => Err(denied()),
+            true if is_managed(&found.image.configs) => Err(Failure::with(ResponseError::PolicyViolation, PROTECTED)),
+            true => Ok(found),
+        });
+        match found {
             Ok(found) => {
                 topic.name = Some(super::shared::topology::topic_name(found.name()));
                 topic.id = found.id();

@@ -407,6 +407,7 @@ fn altered_topic(
         return Err(Failure::with(ResponseError::UnknownTopicOrPartition, message));
     };
     read_only::check_settings(image, topic, &after).map_err(|error| errors::read_only(&error))?;
+    jackdaw_broker_core::config::schemas::check_topic(name, before, &after).map_err(|error| config(&error))?;
     tiered::check_settings(image, topic, &after).map_err(|error| config(&error))?;
     if is_enabled(&topic.configs) && !is_enabled(&after) {
         compared.check(image, topic).map_err(|error| Failure::with(ResponseError::InvalidConfig, error.to_string()))?;

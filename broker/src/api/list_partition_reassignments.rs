@@ -1,13 +1,13 @@
 //! ListPartitionReassignments, 0 (KIP-455): the partitions whose replicas are coming and going, all or those named.
 //!
 //! A named partition that does not move, or does not exist, is not in the answer. With a tagged field of our own, the
-//! response also has the pending elections of those partitions, and with another one the balancer's status.
+//! response also has the pending elections of those partitions, and with others the balancer's status or a broker's replica count.
 
 use std::collections::HashSet;
 
 use jackdaw_broker_core::controller::reassign::in_progress;
 use jackdaw_broker_core::metadata::image::{PartitionImage, TopicImage};
-use jackdaw_protocol::extensions::{BALANCER_TAG, ELECTIONS_TAG};
+use jackdaw_protocol::extensions::{BALANCER_TAG, ELECTIONS_TAG, REPLICA_COUNT_TAG, read_brokers, write_longs};
 use jackdaw_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
@@ -44,6 +44,11 @@ impl Handler for ListPartitionReassignmentsRequest {
             response.unknown_tagged_fields.insert(BALANCER_TAG, serde_json::to_vec(&status).unwrap_or_default().into());
         }
         let image = ctx.broker.topics.image();
+        if let Some(id) = self.unknown_tagged_fields.get(&REPLICA_COUNT_TAG).and_then(|id| read_brokers(id).pop()) {
+            let hosted = image.topics().flat_map(|topic| &topic.partitions).filter(|it| it.replicas.contains(&id));
+            let count = ctx.broker.blocking(|| hosted.count());
+            response.unknown_tagged_fields.insert(REPLICA_COUNT_TAG, write_longs(&[count as i64]));
+        }
         let mut limit = ResponseLimit::new(ctx);
         let topics = match self.topics.take() {
             None => limit.collect(image.topics().filter_map(|topic| ongoing(topic, None))),

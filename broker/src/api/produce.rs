@@ -41,6 +41,7 @@ use crate::partition::{NotDurable, Partition, Records, validation};
 mod deferred;
 mod first_batch;
 mod legacy;
+mod schemas;
 mod transactions;
 
 use deferred::Unfinished;
@@ -118,7 +119,9 @@ pub struct ProduceRun {
     unopened: Vec<usize>,
     /// Items that could not be appended without waiting for the disk, sorted as `order` is.
     queued: Vec<Turn>,
-    /// The previous run, while it waits for a disk or a coordinator.
+    /// Items whose topics have a schema policy that they have not passed yet.
+    unvalidated: Vec<usize>,
+    /// The previous run, while it waits for a disk, a coordinator or its validation.
     before: Option<Unfinished>,
     rejections: Rejections,
 }
@@ -181,12 +184,14 @@ impl ProduceRun {
                 let mut outcome = not_appended(data.index);
                 let header = data.records.as_ref().and_then(|records| Header::parse(records).ok());
                 let sequenced = header.map(|header| Sequenced::of(&header));
+                let mut has_schema_policy = false;
                 let admitted = match &refused {
                     Some(failure) => Err(failure.clone()),
                     None => find(ctx, &topic.name, topic.id, data.index).and_then(|partition| {
                         partition.traffic().add(Flow::ProduceRequests, 1);
-                        let batch = admit(ctx, &partition, data.records, acks, &mut self.now_ms)
-                            .inspect_err(|failure| count_error(&partition, failure.error.code()))?;
+                        let batch =
+                            admit(ctx, &partition, data.records, acks, &mut self.now_ms, &mut has_schema_policy)
+                                .inspect_err(|failure| count_error(&partition, failure.error.code()))?;
                         Ok((batch, partition))
                     }),
                 };
@@ -202,6 +207,9 @@ impl ProduceRun {
                         {
                             let (item, version) = (self.items.len(), ctx.api_version);
                             self.transactions.push(InTransaction { item, transactional_id: id.clone(), version });
+                        }
+                        if has_schema_policy {
+                            self.unvalidated.push(self.items.len());
                         }
                         monitor::with(|monitor| monitor.produced(&partition, &batch, outcomes == 1));
                         self.bytes += batch.bytes().len();
@@ -249,12 +257,14 @@ impl ProduceRun {
         answers: &mut Answers,
     ) -> Result<(), String> {
         let before = self.before.take().and_then(|mut before| (!before.is_over()).then_some(before));
-        if before.is_none() {
+        let is_validated = self.unvalidated.is_empty() || self.validate_at_once(broker);
+        let appends_now = is_validated && before.is_none();
+        if appends_now {
             // Others may have appended while several batches were checked, and a later record has no earlier time.
             let now_ms = self.now_ms.take().filter(|_| self.items.len() < 2);
             self.append(broker, now_ms.unwrap_or_else(|| broker.clock.now_ms()));
         }
-        if before.is_some() || !self.unopened.is_empty() || !self.queued.is_empty() {
+        if !appends_now || !self.unopened.is_empty() || !self.queued.is_empty() {
             self.finish_later(before, broker, connection, answers);
             return Ok(());
         }
@@ -473,6 +483,7 @@ fn admit(
     records: Option<Bytes>,
     acks: i16,
     now_ms: &mut Option<i64>,
+    has_schema_policy: &mut bool,
 ) -> Result<Batch, Failure> {
     partition.check_leader(-1).map_err(|error| Failure::from(errors::not_served(&error)))?;
     if partition.mirror().is_read_only() {
@@ -494,6 +505,7 @@ fn admit(
     if ctx.api_version < BATCHES_SINCE && is_message_set(&records) {
         // Other connections may append during the conversion.
         *now_ms = None;
+        *has_schema_policy = partition.with_config(|config| config.schema_policy().is_some());
         return legacy::admit(ctx, partition, &records);
     }
     let size = records.len();
@@ -520,6 +532,7 @@ fn admit(
     }
     let now = *now_ms.get_or_insert_with(|| ctx.broker.clock.now_ms());
     let taken = partition.with_config(|config| {
+        *has_schema_policy = config.schema_policy().is_some();
         if size > config.max_message_bytes {
             return Err(Failure::with(
                 ResponseError::MessageTooLarge,

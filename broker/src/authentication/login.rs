@@ -396,10 +396,8 @@ impl Way {
         Ok(Step::Goes(State::Challenged(challenged, claim), challenge))
     }
 
-    fn bearer(&self, rules: &TokenRules, token: &[u8], now_ms: i64) -> Result<Step, Refusal> {
-        let bearer = oauth::parse(token)?;
-        let text = bearer.token.reveal();
-        let checked = match (rules, &self.keys) {
+    pub(super) fn check_token(&self, rules: &TokenRules, text: &str, now_ms: i64) -> Result<jwt::Token, Invalid> {
+        match (rules, &self.keys) {
             (TokenRules::Signed { rules, .. }, Some(keys)) => {
                 let checked = rules.check(text, &keys.load(), now_ms);
                 if matches!(checked, Err(Invalid::UnknownKey(_))) {
@@ -409,8 +407,12 @@ impl Way {
             }
             (TokenRules::Unsecured(rules), _) => rules.check(text, now_ms),
             (TokenRules::Signed { .. }, None) => Err(Invalid::Other("no signing keys are loaded".to_owned())),
-        };
-        match checked {
+        }
+    }
+
+    fn bearer(&self, rules: &TokenRules, token: &[u8], now_ms: i64) -> Result<Step, Refusal> {
+        let bearer = oauth::parse(token)?;
+        match self.check_token(rules, bearer.token.reveal(), now_ms) {
             Ok(jwt::Token { name, until_ms }) => {
                 if !bearer.authorization.is_empty() && bearer.authorization != name {
                     return Err(Refusal::told(format!(

@@ -74,7 +74,7 @@ impl Authentication {
         if access.scram.is_empty() { &self.first.scram } else { &access.scram }
     }
 
-    fn of_user(
+    pub(super) fn of_user(
         &self,
         access: &Access,
         state: MetadataState,

@@ -88,6 +88,8 @@ enum Calls {
     Lag,
     /// Timestamps of records for the metrics, for which the leader waits for its disk.
     RecordTimes,
+    /// Reads of `_schemas`, and on another connection its appends, which wait for replicas.
+    Schemas { appends: bool },
 }
 
 /// Connections to the controller and to other brokers.
@@ -251,6 +253,11 @@ impl Channel {
     /// The connection on which the metrics read timestamps, so that a slow disk delays no high watermark.
     pub(crate) fn broker_for_record_times(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
         self.to_broker(image, broker, Calls::RecordTimes)
+    }
+
+    /// A connection to the leader of `_schemas`.
+    pub(crate) fn broker_for_schemas(&self, image: &Image, broker: i32, appends: bool) -> Option<Arc<Peer>> {
+        self.to_broker(image, broker, Calls::Schemas { appends })
     }
 
     fn to_broker(&self, image: &Image, broker: i32, calls: Calls) -> Option<Arc<Peer>> {

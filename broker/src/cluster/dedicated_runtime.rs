@@ -1,7 +1,7 @@
 //! A runtime with its own worker and blocking pool, so that neither request load nor a slow disk can delay its tasks.
 //!
-//! One runs a broker's heartbeats and the controller's liveness checks, whose delay would get a broker fenced. Another serves
-//! the metrics listener.
+//! One runs a broker's heartbeats and the controller's liveness checks, whose delay would get a broker fenced. Others serve
+//! the metrics listener and the Schema Registry.
 
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::task::JoinHandle;

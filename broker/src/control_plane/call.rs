@@ -11,10 +11,10 @@ use jackdaw_protocol::messages::{
     AlterConfigsRequest, AlterMirrorRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
     AlterUserScramCredentialsRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateAclsRequest,
     CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest, Decodable, DeleteAclsRequest,
-    DeleteTopicsRequest, DescribeQuorumRequest, ElectLeadersRequest, EnvelopeRequest, ExpireDelegationTokenRequest,
-    IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, Message, RemoveRaftVoterRequest,
-    RenewDelegationTokenRequest, ReportMirrorPartitionsRequest, Request, ResponseError, UnregisterBrokerRequest,
-    UnregisterControllerRequest, UpdateFeaturesRequest,
+    DeleteTopicsRequest, DescribeConfigsRequest, DescribeQuorumRequest, ElectLeadersRequest, EnvelopeRequest,
+    ExpireDelegationTokenRequest, IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, Message,
+    RemoveRaftVoterRequest, RenewDelegationTokenRequest, ReportMirrorPartitionsRequest, Request, ResponseError,
+    UnregisterBrokerRequest, UnregisterControllerRequest, UpdateFeaturesRequest,
 };
 
 use crate::broker::Broker;
@@ -101,6 +101,7 @@ error_of_each!(
     CreateTopicsRequest: topics,
     DeleteAclsRequest: filter_results,
     DeleteTopicsRequest: responses,
+    DescribeConfigsRequest: results,
     IncrementalAlterConfigsRequest: responses
 );
 

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::config::schemas;
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::internal_topics::{self, Growths, Required};
 use jackdaw_broker_core::metadata::record::Record;
@@ -20,13 +21,16 @@ const CHECKS_BEFORE_WARNING: u32 = 30;
 /// Runs until its task is dropped. It must start after the imported metadata is in the quorum.
 pub(crate) async fn run(broker: Arc<Broker>) {
     add_founders(&broker).await;
-    let (mut lacking, mut growths) = ([0_u32; 3], Growths::default());
+    let (mut lacking, mut growths) = ([0_u32; 4], Growths::default());
     loop {
         broker.pause(INTERVAL).await;
         super::features::enable_if_supported(&broker).await;
         let image = broker.topics.image();
         let may_grow = image.brokers.len() > 1 && broker.cluster.is_active_controller();
-        for (required, checks) in internal_topics::all_required(&broker.config()).into_iter().zip(&mut lacking) {
+        let registry = image.topic(schemas::TOPIC).filter(|topic| schemas::is_managed(&topic.configs));
+        let registry = registry.map(|_| internal_topics::required_of_schemas(&broker.config()));
+        let topics = internal_topics::all_required(&broker.config()).into_iter().chain(registry);
+        for (required, checks) in topics.zip(&mut lacking) {
             // On every node, so that the next controller knows of a cancellation too.
             growths.observe(&image, required.topic);
             if !may_grow || !internal_topics::lacks_replicas(&image, &required) {

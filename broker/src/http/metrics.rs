@@ -80,6 +80,7 @@ pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -
     broker.worker_load.collect(broker.clock.monotonic(), &mut scrape);
     broker.connections.collect(&mut scrape);
     broker.clients.collect(&mut scrape);
+    broker.schemas.collect(&broker.topics, &mut scrape);
     traffic::collect(&hosted, &mut scrape);
     syncs::collect(&broker.topics, &mut scrape);
     scrape.finish()

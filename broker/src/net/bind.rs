@@ -4,6 +4,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::schemas;
 use jackdaw_broker_core::config::table::METRICS_LISTENER;
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
@@ -53,10 +54,10 @@ pub enum ListenError {
     },
 }
 
-/// How to move the listener `name` to another port. The metrics listener has its own setting.
+/// How to move the listener `name` to another port. The HTTP listeners have their own settings.
 fn other_port_advice(name: &str, host: &str) -> String {
     match name {
-        METRICS_LISTENER => format!("{METRICS_LISTENER}={host}:PORT"),
+        METRICS_LISTENER | schemas::LISTENER => format!("{name}={host}:PORT"),
         _ => format!("--listen {host}:PORT or listeners={name}://{host}:PORT"),
     }
 }

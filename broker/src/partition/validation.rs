@@ -71,7 +71,7 @@ pub struct RecordFault {
 }
 
 /// Large batches are unpacked one at a time, so that many of them at once cannot take all memory.
-pub(super) static LARGE: Mutex<()> = Mutex::new(());
+pub(crate) static LARGE: Mutex<()> = Mutex::new(());
 
 /// The batch as the topic stores it, its records checked; `None` if that takes so long, or so much memory, that it is
 /// better done by [`take_in`] where nobody else waits.

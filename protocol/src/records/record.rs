@@ -11,6 +11,7 @@
 use thiserror::Error;
 
 use super::varint::{read_i32, read_i64};
+use super::visit::short_number;
 
 /// Why bytes are not a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -71,6 +72,38 @@ impl<'a> Record<'a> {
     #[must_use]
     pub fn headers(&self) -> RecordHeaders<'a> {
         RecordHeaders { left: self.header_count, rest: self.headers }
+    }
+
+    /// Takes one record off the front of `body`, and is fast for one with short varints and no headers. Internal.
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn take(body: &mut &'a [u8]) -> Result<Record<'a>, RecordError> {
+        Record::take_ordinary(body).map_or_else(|| Record::read(body), Ok)
+    }
+
+    #[inline(always)]
+    fn take_ordinary(body: &mut &'a [u8]) -> Option<Record<'a>> {
+        let mut at = 0;
+        let length = usize::try_from(short_number(body, &mut at)?).ok()?;
+        let (record, rest) = body.split_at_checked(at + length)?;
+        at += 1; // attributes
+        let timestamp_delta = short_number(record, &mut at)?.into();
+        let offset_delta = short_number(record, &mut at)?;
+        let mut fields = [None; 2];
+        for field in &mut fields {
+            let length = short_number(record, &mut at)?;
+            if length != -1 {
+                let start = at;
+                at += usize::try_from(length).ok()?;
+                *field = Some(record.get(start..at)?);
+            }
+        }
+        if record.get(at..)? != [0] {
+            return None;
+        }
+        *body = rest;
+        let [key, value] = fields;
+        Some(Record { offset_delta, timestamp_delta, key, value, header_count: 0, headers: &[] })
     }
 
     /// Takes one record off the front of `body`.

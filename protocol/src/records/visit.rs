@@ -122,7 +122,7 @@ impl Place {
 
 /// A varint of three bytes at most.
 #[inline]
-fn short_number(bytes: &[u8], at: &mut usize) -> Option<i32> {
+pub(super) fn short_number(bytes: &[u8], at: &mut usize) -> Option<i32> {
     let mut raw = 0;
     for shift in [0, 7, 14] {
         let byte = *bytes.get(*at)?;

@@ -9,12 +9,14 @@
 //! `--nocapture` prints the cost of every case.
 //!
 //! Reading order: `scenario`, `sweep`, `observers`; then `template`, `shapes`, `wire`, `session` and `process`.
+//! `registry` tests the HTTP routes of the Schema Registry.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 #![allow(clippy::disallowed_methods, reason = "a test reads files and has deadlines")]
 
 mod observers;
 mod process;
+mod registry;
 mod report;
 mod scenario;
 mod session;
@@ -49,6 +51,7 @@ fn main() -> ExitCode {
             trials.push(Trial::test(name, move || test(row, &scenario, report)));
         }
     }
+    trials.push(Trial::test("SchemaRegistry", move || registry::test(Report::new("SchemaRegistry", is_verbose))));
     assert!(scenarios.is_empty(), "these scenarios name no API: {:?}", scenarios.keys());
     libtest_mimic::run(&arguments, trials).exit_code()
 }

@@ -7,6 +7,7 @@ mod reads;
 mod replicas;
 mod restore;
 mod restore_checks;
+mod schemas;
 mod seaweedfs;
 mod support;
 mod sweeper;

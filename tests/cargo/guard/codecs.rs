@@ -204,6 +204,7 @@ subjects! {
     DescribeClientsRequest,
     DescribeNodeRequest,
     AdvanceTieredHeadsRequest,
+    SyncSchemasRequest,
     AlterMirrorRequest,
     DescribeMirrorsRequest,
     ReportMirrorPartitionsRequest,

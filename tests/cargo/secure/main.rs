@@ -11,6 +11,7 @@ mod group_shares;
 mod mirror;
 mod quota;
 mod sasl;
+mod schemas;
 mod startup;
 mod support;
 mod tls;

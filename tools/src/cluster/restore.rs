@@ -1,11 +1,12 @@
 //! `jackdaw cluster restore`: creates the first data directory of a cluster from the bucket of tiered storage.
 //!
-//! `source` reads the bucket, `objects` checks the tiered records, and `contents` combines both.
+//! `source` and `schemas` read the bucket, `objects` checks the tiered records, and `contents` combines them.
 //! `target` writes the directory, and `summary` is what the command prints. `confirm` is the last step.
 
 pub(super) mod confirm;
 mod contents;
 mod objects;
+mod schemas;
 pub(crate) mod source;
 mod summary;
 mod target;
@@ -33,7 +34,7 @@ const CACHE_BYTES: usize = 32 << 20;
 
 /// Restore a cluster from the bucket of tiered storage, after all of its disks are lost
 ///
-/// Restores topics with their ids, configs and tiered records, ACLs, SCRAM users, quotas and group offsets. No records are
+/// Restores topics with their ids, configs and tiered records, ACLs, SCRAM users, quotas, schemas and group offsets. No records are
 /// downloaded. Records that had not been uploaded are lost, and topics that are not tiered are empty.
 ///
 /// 1. Stop the nodes of the old cluster, if any still run. The restore fences them: they stop uploading.
@@ -126,6 +127,7 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
         Contents::read(&remote, args.checkpoint, &config, Some(&preview)).await.map_err(after_takeover)?;
     let announced = preview.missing_offsets_partitions();
     let has_other_losses = (contents.losses().next().is_some() && !contents.losses().eq(preview.losses()))
+        || (contents.schema_loss().is_some() && preview.schema_loss().is_none())
         || contents.missing_offsets_partitions().iter().any(|partition| !announced.contains(partition));
     let unannounced = has_other_losses.then(|| "a newer checkpoint lacks other objects than those listed".to_owned());
     if let Some(reason) = objection(&contents, args, &config).or(unannounced) {
@@ -134,8 +136,7 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     contents.finish(&remote, number, args.without_authorizer).await.map_err(after_takeover)?;
     let restore = plan(&contents.checkpoint, args, node);
     let owner = Owner { number, token, fenced: false };
-    target::write(&args.data_dir, &cluster_id, &restore, owner, &contents.offsets, human::now_ms())
-        .map_err(after_takeover)?;
+    target::write(&args.data_dir, &cluster_id, &restore, owner, &contents, human::now_ms()).map_err(after_takeover)?;
 
     if output.is_json() {
         return output::json(&Summary::new(&cluster_id, &restore, &contents).restored(number));
@@ -166,6 +167,9 @@ fn objection(contents: &Contents, args: &RestoreArgs, config: &Config) -> Option
             "the bucket lacks the group offsets in {missing} of the partitions of __consumer_offsets: wait if the bucket is \
              still being replicated, or pass --accept-data-loss"
         ));
+    }
+    if let Some(loss) = contents.schema_loss().filter(|_| !args.accept_data_loss) {
+        return Some(format!("{loss}: wait if the bucket is still being replicated, or pass --accept-data-loss"));
     }
     let is_open = contents.needs_authorizer && authorization::asked_for(config).is_none();
     (is_open && !args.without_authorizer).then(|| {

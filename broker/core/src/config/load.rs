@@ -78,6 +78,7 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     check_listener_prefixes(&values, &listeners, &mut warnings);
     checks::check(&values, &mut errors);
     checks::check_start(&values, &mut errors, &mut warnings);
+    errors.extend(super::schemas::Endpoint::read(&values, &listeners.clients, &listeners.controllers).err());
     quorum::check(&values, &listeners, &mut errors, &mut warnings);
     let jaas_file = jaas_path.map(|path| JaasFile::load(&path, &sources.env, sources::read_named_file));
     sasl::kerberos::copy_jaas_file(&mut values, jaas_file.as_ref(), &listeners, &mut errors);

@@ -10,6 +10,7 @@ mod own;
 mod quorum;
 mod remote;
 mod replication;
+mod schemas;
 mod security;
 mod server;
 mod synonyms;
@@ -83,6 +84,7 @@ static BROKER: LazyLock<Table> = LazyLock::new(|| {
         quorum::DEFS,
         remote::DEFS,
         replication::DEFS,
+        schemas::BROKER_DEFS,
         security::DEFS,
         server::DEFS,
         tls::DEFS,
@@ -90,7 +92,8 @@ static BROKER: LazyLock<Table> = LazyLock::new(|| {
     ])
 });
 
-static TOPIC: LazyLock<Table> = LazyLock::new(|| table(&[topic::DEFS, own::TOPIC_DEFS, balancer::TOPIC_DEFS]));
+static TOPIC: LazyLock<Table> =
+    LazyLock::new(|| table(&[topic::DEFS, own::TOPIC_DEFS, balancer::TOPIC_DEFS, schemas::TOPIC_DEFS]));
 
 static GROUP: LazyLock<Table> = LazyLock::new(|| table(&[group_resource::DEFS]));
 

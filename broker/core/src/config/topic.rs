@@ -9,6 +9,7 @@ use super::broker::Config;
 use super::definition;
 use super::error::ConfigError;
 use super::remote::TopicRemote;
+use super::schemas::{self, SchemaPolicy};
 use super::size_rule;
 use super::table;
 use super::throttled::Throttled;
@@ -94,6 +95,7 @@ pub struct TopicConfig {
     pub producer_id_expiration_ms: i64,
     /// From the metadata. Retention applies only to a writable topic: a mirror's log start offset follows the source's.
     pub mirror: MirrorMode,
+    schema_policy: Option<SchemaPolicy>,
     shared_log: Derived,
 }
 
@@ -118,6 +120,13 @@ impl TopicConfig {
     /// should one turn up all the same, the broker's value holds.
     pub fn resolve(overrides: &BTreeMap<String, String>, broker: &Config) -> Self {
         Self::read(overrides, &broker.values)
+    }
+
+    /// How the Schema Registry restricts producers, if it does. Internal.
+    #[doc(hidden)]
+    #[inline]
+    pub fn schema_policy(&self) -> Option<SchemaPolicy> {
+        self.schema_policy
     }
 
     /// [`TopicConfig::log`], once for all partitions of the topic.
@@ -218,6 +227,7 @@ impl TopicConfig {
             check_compressed_records: broker.flag(table::CHECK_COMPRESSED_RECORDS),
             producer_id_expiration_ms: broker.long("producer.id.expiration.ms"),
             mirror: MirrorMode::Writable,
+            schema_policy: SchemaPolicy::read(overrides),
             shared_log: Derived::default(),
         }
     }
@@ -290,6 +300,7 @@ pub fn validate_all(topic: &str, overrides: &BTreeMap<String, String>, broker: &
     for (name, value) in overrides {
         validate(name, value)?;
     }
+    schemas::check_topic(topic, overrides, overrides)?;
     let config = TopicConfig::resolve(overrides, broker);
     let (least, most) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
     if least > most {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::reassign::{Reassign, is_in_progress, reassign};
-use crate::config::Config;
+use crate::config::{Config, schemas};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use crate::metadata::placement::{self, Broker, State};
@@ -38,6 +38,13 @@ pub fn all_required(config: &Config) -> [Required; 3] {
         min_isr: Some(config.share_coordinator.min_isr),
     };
     [offsets, transactions, share_state]
+}
+
+/// The requirements of the built-in Schema Registry's topic. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn required_of_schemas(config: &Config) -> Required {
+    let [offsets, _] = required(config);
+    Required { topic: schemas::TOPIC, min_isr: (offsets.replicas > 2).then_some(2), ..offsets }
 }
 
 /// The requirements of `__consumer_offsets` and `__transaction_state`.

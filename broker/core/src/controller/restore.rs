@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use uuid::Uuid;
 
 use super::recovery::{LEADER_EPOCH_MARGIN, PRODUCER_ID_MARGIN};
-use crate::config::table;
+use crate::config::{schemas, table};
 use crate::group::records::{OffsetValue, Record as GroupRecord};
 use crate::metadata::access::AccessChange;
 use crate::metadata::image::{Configs, Image, PartitionImage, TopicImage};
@@ -20,7 +20,7 @@ use crate::metadata::tiered::{self, Head, Owner};
 pub struct Restore<'a> {
     /// The metadata in the checkpoint.
     pub image: &'a Image,
-    /// The node whose data directory is written. It gets the only replicas of `__consumer_offsets`.
+    /// The node whose data directory is written. It gets the only replicas of `__consumer_offsets` and `_schemas`.
     pub node: i32,
     /// The distinct brokers that replicas are placed on. If empty, each partition keeps its assignment.
     pub brokers: &'a [i32],
@@ -81,6 +81,10 @@ impl<'a> Restore<'a> {
         }
         let mut placed = 0;
         for topic in self.topics() {
+            if schemas::is_managed(&topic.configs) {
+                self.add_topic(topic, vec![vec![self.node]; topic.partitions.len()], &mut records);
+                continue;
+            }
             let assignments = (placed..).zip(&topic.partitions).map(|(turn, it)| self.replicas(it, turn)).collect();
             placed += topic.partitions.len();
             self.add_topic(topic, assignments, &mut records);

@@ -232,7 +232,7 @@ pub fn is_local_setting(name: &str) -> bool {
         "write.caching",
         "errors.deadletterqueue.group.enable",
     ];
-    const PREFIXES: [&str; 9] = [
+    const PREFIXES: [&str; 11] = [
         "flush.",
         "follower.replication.",
         "leader.replication.",
@@ -242,6 +242,9 @@ pub fn is_local_setting(name: &str) -> bool {
         "internal.",
         "balancer.",
         "preferred.leader.",
+        // The validation of records needs the schemas, which may not be in this cluster.
+        "confluent.",
+        "schema.",
     ];
     NAMES.contains(&name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }

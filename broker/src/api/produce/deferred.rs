@@ -1,7 +1,7 @@
-//! Runs that cannot be appended at once, because they wait for a slow disk or for the coordinator of a transaction.
+//! Runs that cannot be appended at once, because they wait for a slow disk, a transaction coordinator or their validation.
 //!
 //! Such a run is finished on its own task, and the connection's later runs are appended after it. While a run waits for a
-//! disk, its connection handles no further request: that keeps the requests in order and bounds their memory.
+//! disk or its validation, its connection handles no further request: that keeps the requests in order and bounds their memory.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::spawn;
 pub(super) struct Unfinished {
     /// Closed once they are.
     appended: oneshot::Receiver<()>,
-    /// This run or an earlier one waits for a disk.
+    /// This run or an earlier one waits for a disk, or for its validation.
     waits_for_disk: bool,
 }
 
@@ -61,14 +61,22 @@ impl ProduceRun {
         let (appending, appended) = oneshot::channel::<()>();
         let mut run = std::mem::take(self);
         self.rejections = run.rejections.for_next_run();
-        let waits_for_disk = !run.queued.is_empty() || before.as_ref().is_some_and(|before| before.waits_for_disk);
+        let needs_validation = !run.unvalidated.is_empty();
+        let needs_append = needs_validation || before.is_some();
+        let waits_for_disk =
+            needs_validation || !run.queued.is_empty() || before.as_ref().is_some_and(|before| before.waits_for_disk);
         self.before = Some(Unfinished { appended, waits_for_disk });
         let (bytes, broker, connection) = (run.bytes, broker.clone(), connection.clone());
         let deferred_at = broker.clock.monotonic();
         let task = spawn::task(async move {
+            if needs_validation {
+                Box::pin(run.validate(&broker)).await;
+            }
             if let Some(before) = before {
                 // It ends by being dropped.
                 let _ = before.appended.await;
+            }
+            if needs_append {
                 run.append(&broker, broker.clock.now_ms());
             }
             run.append_queued(&broker, deferred_at).await;

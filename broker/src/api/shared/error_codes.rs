@@ -38,6 +38,7 @@ error_codes! {
         results_by_topic_v3_and_below { results_by_partition { partition_error_code } },
     }
     AddRaftVoterResponse { error_code }
+    SyncSchemasResponse { error_code }
     AdvanceTieredHeadsResponse { error_code, partitions { error_code } }
     AllocateProducerIdsResponse { error_code }
     AlterClientQuotasResponse { entries { error_code } }

@@ -54,6 +54,7 @@ throttled! {
     with:
         AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, AddRaftVoterResponse,
         AdvanceTieredHeadsResponse,
+        SyncSchemasResponse,
         AllocateProducerIdsResponse, AlterClientQuotasResponse, AlterConfigsResponse,
         AlterPartitionReassignmentsResponse, AlterPartitionResponse, AlterReplicaLogDirsResponse,
         AlterShareGroupOffsetsResponse, AlterUserScramCredentialsResponse, ApiVersionsResponse,

@@ -65,6 +65,7 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
             return body(version, AdvanceTieredHeadsRequest::default().with_broker_id(77));
         }
         DescribeClientsRequest::KEY => return body(version, DescribeClientsRequest::default()),
+        SyncSchemasRequest::KEY => return body(version, SyncSchemasRequest::default()),
         DescribeNodeRequest::KEY => return body(version, DescribeNodeRequest::default()),
         DescribeTieringRequest::KEY => {
             return body(version, DescribeTieringRequest::default().with_topics(vec![thing.topic()]));

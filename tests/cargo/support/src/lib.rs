@@ -35,6 +35,7 @@ pub mod log_dirs;
 pub mod message_set;
 pub mod ports;
 pub mod producer;
+pub mod registry;
 pub mod requests;
 pub mod scrape;
 pub mod share_consumer;

@@ -16,12 +16,14 @@ use jackdaw_tiered::Remote;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId};
 
 use super::objects::{self, Loss, Objects};
+use super::schemas::Schemas;
 use super::source::{self, ATTEMPTS, Checkpoint, GroupOffsets, failed};
 
 /// A checkpoint as it will be restored.
 pub(super) struct Contents {
     pub(super) checkpoint: Checkpoint,
     pub(super) offsets: GroupOffsets,
+    pub(super) schemas: Option<Schemas>,
     /// The static settings that differ from those of the old brokers.
     pub(super) settings: Vec<Difference>,
     /// Whether the old cluster had ACLs or an authorizer.
@@ -43,6 +45,7 @@ impl Contents {
         let brokers = source::settings(store, &checkpoint).await?;
         let mut contents = Contents {
             offsets: source::group_offsets(store, &checkpoint, wanted.is_some()).await?,
+            schemas: Schemas::read(store, &checkpoint).await?,
             settings: saved::differences(&brokers, config),
             needs_authorizer: !checkpoint.image.access.acls.is_empty()
                 || brokers.iter().any(SavedSettings::has_authorizer),
@@ -53,6 +56,10 @@ impl Contents {
         contents.note_unknown(brokers.len());
         let mut records = contents.pin_retention(&brokers);
         records.extend(contents.incomplete.iter().map(|objects| objects.record(None)));
+        if let Some(schemas) = &contents.schemas {
+            records.extend(schemas.topic_records(&contents.checkpoint.image));
+            contents.notes.push(schemas.note());
+        }
         contents.apply(&records)?;
         let restore = Restore { image: &contents.checkpoint.image, node: config.node_id, brokers: &[] };
         let now_ms = human::now_ms();
@@ -64,6 +71,10 @@ impl Contents {
 
     pub(super) fn losses(&self) -> impl Iterator<Item = &Loss> {
         self.incomplete.iter().flat_map(|objects| &objects.losses)
+    }
+
+    pub(super) fn schema_loss(&self) -> Option<&str> {
+        self.schemas.as_ref()?.loss.as_deref()
     }
 
     /// The partitions of `__consumer_offsets` of which the bucket has no copy.
@@ -87,6 +98,9 @@ impl Contents {
             records.push(objects.publish(remote, owner).await?);
         }
         self.apply(&records)?;
+        if let Some(schemas) = &self.schemas {
+            schemas.upload(remote.store(), owner).await?;
+        }
         self.upload_offsets(remote, owner).await
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_broker_core::config::saved::Difference;
+use jackdaw_broker_core::config::schemas;
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::image::TopicImage;
@@ -51,6 +52,8 @@ struct Available {
 struct Topic {
     topic: String,
     tiered: bool,
+    #[serde(skip)]
+    has_schemas: bool,
     partitions: Vec<Partition>,
 }
 
@@ -81,12 +84,23 @@ impl Topic {
             Partition { partition, log_start_offset, end_offset }
         };
         let partitions = (0..).take(topic.partitions.len()).map(partition).collect();
-        Topic { topic: topic.name.to_string(), tiered: tiered::is_enabled(&topic.configs), partitions }
+        Topic {
+            topic: topic.name.to_string(),
+            tiered: tiered::is_enabled(&topic.configs),
+            has_schemas: schemas::is_managed(&topic.configs),
+            partitions,
+        }
     }
 
     fn row(&self) -> Vec<String> {
         let offsets: i64 = self.partitions.iter().map(|it| it.end_offset - it.log_start_offset).sum();
-        let offsets = if self.tiered { offsets.to_string() } else { "none: not tiered".to_owned() };
+        let offsets = if self.tiered {
+            offsets.to_string()
+        } else if self.has_schemas {
+            "the schemas".to_owned()
+        } else {
+            "none: not tiered".to_owned()
+        };
         vec![self.topic.clone(), self.partitions.len().to_string(), offsets]
     }
 }

@@ -1,24 +1,25 @@
-//! Writes the data directory of a restore: the logs of `__consumer_offsets`, and then the metadata in one batch.
+//! Writes the data directory of a restore: the logs of `__consumer_offsets` and `_schemas`, and then the metadata in one batch.
 
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use jackdaw_broker::topics::seed;
+use jackdaw_broker_core::config::schemas;
 use jackdaw_broker_core::controller::recovery::skip_by_clock;
 use jackdaw_broker_core::controller::restore::Restore;
-use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
 use jackdaw_terminal::output::CliError;
 
-use super::source::GroupOffsets;
+use super::contents::Contents;
 
-/// A batch of offsets ends at this size, well below the default `message.max.bytes`.
+/// Only a batch of one record exceeds this size, which is well below the default `message.max.bytes`.
 const BATCH_BYTES: usize = 256 << 10;
 
+type KeyAndValue = (Vec<u8>, Option<Vec<u8>>);
 type WriteError = Box<dyn std::error::Error>;
 
 /// Fails unless the directory is missing or empty.
@@ -50,7 +51,7 @@ pub(super) fn write(
     cluster_id: &str,
     restore: &Restore<'_>,
     owner: Owner,
-    offsets: &GroupOffsets,
+    contents: &Contents,
     now_ms: i64,
 ) -> Result<(), CliError> {
     let write = || -> Result<(), WriteError> {
@@ -58,10 +59,15 @@ pub(super) fn write(
         options.cluster_id = Some(cluster_id.to_owned());
         let dir = Arc::new(LogDir::open(path, options, &|_| LogConfig::default(), &|_| {})?);
         if let Some(topic) = restore.image.topic(CONSUMER_OFFSETS) {
-            for (partition, records) in offsets.iter().filter(|(_, records)| !records.is_empty()) {
+            for (partition, records) in contents.offsets.iter().filter(|(_, records)| !records.is_empty()) {
                 let log = dir.create(CONSUMER_OFFSETS, topic.id, *partition, LogConfig::default())?;
-                write_offsets(&log, records, now_ms)?;
+                write_records(&log, records.iter().map(|it| (it.key(), it.value())), now_ms)?;
             }
+        }
+        if let Some(copy) = &contents.schemas {
+            let unlimited = LogConfig { max_message_bytes: usize::MAX, ..LogConfig::default() };
+            let log = dir.create(schemas::TOPIC, copy.topic_id, 0, unlimited)?;
+            write_records(&log, copy.registry.snapshot().map(|it| (it.key, it.value)), now_ms)?;
         }
         let mut records = restore.records(owner);
         skip_by_clock(&mut records, now_ms);
@@ -73,12 +79,15 @@ pub(super) fn write(
     })
 }
 
-fn write_offsets(log: &Log, records: &[Record], now_ms: i64) -> Result<(), WriteError> {
-    let mut records = records.iter().peekable();
+fn write_records(log: &Log, records: impl Iterator<Item = KeyAndValue>, now_ms: i64) -> Result<(), WriteError> {
+    let mut records = records.peekable();
+    let size = |(key, value): &KeyAndValue| key.len() + value.as_ref().map_or(0, Vec::len);
     while records.peek().is_some() {
         let mut builder = BatchBuilder::new(Codec::None);
-        while let Some(record) = records.next_if(|_| builder.size() < BATCH_BYTES) {
-            builder.push(now_ms, Some(&record.key()), record.value().as_deref(), &[]);
+        while let Some((key, value)) =
+            records.next_if(|it| builder.is_empty() || builder.size() + size(it) < BATCH_BYTES)
+        {
+            builder.push(now_ms, Some(&key), value.as_deref(), &[]);
         }
         let batch = Batch::check(builder.build())?;
         let mut results = Vec::new();

@@ -78,7 +78,7 @@ pub(crate) async fn renew(broker: &Arc<Broker>, tiering: &Tiering, owner: Owner)
 }
 
 /// Whether the bucket has a stamp that this node's metadata lacks: the node lags, or a copy has overtaken its cluster.
-pub(super) async fn is_behind(broker: &Broker, store: &Store, owner: Owner) -> Result<bool, Error> {
+pub(crate) async fn is_behind(broker: &Broker, store: &Store, owner: Owner) -> Result<bool, Error> {
     let latest = Stamps::of(store, owner.number, owner.token).latest().await?;
     Ok(latest > stamps::current(broker.topics.quorum().catalog().image()).map(|stamp| stamp.sequence))
 }

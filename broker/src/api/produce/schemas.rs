@@ -1,0 +1,44 @@
+//! The schema validation of a run, which precedes its appends.
+
+use super::{ProduceRun, count_error};
+use crate::broker::Broker;
+use crate::schemas::validation::{self, FullValidation};
+
+impl ProduceRun {
+    /// Leaves the items that need more than a quick check in `unvalidated`, and returns whether there are none.
+    #[inline(never)]
+    pub(super) fn validate_at_once(&mut self, broker: &Broker) -> bool {
+        let mut budgets = validation::worker_budgets();
+        self.unvalidated.retain(|&item| {
+            !validation::accepts_at_once(broker, &self.items[item].partition, &self.batches[item], &mut budgets)
+        });
+        // Other connections may have appended meanwhile.
+        self.now_ms = None;
+        self.unvalidated.is_empty()
+    }
+
+    /// Validates the remaining items, and removes the rejected ones from the run.
+    pub(super) async fn validate(&mut self, broker: &Broker) {
+        let (mut validation, mut rejected) = (FullValidation::default(), Vec::new());
+        for item in std::mem::take(&mut self.unvalidated) {
+            let partition = &self.items[item].partition;
+            if let Err(failure) = validation.check(broker, partition, &self.batches[item]).await {
+                count_error(partition, failure.error.code());
+                self.settle(item, Err(failure));
+                rejected.push(item);
+            }
+        }
+        remove_at(&mut self.items, &rejected);
+        remove_at(&mut self.batches, &rejected);
+        self.transactions.retain_mut(|it| {
+            let Err(removed_before) = rejected.binary_search(&it.item) else { return false };
+            it.item -= removed_before;
+            true
+        });
+    }
+}
+
+fn remove_at<T>(items: &mut Vec<T>, sorted_indexes: &[usize]) {
+    let mut indexes = 0..;
+    items.retain(|_| indexes.next().is_some_and(|index| sorted_indexes.binary_search(&index).is_err()));
+}
