@@ -137,3 +137,18 @@ fn drain_warns_of_blocked_writes_and_pinned_topics_and_fails_for_hidden_ones() {
     cluster.jackdaw(&["acl", "add", "--allow-principal", "User:bob", "--operation", "read", "--topic", "orders"]);
     cluster.wait_for("the failure", |it| drain(it).err().filter(|error| error.contains("may not describe")));
 }
+
+#[test]
+fn a_stopped_broker_with_a_hidden_topic_is_neither_drained_nor_unregistered() {
+    let options = ClusterOptions::nodes(1).and_brokers(1).set("allow.everyone.if.no.acl.found", true);
+    let mut cluster =
+        options.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer").start();
+    cluster.start_node(2);
+    cluster.create_topic("orders", 2, 1, &[]);
+    cluster.jackdaw(&["acl", "add", "--allow-principal", "User:bob", "--operation", "read", "--topic", "orders"]);
+    cluster.stop(2);
+    let drained = cluster.try_jackdaw(&["broker", "drain", "2", "--yes"]).unwrap_err();
+    assert!(drained.contains("may not describe"), "{drained}");
+    let unregistered = cluster.try_jackdaw(&["cluster", "unregister", "2", "--yes"]).unwrap_err();
+    assert!(unregistered.contains("has replicas of 1 partitions"), "{unregistered}");
+}

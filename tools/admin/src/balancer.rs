@@ -7,7 +7,7 @@ use jackdaw_balancer::status::Status;
 use jackdaw_balancer::{LEADER_RACKS, PAUSED, PINNED};
 use jackdaw_client::configs::RESOURCE_BROKER;
 use jackdaw_client::{Client, ClientError, Topic};
-use jackdaw_protocol::extensions::BALANCER_TAG;
+use jackdaw_protocol::extensions::{BALANCER_TAG, REPLICA_COUNT_TAG, read_longs, write_brokers};
 use jackdaw_protocol::messages::ListPartitionReassignmentsRequest;
 
 use crate::health::examples;
@@ -28,6 +28,17 @@ pub async fn status(client: &Client) -> Result<Option<Status>, ClientError> {
     ClientError::check("the balancer", response.error_code, response.error_message.as_deref())?;
     let status = response.unknown_tagged_fields.get(&BALANCER_TAG).map(|json| serde_json::from_slice(json));
     status.transpose().map_err(|_| controller.missing_result::<ListPartitionReassignmentsRequest>())
+}
+
+/// The number of a broker's replicas, including those of topics that the principal may not describe. `None` as for [`status`].
+pub async fn replica_count(client: &Client, broker: i32) -> Result<Option<usize>, ClientError> {
+    let request = ListPartitionReassignmentsRequest::default()
+        .with_timeout_ms(TIMEOUT_MS)
+        .with_topics(Some(Vec::new()))
+        .with_unknown_tagged_field(REPLICA_COUNT_TAG, write_brokers(&[broker]));
+    let response = client.controller().await?.send(&request).await?;
+    ClientError::check(format!("broker {broker}"), response.error_code, response.error_message.as_deref())?;
+    Ok(response.unknown_tagged_fields.get(&REPLICA_COUNT_TAG).and_then(|it| read_longs(it).pop()?.try_into().ok()))
 }
 
 /// Pauses or resumes the balancer. Moves in progress continue.

@@ -261,9 +261,10 @@ pub(crate) async fn cancel(
 }
 
 async fn unregister(client: &Client, args: &UnregisterArgs, report: &mut Report) -> Result<(), CliError> {
-    let topics = client.topics().await?;
-    let held = topics.values().flat_map(|topic| topic.partitions.values());
-    let held = held.filter(|partition| partition.replicas.contains(&args.id)).count();
+    let held = match jackdaw_admin::balancer::replica_count(client, args.id).await? {
+        Some(count) => count,
+        None => state::visible_replicas(&client.topics().await?, args.id),
+    };
     if held > 0 && !args.force {
         return Err(CliError::Failed(format!(
             "broker {} has replicas of {held} partitions: reassign them with `jackdaw broker drain {}`, or \

@@ -15,6 +15,7 @@ use super::{MovingArgs, approve, cordon, moves};
 pub(crate) async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &mut Report) -> Result<(), CliError> {
     let mut layout = state::to_plan(client).await?;
     check_exists(&layout, id)?;
+    let hidden = layout.hidden_replicas(client, id).await?;
     cordon::close(client, &mut layout).await;
     let (planned, stuck) = plan::drain(&layout.nodes, &layout.parts, id);
     if !stuck.is_empty() {
@@ -32,11 +33,13 @@ pub(crate) async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &
     for warning in warnings.into_iter().chain(cordon::replaced_warning(client, &layout, id).await) {
         report.say(format!("warning: {warning}"))?;
     }
-    if let Some(hidden) = layout.hidden_replicas(id) {
+    let mut if_empty = format!("broker {id} has no replicas");
+    if let Some(hidden) = hidden {
         report.failed(&hidden);
+        if_empty += " of the topics that you may describe";
     }
     let leaves = |m: &Move| m.from.contains(&id) && !m.to.contains(&id);
-    let in_flight = approve(&layout, &planned, &leaves, &format!("broker {id} has no replicas"), args, report)?;
+    let in_flight = approve(&layout, &planned, &leaves, &if_empty, args, report)?;
     if !args.dry_run {
         match cordon::set(client, &layout, id, true).await {
             Ok(()) => report

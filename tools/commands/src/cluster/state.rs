@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use jackdaw_admin::liveness;
 use jackdaw_admin::members::{Broker, Members, members, reassignments};
+use jackdaw_admin::{balancer, liveness};
 use jackdaw_client::{Client, ClientError, Topic};
 use jackdaw_protocol::messages::{BrokerId, DescribeLogDirsRequest, ListPartitionReassignmentsResponse};
 use jackdaw_terminal::output;
@@ -27,10 +27,16 @@ pub struct Layout {
 
 impl Layout {
     /// Why a drain would not empty the broker, if so.
-    pub fn hidden_replicas(&self, id: i32) -> Option<String> {
+    pub async fn hidden_replicas(&self, client: &Client, id: i32) -> Result<Option<String>, ClientError> {
+        let count = liveness::of_controller(self.silent.is_empty(), || balancer::replica_count(client, id)).await?;
+        let has_hidden = self.with_hidden_logs.contains(&id) || count > Some(visible_replicas(&self.topics, id));
         let cause = "that are very new, or that you may not describe; drain it again with that permission";
-        self.with_hidden_logs.contains(&id).then(|| format!("broker {id} keeps its replicas of topics {cause}"))
+        Ok(has_hidden.then(|| format!("broker {id} keeps its replicas of topics {cause}")))
     }
+}
+
+pub(crate) fn visible_replicas(topics: &BTreeMap<String, Topic>, broker: i32) -> usize {
+    topics.values().flat_map(|topic| topic.partitions.values()).filter(|it| it.replicas.contains(&broker)).count()
 }
 
 /// Asks who holds what. Of a broker that does not say what it holds, the sizes come from the other replicas.

@@ -19,7 +19,7 @@ pub(super) async fn drain(change: &mut Change) -> Applied {
     change.form("Drain broker", BACK, Vec::new())?;
     let client = change.client().await?;
     let (id, mut layout) = broker(&client, change.parameter("id")).await?;
-    if let Some(hidden) = layout.hidden_replicas(id) {
+    if let Some(hidden) = layout.hidden_replicas(&client, id).await? {
         return Err(invalid(format!("Nothing was changed: {hidden}.")));
     }
     cordon::close(&client, &mut layout).await;
