@@ -93,6 +93,8 @@ scenario_installers() { # NAME
     cross-read) installers clients "${old_clients[@]}" java-4.3.1 ;;
     console) echo 'tests/scenarios/console install' ;;
     kerberos) echo 'tests/scenarios/kerberos install' ;;
+    schema-registry) echo 'tests/scenarios/schema-registry install' ;;
+    avro-verdicts) echo 'tests/clients/avro/verdicts install' ;;
     first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
     migration) echo 'benches/peers/kafka install 4.3.1' ;;
     migration-from-2.8) printf '%s\n' 'benches/peers/kafka install '{4.3.1,2.8.2} ;;
@@ -106,8 +108,7 @@ scenario_installers() { # NAME
     group-failover)
       printf 'tests/clients/%s/workload install\n' java-4.4.0 streams-4.4.0 streams-and-connect-4.3.1 confluent-kafka franz-go ;;
     *)
-      scenario_installers console
-      scenario_installers kerberos
+      for name in console kerberos schema-registry avro-verdicts; do scenario_installers "$name"; done
       echo 'tests/clients/java/tool 4.3.1 install'
       for name in $(names clients workload | except "${soak_clients[@]}" streams-4.4.0); do echo "tests/clients/$name/workload install"; done
       for name in $(names clients | except "${old_clients[@]}" "${soak_clients[@]}"); do installers clients "$name"; done ;;

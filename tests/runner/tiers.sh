@@ -9,7 +9,8 @@ basic_clients=(confluent-kafka java-4.3.1 kafkajs)
 basic_broker_programs=(crash behavior wire bad_input commands)
 extended_cluster_programs=(cluster secure disks pipes zookeeper)
 extended_java_programs=(dump_log pages)
-extended_scenarios=(kafka-tools emulated-tools secured kerberos mirror-maker migration client-telemetry console tiered-history)
+extended_scenarios=(kafka-tools emulated-tools secured kerberos mirror-maker migration client-telemetry console tiered-history
+  schema-registry avro-verdicts)
 extended_load_scenarios=(rolling-restart exactly-once) # their clients need both cores
 extended_examples=(page-views python)
 # The clients that Kafka 4 does not serve. The extended tier has those that are quick to install and cover both old message formats.

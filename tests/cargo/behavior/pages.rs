@@ -160,6 +160,12 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ),
     ("docs/transactions.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/benchmarks.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    (
+        "docs/schemas.md",
+        "",
+        "begin jackdaw-data 'jackdaw serve --override schema.registry.listener=127.0.0.1:8081'; settle; \
+         jackdaw topic create orders",
+    ),
     ("docs/balancer.md", "", "begin jackdaw-data 'jackdaw serve'"),
     (
         "docs/commands.md",
