@@ -50,7 +50,10 @@ async function main() {
   const chartShows = (series) => page.locator(`[data-series=${series}] b`, { hasText: /[1-9]/ }).waitFor();
   // Runs the steps that lead to a page, and then checks what holds for every page.
   async function check(name, steps) {
-    await steps();
+    await steps().catch(async (error) => {
+      console.log(await page.locator("body").innerText());
+      throw error;
+    });
     await page.waitForLoadState();
     await page.setViewportSize({ width: 375, height: 700 });
     await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
@@ -108,7 +111,7 @@ async function main() {
   await check("produce", async () => {
     await page.goto("/topics/notes/produce");
     await page.getByLabel("Key", { exact: true }).fill(MARKUP);
-    await page.getByLabel(/^Value/).fill(MARKUP);
+    await page.locator("[name=value]").fill(MARKUP);
     await page.getByLabel(/^Headers/).fill(`${MARKUP}: ${MARKUP}`);
     await click("button", "Produce record");
     await see("Produced to partition");
@@ -124,6 +127,24 @@ async function main() {
     assert.equal(await page.locator(".record.new pre code").textContent(), MARKUP);
     assert.equal(await page.locator("main script, main img").count(), 0);
   });
+  await check("subjects", async () => {
+    for (const [type, doc] of [["int", "A note"], ["long", MARKUP]]) {
+      const fields = [{ name: "text", type: "string" }, { name: "stars", type }];
+      run(["schema", "register", "notes-value", "-"], JSON.stringify({ type: "record", name: "Note", doc, fields }));
+    }
+    await click("link", "Schemas");
+    await see("AVRO");
+  });
+  await check("subject", () => click("link", "notes-value").then(() => see("BACKWARD")));
+  await check("schema-diff", () => click("link", "Compare with version 1").then(() => see(/\+ +"type": "long"/)));
+  await check("encode", async () => {
+    await page.goto("/topics/notes/produce");
+    await page.getByLabel("Format").selectOption("schema");
+    await fill({ value: JSON.stringify({ text: MARKUP, stars: 5 }) });
+    await click("button", "Produce record");
+    await see("Produced to partition");
+  });
+  await check("decode", () => click("link", "Open the record").then(() => see(`"stars": 5`)));
   await check("groups", async () => {
     await click("link", "Groups");
     await see("billing");

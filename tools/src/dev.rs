@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use clap::Args;
 use jackdaw_client::consumer::start::Bounds;
+use jackdaw_client::registry::URL_VARIABLE;
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
 use jackdaw_client::{Client, ClientError, READ_UNCOMMITTED};
 use jackdaw_console::{Console, Options, Supervision};
@@ -26,6 +27,7 @@ use jackdaw_terminal::output::{self, CliError};
 
 use self::child::Signals;
 use self::nodes::Nodes;
+use self::ports::RegistryPort;
 use self::scratch::Scratch;
 
 /// Not 8080, which the application under development may need.
@@ -35,11 +37,11 @@ const READY_POLL: Duration = Duration::from_millis(5);
 
 /// Start a broker with throw-away data, for development and tests
 ///
-/// The broker listens on 127.0.0.1, serves the web console, and rebalances groups without delay. It ignores KAFKA_*
-/// environment variables. Its data is deleted when it stops.
+/// The broker listens on 127.0.0.1, serves the web console and a Schema Registry, and rebalances groups without
+/// delay. It ignores KAFKA_* environment variables. Its data is deleted when it stops.
 ///
-/// With a command, as in `jackdaw dev -- pytest`, runs the command with KAFKA_BOOTSTRAP_SERVERS set, stops the broker,
-/// and returns the command's exit code.
+/// With a command, as in `jackdaw dev -- pytest`, runs the command with KAFKA_BOOTSTRAP_SERVERS and
+/// SCHEMA_REGISTRY_URL set, stops the broker, and returns the command's exit code.
 #[derive(Args, Debug)]
 pub(crate) struct DevArgs {
     /// Create a topic, with one partition unless a number is given; may be repeated
@@ -60,6 +62,12 @@ pub(crate) struct DevArgs {
     /// Do not serve the web console
     #[arg(long, conflicts_with = "console_port")]
     no_console: bool,
+    /// Port of the Schema Registry [default: 8081, or a free port if that is taken or --port is 0]
+    #[arg(long, value_name = "PORT")]
+    schema_registry_port: Option<u16>,
+    /// Do not serve the Schema Registry
+    #[arg(long, conflicts_with = "schema_registry_port")]
+    no_schema_registry: bool,
     /// The command to run, with its arguments
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
@@ -85,7 +93,7 @@ async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
     let console = bind_console(args)?;
     // Declared before the nodes, so that it is deleted after they have exited.
     let scratch = Scratch::create()?;
-    let mut nodes = Nodes::start(args.nodes, args.port, &args.overrides, scratch.path())?;
+    let mut nodes = Nodes::start(args.nodes, args.port, registry_port(args), &args.overrides, scratch.path())?;
     let ready = tokio::time::timeout(READY_TIMEOUT, prepare(&mut nodes, &args.topics));
     tokio::select! {
         ready = ready => ready.map_err(|_| not_ready())??,
@@ -93,20 +101,27 @@ async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
             return Ok(if args.command.is_empty() { ExitCode::SUCCESS } else { child::code_of_signal(signal.as_raw()) });
         }
     }
+    let console = console.map(|console| console.with_local_registry(nodes.registry_urls()));
     let console_url = console.as_ref().map(Console::url);
     let supervision =
         Supervision { total_memory_bytes: ProcessUsage::memory_limit(), warn: |failure| output::complain(&failure) };
     let _supervisor = console.map(|console| console.spawn(nodes.addresses(), supervision)).transpose()?;
     let bootstrap = nodes.addresses().join(",");
+    let registry = nodes.registry_urls().map(|urls| format!("{URL_VARIABLE}={urls}"));
     if let Some((program, arguments)) = args.command.split_first() {
         // Standard output belongs to the command.
         let console = console_url.map(|url| format!(", console at {url}")).unwrap_or_default();
-        output::complain(&format_args!("{}={bootstrap}{console}", child::BOOTSTRAP_VARIABLE));
+        let registry = registry.map(|variable| format!(", {variable}")).unwrap_or_default();
+        output::complain(&format_args!("{}={bootstrap}{registry}{console}", child::BOOTSTRAP_VARIABLE));
         return child::run(program, arguments, &bootstrap, &mut signals, &mut nodes).await;
     }
     output::line(&format!("jackdaw {}, throw-away data in {}", env!("CARGO_PKG_VERSION"), scratch.path().display()))?;
     nodes.describe().iter().try_for_each(|line| output::line(line))?;
     console_url.map(|url| output::line(&format!("console: {url}"))).transpose()?;
+    if let Some(variable) = registry {
+        // Scripts parse the lines of standard output.
+        output::complain(&variable);
+    }
     output::line(&format!("ready: {}={bootstrap}", child::BOOTSTRAP_VARIABLE))?;
     tokio::select! {
         _ = signals.next() => Ok(ExitCode::SUCCESS),
@@ -117,6 +132,16 @@ async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
 fn not_ready() -> CliError {
     let limit = READY_TIMEOUT.as_secs();
     CliError::Failed(format!("the brokers were not ready within {limit} s: set JACKDAW_LOG=info to see why"))
+}
+
+fn registry_port(args: &DevArgs) -> RegistryPort {
+    match args.schema_registry_port {
+        Some(port) => RegistryPort::Exactly(port),
+        // That topic is for another registry, whose writes the built-in one would reject.
+        None if args.no_schema_registry || args.topics.iter().any(|(name, _)| name == "_schemas") => RegistryPort::Off,
+        None if args.port == 0 => RegistryPort::Exactly(0),
+        None => RegistryPort::Preferred,
+    }
 }
 
 fn bind_console(args: &DevArgs) -> Result<Option<Console>, CliError> {

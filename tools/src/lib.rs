@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use jackdaw_commands::{
-    acl, broker, client_list, config, doctor, feature, group, log_dir, mirror, quota, token, topic, txn, user,
+    acl, broker, client_list, config, doctor, feature, group, log_dir, mirror, quota, schema, token, topic, txn, user,
     zookeeper_bridge,
 };
 use jackdaw_console::top;
@@ -40,6 +40,7 @@ enum Command {
     Topic(topic::TopicArgs),
     Produce(produce::ProduceArgs),
     Consume(consume::ConsumeArgs),
+    Schema(schema::SchemaArgs),
     Group(group::GroupArgs),
     Config(config::ConfigArgs),
     Acl(acl::AclArgs),
@@ -96,6 +97,7 @@ pub fn run() -> ExitCode {
         Command::Topic(args) => topic::run(args),
         Command::Produce(args) => produce::run(args),
         Command::Consume(args) => consume::run(args),
+        Command::Schema(args) => schema::run(args),
         Command::Group(args) => group::run(args),
         Command::Config(args) => config::run(args),
         Command::Acl(args) => acl::run(args),

@@ -11,6 +11,7 @@ mod health;
 mod log_dirs;
 mod mirror;
 mod record_tools;
+mod schemas;
 mod share_groups;
 mod shell;
 mod tiered;

@@ -4,6 +4,7 @@ mod changes;
 mod large_state;
 mod messages;
 mod process;
+mod schemas;
 mod security;
 
 use std::io::{BufRead, BufReader, Read, Write};

@@ -1,12 +1,13 @@
 //! `jackdaw dev`, with a temporary directory of the test's own as TMPDIR.
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::commands::{self, Ended};
+use jackdaw_test_support::ports;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
@@ -146,12 +147,48 @@ fn kafka_variables_are_ignored_and_overrides_apply() {
 }
 
 #[test]
+fn concurrent_runs_each_get_their_own_registry() {
+    let script = r#"echo '"int"' | "$JACKDAW" schema register s -"#;
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                let (dev, port) = (Dev::new(), ports::reserve().to_string());
+                let mut command = dev.command(&["--port", &port, "--no-console", "--", "sh", "-ec", script]);
+                assert_eq!(commands::run(&mut command, "").expect(0).out, "registered s version 1 with id 1\n");
+            });
+        }
+    });
+}
+
+#[test]
+fn the_registry_has_the_chosen_port_or_is_off() {
+    let (dev, port) = (Dev::new(), ports::reserve().to_string());
+    let url = |arguments: &[&str]| dev.script(arguments, "printf %s \"$SCHEMA_REGISTRY_URL\"").expect(0).out;
+    assert_eq!(url(&["--schema-registry-port", &port]), format!("http://127.0.0.1:{port}"));
+    assert_eq!(url(&["--nodes", "2"]).split(',').count(), 2);
+    let inherited = std::env::var("SCHEMA_REGISTRY_URL").unwrap_or_default();
+    assert_eq!(url(&["--no-schema-registry"]), inherited);
+    assert_eq!(url(&["--topic", "_schemas"]), inherited);
+}
+
+#[test]
+fn the_console_has_the_registry_and_standard_output_has_no_line_for_it() {
+    let dev = Dev::new();
+    let (_child, lines) = dev.start(&["--port", "0"]);
+    assert_eq!(lines.len(), 4, "{lines:?}");
+    let mut console = TcpStream::connect(after(&lines, "console: http://")).unwrap();
+    console.write_all(b"GET /schemas HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").unwrap();
+    assert!(std::io::read_to_string(console).unwrap().contains("No subjects yet"));
+}
+
+#[test]
 fn mistakes_are_explained_and_leave_nothing_behind() {
     let dev = Dev::new();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port().to_string();
     for (arguments, code, message) in [
         (&["--port", &port][..], 1, "pass --port 0"),
+        (&["--port", "0", "--schema-registry-port", &port], 1, "pass --schema-registry-port 0"),
         (&["--port", "0", "--topic", "orders:many"], 2, "\"many\" is not a number of partitions"),
         (&["--port", "0", "--topic", "no spaces"], 1, "topic no spaces"),
         (&["--port", "0", "--override", "log.dirs=/data"], 2, "sets log.dirs itself"),

@@ -23,6 +23,7 @@
 //! | `balancer::status(&client)` | the balancer's mode, the brokers' loads, and its moves |
 //! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
 //! | `records::read(&client, topic, &scan)`, `records::produce(&client, topic, &record)` | a `Page` of records; the new offset |
+//! | `schemas::diff(old, new)` | the `Hunk`s between two schemas |
 //!
 //! - Requests are batched for each broker and sent concurrently. A broker that times out is skipped for the rest of the
 //!   call, and the result lists what is unknown and why (`survey.rs`). Requests for the controller have their own
@@ -56,6 +57,7 @@ mod offsets;
 pub mod quorum;
 pub mod rates;
 pub mod records;
+pub mod schemas;
 pub mod settings;
 pub mod status;
 pub mod survey;

@@ -136,6 +136,35 @@ pub fn time_text(ms: i64) -> String {
     Timestamp::from_millisecond(ms).map_or_else(|_| ms.to_string(), |time| time.to_string())
 }
 
+/// Deeper JSON is not indented further, which bounds the size of the result.
+const MAX_INDENT: usize = 16;
+
+/// Indents valid JSON. Parsing and printing it instead would round large numbers and drop duplicate keys.
+pub fn indent_json(json: &str) -> String {
+    let (mut indented, mut depth) = (String::new(), 0_usize);
+    let (mut in_string, mut is_escaped, mut previous) = (false, false, ' ');
+    for character in json.chars() {
+        if in_string {
+            in_string = is_escaped || character != '"';
+            is_escaped = !is_escaped && character == '\\';
+        } else if character.is_ascii_whitespace() {
+            continue;
+        } else {
+            let (after_open, closes) = (matches!(previous, '{' | '['), matches!(character, '}' | ']'));
+            depth = (depth + usize::from(after_open)).saturating_sub(usize::from(closes));
+            if after_open != closes || previous == ',' {
+                indented.push('\n');
+                indented.push_str(&"  ".repeat(depth.min(MAX_INDENT)));
+            } else if previous == ':' {
+                indented.push(' ');
+            }
+            (in_string, previous) = (character == '"', character);
+        }
+        indented.push(character);
+    }
+    indented
+}
+
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 mod tests;

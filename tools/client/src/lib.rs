@@ -2,7 +2,7 @@
 //!
 //! Reading order: `connection` (one broker), `security` (TLS and SASL), [`Client`] (the cluster), `error`;
 //! then the calls: `topics`, `configs`, `offsets`, `consumer`, `share`, `partitioner`. `properties` reads a client's settings, and
-//! `escape`, `human` and `pattern` format and parse text.
+//! `escape`, `human` and `pattern` format and parse text. `registry` is the client of a Schema Registry.
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
@@ -22,6 +22,7 @@ mod offsets;
 pub mod partitioner;
 pub mod pattern;
 mod properties;
+pub mod registry;
 mod security;
 pub mod share;
 mod share_offsets;

@@ -116,7 +116,7 @@ async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), Cl
 }
 
 /// Whether the connection ended without a rejection, as it does when a broker shuts down. A retry may succeed.
-fn is_disconnect(error: &io::Error) -> bool {
+pub(crate) fn is_disconnect(error: &io::Error) -> bool {
     use AlertDescription::{CloseNotify, UserCanceled};
     matches!(of_tls(error), None | Some(rustls::Error::AlertReceived(CloseNotify | UserCanceled)))
 }
@@ -129,7 +129,7 @@ fn no_handshake(error: &io::Error) -> String {
     }
 }
 
-fn of_tls(error: &io::Error) -> Option<&rustls::Error> {
+pub(crate) fn of_tls(error: &io::Error) -> Option<&rustls::Error> {
     error.get_ref()?.downcast_ref()
 }
 

@@ -1,8 +1,8 @@
 //! The commands that administer a cluster as its clients, one in each module.
 //!
 //! Reading order: `topic` shows the form of a command: its arguments, a plain `run`, and the async code that this starts. The
-//! others can be read in any order. `cluster` has the reassignment plans that `topic` and `broker` use too; `position`,
-//! `input_file` and `log_facts` are helpers.
+//! others can be read in any order. `cluster` has the reassignment plans that `topic` and `broker` use too; `position`
+//! and `log_facts` are helpers.
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
@@ -17,12 +17,12 @@ pub mod config;
 pub mod doctor;
 pub mod feature;
 pub mod group;
-pub mod input_file;
 pub mod log_dir;
 mod log_facts;
 pub mod mirror;
 mod position;
 pub mod quota;
+pub mod schema;
 pub mod token;
 pub mod topic;
 pub mod txn;

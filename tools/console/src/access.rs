@@ -4,10 +4,12 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, ToSocketAddrs};
 
+use jackdaw_client::registry::Settings;
 use jackdaw_client::{read_connection_with, read_properties};
 use jackdaw_security::client::{Entrance, Login};
 use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::{Mechanism, Secret};
+use jackdaw_terminal::registry::default_urls;
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
@@ -40,6 +42,7 @@ pub(crate) struct KafkaAuth {
 pub(crate) struct AccessInputs {
     token: Option<String>,
     kafka_auth: bool,
+    pub(crate) registry_urls: Option<String>,
     /// The client properties, with their references resolved.
     properties: BTreeMap<String, String>,
     /// The keystores and truststores, by path.
@@ -55,6 +58,27 @@ impl AccessInputs {
         Ok(files[path].clone())
     }
 
+    /// The Schema Registry that the options name.
+    pub(crate) fn registry(&self, access: &Access) -> Result<Option<Settings>, String> {
+        self.registry_urls.as_deref().map(|urls| self.registry_at(urls, access)).transpose()
+    }
+
+    /// The registry of the environment or the properties. Those may be meant for other programs, so a mistake there does
+    /// not fail startup, and the passwords of users are not sent there.
+    pub(crate) fn default_registry(&self, access: &Access) -> Option<Settings> {
+        let urls = default_urls(&self.properties).filter(|_| !self.kafka_auth)?;
+        self.registry_at(&urls, access).inspect_err(|error| tracing::warn!("console: schemas are off: {error}")).ok()
+    }
+
+    fn registry_at(&self, urls: &str, access: &Access) -> Result<Settings, String> {
+        let mut properties = self.properties.clone();
+        if self.kafka_auth {
+            // A session must not get the permissions of the console's credentials or of its certificate for Kafka.
+            properties.retain(|key, _| !key.contains(".auth.") && !key.starts_with("ssl.keystore."));
+        }
+        Settings::new(urls, &properties, access.entrance().login.as_ref(), &|path| self.read_file(path))
+    }
+
     fn entrance(&self, properties: &BTreeMap<String, String>) -> Result<Entrance, String> {
         Entrance::new(properties, |path| self.read_file(path)).map_err(|error| error.to_string())
     }
@@ -67,7 +91,8 @@ impl Access {
         if kafka_auth && token.is_some() {
             return Err(format!("a token and {prefix}kafka-auth exclude each other; remove one of them"));
         }
-        let mut inputs = AccessInputs { token, kafka_auth, ..AccessInputs::default() };
+        let registry_urls = options.schema_registry.clone();
+        let mut inputs = AccessInputs { token, kafka_auth, registry_urls, ..AccessInputs::default() };
         let Some(path) = &options.command_config else { return Ok((Access::new(&inputs)?, inputs)) };
         inputs.properties = match kafka_auth {
             true => read_properties(path)?,

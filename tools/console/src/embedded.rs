@@ -36,6 +36,9 @@ pub struct EmbeddedArgs {
     /// Kafka client properties with which the console connects to the broker
     #[arg(long, value_name = "FILE", requires = "console")]
     console_command_config: Option<PathBuf>,
+    /// Schema Registry URLs for the console, separated by commas
+    #[arg(long, value_name = "URL", requires = "console")]
+    console_schema_registry: Option<String>,
 }
 
 /// One of the broker's listeners.
@@ -66,6 +69,7 @@ impl EmbeddedArgs {
             kafka_auth: self.console_kafka_auth,
             allow_host: self.console_allow_host,
             command_config: self.console_command_config,
+            schema_registry: self.console_schema_registry,
             flag_prefix: "--console-",
         };
         Embedded::bind(options, listeners).map(Some)

@@ -8,6 +8,7 @@ use axum::http::header::{CACHE_CONTROL, COOKIE, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
+use jackdaw_client::registry::Settings;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -49,6 +50,7 @@ pub(crate) fn scans_within(memory_bytes: u64) -> usize {
 pub(crate) struct Gate {
     pub(crate) access: Access,
     pub(crate) bootstrap: Vec<String>,
+    pub(crate) registry: Option<Settings>,
     pub(crate) read_only: bool,
     /// The viewer of all requests, unless sessions bring their own credentials.
     pub(crate) shared: Option<Arc<Viewer>>,
@@ -64,14 +66,24 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    pub(crate) fn new(access: Access, hosts: Hosts, bootstrap: Vec<String>, port: u16, read_only: bool) -> Gate {
+    pub(crate) fn new(
+        access: Access,
+        registry: Option<Settings>,
+        hosts: Hosts,
+        bootstrap: Vec<String>,
+        port: u16,
+        read_only: bool,
+    ) -> Gate {
         let shared = match &access {
-            Access::Open(entrance) | Access::Token(_, entrance) => Some(Viewer::new(&bootstrap, entrance.clone())),
+            Access::Open(entrance) | Access::Token(_, entrance) => {
+                Some(Viewer::new(&bootstrap, entrance.clone(), registry.clone()))
+            }
             Access::Kafka(_) => None,
         };
         Gate {
             access,
             bootstrap,
+            registry,
             read_only,
             shared,
             sign_ins: Arc::new(Semaphore::new(CONCURRENT_SIGN_INS)),

@@ -31,6 +31,7 @@
 mod access;
 mod assets;
 pub mod child;
+mod decoding;
 pub mod embedded;
 mod gate;
 mod history;
@@ -81,6 +82,10 @@ pub struct ConsoleArgs {
     /// A host name under which browsers reach the console, such as that of a proxy; may be repeated
     #[arg(long, value_name = "HOST[:PORT]")]
     allow_host: Vec<String>,
+    /// Schema Registry URLs, separated by commas [default without --kafka-auth: $SCHEMA_REGISTRY_URL, or
+    /// schema.registry.url in --command-config]
+    #[arg(long, value_name = "URL")]
+    schema_registry: Option<String>,
     #[command(flatten)]
     connect: ConnectArgs,
 }
@@ -96,6 +101,8 @@ pub struct Options {
     pub allow_host: Vec<String>,
     /// Kafka client properties.
     pub command_config: Option<PathBuf>,
+    /// The URLs of a Schema Registry.
+    pub schema_registry: Option<String>,
     /// What precedes the names of these options on the command line, for error messages.
     pub flag_prefix: &'static str,
 }
@@ -119,6 +126,8 @@ impl Console {
 
     fn bind_with(options: &Options, access: Access, inputs: AccessInputs) -> Result<Console, CliError> {
         let hosts = Hosts::new(&options.listen, &options.allow_host).map_err(CliError::Usage)?;
+        // This also reads the TLS stores for a child process.
+        inputs.registry(&access).map_err(CliError::Usage)?;
         let addresses = access.permitted_addresses(options).map_err(CliError::Usage)?;
         let bind = || {
             let listener = TcpListener::bind(&addresses[..])?;
@@ -128,6 +137,12 @@ impl Console {
         let (address, listener) =
             bind().map_err(CliError::io(format!("the console cannot listen on {}", options.listen)))?;
         Ok(Console { listener, address, access, inputs, hosts, options: options.clone() })
+    }
+
+    /// Uses a registry that has started after this console was bound, unless the options name another.
+    pub fn with_local_registry(mut self, urls: Option<String>) -> Console {
+        self.inputs.registry_urls = self.inputs.registry_urls.or(urls);
+        self
     }
 
     /// The URL for a browser on this machine.
@@ -153,13 +168,24 @@ pub fn run(args: ConsoleArgs) -> ExitCode {
 }
 
 async fn execute(args: ConsoleArgs) -> Result<(), CliError> {
-    let ConsoleArgs { listen, read_only, token_file, kafka_auth, allow_host, connect } = args;
+    let ConsoleArgs { listen, read_only, token_file, kafka_auth, allow_host, schema_registry, connect } = args;
     let ConnectArgs { bootstrap_server, command_config } = connect;
-    let options = Options { listen, read_only, token_file, kafka_auth, allow_host, command_config, flag_prefix: "--" };
+    let options = Options {
+        listen,
+        read_only,
+        token_file,
+        kafka_auth,
+        allow_host,
+        command_config,
+        schema_registry,
+        flag_prefix: "--",
+    };
     let mut stop = Stop::listen().map_err(CliError::io("cannot handle signals"))?;
     let console = Console::bind(&options)?;
     let ready = format!("ready: console for {} at {}", bootstrap_server.join(","), console.url());
-    let gate = Gate::new(console.access, console.hosts, bootstrap_server, console.address.port(), read_only);
+    let registry = console.inputs.registry(&console.access).map_err(CliError::Usage)?;
+    let registry = registry.or_else(|| console.inputs.default_registry(&console.access));
+    let gate = Gate::new(console.access, registry, console.hosts, bootstrap_server, console.address.port(), read_only);
     output::line(&ready)?;
     tokio::select! {
         result = server::serve(console.listener.into(), gate) => result,

@@ -15,6 +15,7 @@ mod overview;
 mod produce;
 mod quotas;
 mod reset;
+mod schemas;
 mod security;
 mod settings;
 mod sign_in;
@@ -53,6 +54,8 @@ pub(crate) fn router(gate: Arc<Gate>) -> Router {
         .route("/topics/{topic}/messages/{partition}/{offset}", get(messages::one))
         .route("/topics/{topic}/messages/{partition}/{offset}/value", get(messages::download))
         .route("/topics/{topic}/produce", get(produce::form).post(produce::submit))
+        .route("/schemas", get(schemas::list))
+        .route("/schemas/detail", get(schemas::detail))
         .route("/groups", get(groups::list))
         .route("/groups/detail", get(groups::detail))
         .route("/groups/reset", get(reset::form).post(reset::submit))

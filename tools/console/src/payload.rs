@@ -3,12 +3,13 @@
 use std::fmt::Write;
 
 use jackdaw_admin::records::Field;
+use jackdaw_client::human::indent_json;
+use jackdaw_schemas::framing::SchemaId;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+const SUMMARY_BYTES: usize = 400;
 const HEX_LINE: usize = 16;
-/// Deeper JSON is not indented further, which bounds the size of the result.
-const MAX_INDENT: usize = 16;
 
 /// How bytes are shown.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
@@ -20,6 +21,8 @@ pub(crate) enum Encoding {
     Text,
     Json,
     Hex,
+    /// JSON, with a schema of the registry.
+    Schema,
 }
 
 impl Encoding {
@@ -29,6 +32,7 @@ impl Encoding {
             Encoding::Text => "text",
             Encoding::Json => "json",
             Encoding::Hex => "hex",
+            Encoding::Schema => "schema",
         }
     }
 }
@@ -44,6 +48,10 @@ pub(crate) struct Payload {
     pub(crate) size: usize,
     /// How many bytes `text` shows.
     pub(crate) shown: usize,
+    /// The schema with which the field was decoded.
+    pub(crate) schema: Option<SchemaId>,
+    /// Why it could not be decoded.
+    pub(crate) failure: Option<String>,
 }
 
 impl Payload {
@@ -57,13 +65,30 @@ impl Payload {
             Encoding::Hex => Encoding::Hex,
             _ => Encoding::Text,
         };
-        let start = &bytes[..bytes.len().min(400)];
+        let start = &bytes[..bytes.len().min(SUMMARY_BYTES)];
         let (text, summary) = match encoding {
             Encoding::Hex => (hex_dump(bytes), hex(&start[..start.len().min(64)])),
             Encoding::Json => (indent_json(&String::from_utf8_lossy(bytes)), text(start)),
             _ => (text(bytes), text(start)),
         };
-        Payload { is_null: field.is_none(), encoding: encoding.name(), text, summary, size, shown: bytes.len() }
+        Payload {
+            is_null: field.is_none(),
+            encoding: encoding.name(),
+            text,
+            summary,
+            size,
+            shown: bytes.len(),
+            schema: None,
+            failure: None,
+        }
+    }
+
+    /// A field of `size` bytes that was decoded to `json`, of which `max_bytes` are shown.
+    pub(crate) fn decoded(json: &str, schema: SchemaId, size: usize, max_bytes: usize) -> Payload {
+        let start = |bytes| &json[..json.floor_char_boundary(bytes)];
+        let text = indent_json(start(max_bytes)) + if json.len() > max_bytes { "…" } else { "" };
+        let (summary, schema) = (start(SUMMARY_BYTES).to_owned(), Some(schema));
+        Payload { is_null: false, encoding: "json", text, summary, size, shown: size, schema, failure: None }
     }
 }
 
@@ -103,32 +128,6 @@ fn hex_dump(bytes: &[u8]) -> String {
     dump
 }
 
-/// Indents valid JSON. Parsing and printing it instead would round large numbers and drop duplicate keys.
-fn indent_json(json: &str) -> String {
-    let (mut indented, mut depth) = (String::new(), 0_usize);
-    let (mut in_string, mut is_escaped, mut previous) = (false, false, ' ');
-    for character in json.chars() {
-        if in_string {
-            in_string = is_escaped || character != '"';
-            is_escaped = !is_escaped && character == '\\';
-        } else if character.is_ascii_whitespace() {
-            continue;
-        } else {
-            let (after_open, closes) = (matches!(previous, '{' | '['), matches!(character, '}' | ']'));
-            depth = (depth + usize::from(after_open)).saturating_sub(usize::from(closes));
-            if after_open != closes || previous == ',' {
-                indented.push('\n');
-                indented.push_str(&"  ".repeat(depth.min(MAX_INDENT)));
-            } else if previous == ':' {
-                indented.push(' ');
-            }
-            (in_string, previous) = (character == '"', character);
-        }
-        indented.push(character);
-    }
-    indented
-}
-
 /// The bytes of a form's field.
 pub(crate) fn parse(text: &str, encoding: Encoding) -> Result<Vec<u8>, String> {
     match encoding {
@@ -142,7 +141,7 @@ pub(crate) fn parse(text: &str, encoding: Encoding) -> Result<Vec<u8>, String> {
             }
             Ok(digits.chunks_exact(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect())
         }
-        Encoding::Json => match serde_json::from_str::<IgnoredAny>(text) {
+        Encoding::Json | Encoding::Schema => match serde_json::from_str::<IgnoredAny>(text) {
             Ok(_) => Ok(text.into()),
             Err(error) => Err(format!("invalid JSON: {error}")),
         },

@@ -11,6 +11,7 @@ use jackdaw_admin::mirrors::{self, Mirrors};
 use jackdaw_admin::rates::{self, Rates};
 use jackdaw_admin::status::{self, Status};
 use jackdaw_admin::topics::{self, TopicList};
+use jackdaw_client::registry::{Registry, Settings};
 use jackdaw_client::{Client, ClientError, human};
 use jackdaw_security::client::{Entrance, Login};
 use jackdaw_security::sasl::client::Credentials;
@@ -26,12 +27,14 @@ const SAMPLING_TIME: Duration = Duration::from_secs(10 * 60);
 const REUSE_FACTOR: u32 = 4;
 const MIN_REUSE: Duration = Duration::from_secs(2);
 const MAX_REUSE: Duration = Duration::from_secs(20);
+const REGISTRY_TIMEOUT: Duration = Duration::from_secs(8);
 
 type Shared<T> = Result<Arc<T>, ClientError>;
 
 pub(crate) struct Viewer {
     bootstrap: Vec<String>,
     entrance: Entrance,
+    pub(crate) registry: Option<Registry>,
     client: OnceCell<Arc<Client>>,
     record_client: OnceCell<Arc<Client>>,
     status: Cached<Status>,
@@ -76,10 +79,11 @@ fn reuse_after(started: Instant) -> Duration {
 }
 
 impl Viewer {
-    pub(crate) fn new(bootstrap: &[String], entrance: Entrance) -> Arc<Viewer> {
+    pub(crate) fn new(bootstrap: &[String], entrance: Entrance, registry: Option<Settings>) -> Arc<Viewer> {
         Arc::new(Viewer {
             bootstrap: bootstrap.to_vec(),
             entrance,
+            registry: registry.map(|settings| Registry::new(settings, REGISTRY_TIMEOUT)),
             client: OnceCell::new(),
             record_client: OnceCell::new(),
             status: Cached::new(),

@@ -6,6 +6,7 @@ use askama::Template;
 use axum::http::{StatusCode, Uri};
 use axum::response::{Html, IntoResponse, Response};
 use jackdaw_client::ClientError;
+use jackdaw_client::registry::{Registry, RegistryError};
 use jackdaw_protocol::messages::ResponseError;
 
 use crate::gate::Gate;
@@ -13,11 +14,12 @@ use crate::show::{self, Text};
 use crate::viewer::Viewer;
 
 /// The navigation: path, label, and the key that follows `g`.
-const SECTIONS: [(&str, &str, char); 9] = [
+const SECTIONS: [(&str, &str, char); 10] = [
     ("/", "Overview", 'o'),
     ("/brokers", "Brokers", 'b'),
     ("/balance", "Balance", 'a'),
     ("/topics", "Topics", 't'),
+    ("/schemas", "Schemas", 'h'),
     ("/groups", "Groups", 'g'),
     ("/clients", "Clients", 'c'),
     ("/security", "Security", 's'),
@@ -76,13 +78,23 @@ impl Visit {
         };
         html(&Layout {
             title,
-            links: SECTIONS.map(link).into(),
+            links: SECTIONS.into_iter().filter(|it| it.0 != "/schemas" || self.has_registry()).map(link).collect(),
             cluster: self.gate.bootstrap.join(", "),
             user: self.viewer.user(),
             read_only: self.gate.read_only,
             can_sign_out: self.gate.requires_sign_in(),
             content: content.render()?,
         })
+    }
+
+    pub(crate) fn has_registry(&self) -> bool {
+        self.viewer.registry.is_some()
+    }
+
+    pub(crate) fn registry(&self) -> Result<&Registry, Problem> {
+        let detail = "This console has no Schema Registry. Start it with --schema-registry URL, or in a broker with \
+                      --console-schema-registry URL.";
+        self.viewer.registry.as_ref().ok_or_else(|| Problem::not_found(detail))
     }
 
     pub(crate) fn problem(&self, problem: &Problem) -> Response {
@@ -152,6 +164,23 @@ impl From<ClientError> for Problem {
             _ => error.to_string(),
         };
         Problem { status, title, detail }
+    }
+}
+
+impl From<RegistryError> for Problem {
+    fn from(error: RegistryError) -> Problem {
+        let (status, title) = match &error {
+            _ if error.is_not_found() => (StatusCode::NOT_FOUND, "Not found"),
+            _ if error.is_denied() => (StatusCode::FORBIDDEN, "Not authorized"),
+            RegistryError::Schema(_) | RegistryError::Rejected { status: 422, .. } => {
+                (StatusCode::BAD_REQUEST, "Invalid request")
+            }
+            RegistryError::Unavailable { .. } | RegistryError::Connect(_) => {
+                (StatusCode::BAD_GATEWAY, "Cannot reach the Schema Registry")
+            }
+            _ => (StatusCode::BAD_GATEWAY, "The Schema Registry returned an error"),
+        };
+        Problem { status, title, detail: error.to_string() }
     }
 }
 

@@ -102,6 +102,7 @@ fn resources(options: &Options, action: &str) -> Result<Resources, CliError> {
         return Err(usage("The ACLs of --cluster are literal: change them without --resource-pattern-type"));
     }
     Ok(Resources {
+        subjects: Vec::new(),
         topics: trimmed(options, "topic"),
         groups: trimmed(options, "group"),
         cluster: options.has("cluster"),

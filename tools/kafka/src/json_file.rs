@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::Path;
 
 use jackdaw_client::escape::abbreviate;
-use jackdaw_commands::input_file;
+use jackdaw_terminal::input_file;
 use jackdaw_terminal::output::CliError;
 use serde::de::DeserializeOwned;
 

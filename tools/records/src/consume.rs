@@ -2,8 +2,9 @@
 //!
 //! Tasks fetch from the leaders ([`fetcher`], [`leader`]). The [`session`] prints ([`sink`], [`format`]), and in a consumer
 //! group it sends heartbeats, commits and rebalances ([`member`], [`assignor`]). [`start`] determines the first offsets.
-//! A share group has its own loop ([`share`]).
+//! A share group has its own loop ([`share`]). [`decode`] applies schemas.
 
+mod decode;
 mod fetcher;
 mod format;
 mod leader;
@@ -20,11 +21,13 @@ use jackdaw_client::consumer::start::{self, Start};
 use jackdaw_client::consumer::subscription::{self, Matcher, Subscription, TopicPartition};
 use jackdaw_client::share::AcknowledgeType;
 use jackdaw_client::{Client, READ_COMMITTED, READ_UNCOMMITTED, Topic, pattern};
-use jackdaw_terminal::output::{self, CliError, ConnectArgs};
+use jackdaw_terminal::output::{self, CliError, ConnectArgs, Tally};
+use jackdaw_terminal::registry::ClientConfig;
 use jackdaw_terminal::runtime;
 use jackdaw_terminal::stop::Stop;
 use jackdaw_terminal::timestamp::{self, TimeArgument};
 
+use decode::DecodeArgs;
 use format::{JsonStyle, Printer};
 pub use format::{Message, print_json};
 use session::{Mode, OnOutage, PARTITION_MAX_BYTES, Plan};
@@ -95,6 +98,8 @@ pub struct ConsumeArgs {
     /// Isolation level: whether to show records of open and aborted transactions [default: committed]
     #[arg(long, value_enum)]
     isolation: Option<Isolation>,
+    #[command(flatten)]
+    schemas: DecodeArgs,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -109,10 +114,14 @@ enum Isolation {
 
 /// Runs `jackdaw consume`.
 pub fn run(args: ConsumeArgs) -> ExitCode {
-    runtime::run(execute(args))
+    runtime::run(async {
+        let mut undecodable = Tally::default();
+        execute(args, &mut undecodable).await?;
+        undecodable.finish()
+    })
 }
 
-async fn execute(args: ConsumeArgs) -> Result<(), CliError> {
+async fn execute(args: ConsumeArgs, undecodable: &mut Tally) -> Result<(), CliError> {
     check_share_group_options(&args)?;
     for (option, time) in [("--timestamp", &args.timestamp), ("--end-timestamp", &args.end_timestamp)] {
         if let Some(ambiguity) = time.as_ref().and_then(|time| time.ambiguity.as_ref()) {
@@ -121,9 +130,12 @@ async fn execute(args: ConsumeArgs) -> Result<(), CliError> {
         }
     }
     let mut stop = Stop::listen().map_err(CliError::io("signals"))?;
+    let config = ClientConfig::read(args.connect.command_config.as_deref())?;
+    let registry = args.schemas.registry(&config)?;
+    let decoding = args.schemas.decoding(registry.as_ref(), undecodable)?;
     let subscription = subscribe(&args.topics);
     let found = async {
-        let client = Arc::new(args.connect.client().await?);
+        let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.entrance).await?);
         let topics = find_topics(&client, &args.topics, &subscription).await?;
         Ok::<_, CliError>((client, topics))
     };
@@ -132,7 +144,7 @@ async fn execute(args: ConsumeArgs) -> Result<(), CliError> {
         () = stop.asked() => return Ok(()),
     };
     let mut out = StandardOutput::new(printer(&args));
-    let sink = Sink::new(&mut out, args.max_messages).with_keys(&args.key);
+    let sink = Sink::new(&mut out, args.max_messages).with_keys(&args.key).with_decoding(decoding);
     if let Some(group) = &args.share_group
         && let Some((_, topic)) = topics.pop_first()
     {

@@ -5,6 +5,7 @@
 //! length takes a bounded amount of memory.
 
 pub mod batches;
+mod encode;
 pub mod input;
 mod sender;
 mod text;
@@ -21,15 +22,17 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use indicatif::{ProgressBar, ProgressStyle};
-use jackdaw_client::{Client, ClientError, Topic};
+use jackdaw_client::{Client, ClientError, Topic, registry};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::Codec;
 use jackdaw_terminal::output::{self, CliError, ConnectArgs};
+use jackdaw_terminal::registry::ClientConfig;
 use jackdaw_terminal::runtime;
 use tokio::sync::mpsc;
 
 use batches::Settings;
-use input::{Chunk, Layout};
+use encode::EncodeArgs;
+use input::{Chunk, Layout, Schemas};
 use text::Text;
 
 const READ_BUFFER: usize = 256 << 10;
@@ -82,6 +85,8 @@ pub struct ProduceArgs {
     /// Delivery timeout of a record, including retries
     #[arg(long, default_value_t = 30, value_name = "SECONDS")]
     timeout: u64,
+    #[command(flatten)]
+    schemas: EncodeArgs,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -136,7 +141,12 @@ pub fn run(args: ProduceArgs) -> ExitCode {
 
 async fn execute(args: ProduceArgs) -> Result<(), CliError> {
     let source = Source::open(args.file.as_ref())?;
-    let client = Arc::new(args.connect.client().await?);
+    if args.schemas.has_key_schema() && !args.json && args.key_delimiter.is_none() {
+        return Err(CliError::Usage("a key schema needs lines with keys: pass --key-delimiter or --json".to_owned()));
+    }
+    let config = ClientConfig::read(args.connect.command_config.as_deref())?;
+    let codecs = args.schemas.codecs(&config).await?;
+    let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.entrance).await?);
     let topic = topic(&client, &args.topic).await?;
     if let Some(partition) = args.partition {
         topic.partition(partition)?;
@@ -156,7 +166,8 @@ async fn execute(args: ProduceArgs) -> Result<(), CliError> {
     };
     let progress = source.progress();
     let is_typed = source.file.is_terminal();
-    let written = batches::write(&client, topic, settings, source.read(layout, args.empty_is_null), &progress).await?;
+    let chunks = source.read(layout, args.empty_is_null, codecs);
+    let written = batches::write(&client, topic, settings, chunks, &progress).await?;
     if !is_typed {
         written.check_complete()?;
     }
@@ -222,12 +233,19 @@ impl Source {
         }
     }
 
-    fn read(self, layout: Layout, empty_is_null: bool) -> mpsc::Receiver<Result<Chunk, CliError>> {
+    fn read(
+        self,
+        layout: Layout,
+        empty_is_null: bool,
+        [key, value]: [Option<registry::Codec>; 2],
+    ) -> mpsc::Receiver<Result<Chunk, CliError>> {
         let (sender, mut raw) = mpsc::channel(8);
         let (named, receiver) = mpsc::channel(1);
         let Source { file, name } = self;
         std::thread::spawn(move || {
-            input::read_lines(BufReader::with_capacity(READ_BUFFER, Text::new(file)), &layout, empty_is_null, &sender);
+            let input = BufReader::with_capacity(READ_BUFFER, Text::new(file));
+            let schemas = Schemas { key: key.as_ref(), value: value.as_ref() };
+            input::read_lines(input, &layout, empty_is_null, schemas, &sender);
         });
         tokio::spawn(async move {
             while let Some(chunk) = raw.recv().await {

@@ -6,6 +6,7 @@ use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitCode};
 
 use futures_util::future::select_all;
+use jackdaw_client::registry::URL_VARIABLE;
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::stop;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
@@ -48,6 +49,7 @@ pub(super) async fn run(
     let mut exits = unix::signal(SignalKind::child()).map_err(CliError::io("cannot handle signals"))?;
     let mut command = Command::new(program);
     command.args(arguments).env(BOOTSTRAP_VARIABLE, bootstrap).env("JACKDAW_BOOTSTRAP_SERVER", bootstrap);
+    command.envs(nodes.registry_urls().map(|urls| (URL_VARIABLE, urls)));
     command.env_remove("JACKDAW_COMMAND_CONFIG");
     // With a terminal, the command must stay in this job, to read input and to get Ctrl-C and Ctrl-Z. Without one, it gets
     // a process group, so that signals reach its own children too.

@@ -9,7 +9,7 @@ use jackdaw_client::human;
 use jackdaw_terminal::output::{self, CliError};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 
-use super::ports::{self, Port};
+use super::ports::{self, Port, RegistryPort};
 
 /// Settings for a short life and quick tests. The data is thrown away, so acknowledgements need not wait for the disk.
 const DEFAULTS: &[&str] = &[
@@ -38,6 +38,8 @@ const FIXED: &[&str] = &[
     "process.roles",
 ];
 
+const REGISTRY_LISTENER: &str = "schema.registry.listener";
+
 /// Prefixes of the environment variables that configure `jackdaw serve`.
 const BROKER_VARIABLES: &[&str] = &["KAFKA_", "CLUSTER_ID", "JACKDAW_IMAGE_", "JACKDAW_ADD_SCRAM"];
 
@@ -46,6 +48,9 @@ pub(super) fn setting(text: &str) -> Result<(String, String), String> {
     let (key, value) = human::setting(text)?;
     if FIXED.contains(&key.trim()) {
         return Err(format!("`jackdaw dev` sets {key} itself: use --port and --nodes, or `jackdaw serve`"));
+    }
+    if key.trim() == REGISTRY_LISTENER {
+        return Err(format!("`jackdaw dev` sets {key} itself: use --schema-registry-port or --no-schema-registry"));
     }
     Ok((key, value))
 }
@@ -61,15 +66,23 @@ pub(super) struct Nodes {
     processes: Vec<Child>,
     ports: Vec<Port>,
     controller_ports: Vec<Port>,
+    registry_ports: Vec<Port>,
     events: UnboundedReceiver<Event>,
 }
 
 impl Nodes {
-    pub(super) fn start(count: u16, port: u16, overrides: &[(String, String)], data: &Path) -> Result<Nodes, CliError> {
+    pub(super) fn start(
+        count: u16,
+        port: u16,
+        registry: RegistryPort,
+        overrides: &[(String, String)],
+        data: &Path,
+    ) -> Result<Nodes, CliError> {
         let (sender, events) = mpsc::unbounded_channel();
         let ports = ports::reserve(port, count)?;
+        let registry_ports = ports::reserve_registries(registry, &ports)?;
         let controller_ports = ports::reserve(0, if count > 1 { count } else { 0 })?;
-        let mut nodes = Nodes { processes: Vec::new(), ports, controller_ports, events };
+        let mut nodes = Nodes { processes: Vec::new(), ports, controller_ports, registry_ports, events };
         for index in 0..usize::from(count) {
             let mut settings = nodes.settings(index);
             settings.extend(overrides.iter().map(|(key, value)| format!("{key}={value}")));
@@ -82,6 +95,7 @@ impl Nodes {
     fn settings(&self, index: usize) -> Vec<String> {
         let mut settings: Vec<String> = DEFAULTS.iter().map(|&setting| setting.to_owned()).collect();
         settings.push(format!("node.id={}", index + 1));
+        settings.extend(self.registry_ports.get(index).map(|port| format!("{REGISTRY_LISTENER}={}", port.address)));
         let listener = format!("listeners=PLAINTEXT://{}", self.ports[index].address);
         let Some(controller) = self.controller_ports.get(index) else {
             settings.push(listener);
@@ -139,6 +153,12 @@ impl Nodes {
     /// The addresses for clients.
     pub(super) fn addresses(&self) -> Vec<String> {
         self.ports.iter().map(|port| port.address.to_string()).collect()
+    }
+
+    /// The URLs of the Schema Registry with commas between them, unless it is off.
+    pub(super) fn registry_urls(&self) -> Option<String> {
+        let urls: Vec<String> = self.registry_ports.iter().map(|port| format!("http://{}", port.address)).collect();
+        (!urls.is_empty()).then(|| urls.join(","))
     }
 
     /// A line for each node.

@@ -2,15 +2,31 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{self, UnixDatagram};
 
 use jackdaw_terminal::output::CliError;
 use tokio::net::TcpSocket;
+
+const REGISTRY_PORT: u16 = 8081;
 
 /// A port of 127.0.0.1 that is bound but does not listen. The kernel gives it to no program that asks for a free port,
 /// but a node can bind it, because both sockets have SO_REUSEADDR.
 pub(super) struct Port {
     pub(super) address: SocketAddr,
     _socket: TcpSocket,
+    /// See [`bind_exclusively`].
+    _lock: Option<UnixDatagram>,
+}
+
+/// The port of the first node's Schema Registry.
+#[derive(Clone, Copy)]
+pub(super) enum RegistryPort {
+    Off,
+    /// The conventional port, or a free one if that is taken.
+    Preferred,
+    /// 0 selects a free one.
+    Exactly(u16),
 }
 
 /// Reserves `count` ports from `first` on, or free ones if that is 0.
@@ -28,9 +44,35 @@ pub(super) fn reserve(first: u16, count: u16) -> Result<Vec<Port>, CliError> {
     (0..count).map(one).collect()
 }
 
+/// Reserves a port for the registry of each node. All but the first are free ones.
+pub(super) fn reserve_registries(wanted: RegistryPort, nodes: &[Port]) -> Result<Vec<Port>, CliError> {
+    let claim = |port: u16| match nodes.iter().any(|node| node.address.port() == port) {
+        true => Err(io::ErrorKind::AddrInUse.into()),
+        false => bind_exclusively(port),
+    };
+    let first = match wanted {
+        RegistryPort::Off => return Ok(Vec::new()),
+        RegistryPort::Preferred => claim(REGISTRY_PORT).ok(),
+        RegistryPort::Exactly(0) => None,
+        RegistryPort::Exactly(port) => Some(claim(port).map_err(|error| {
+            let fix = "pass --schema-registry-port 0 to take a free port";
+            CliError::Failed(format!("the Schema Registry cannot listen on port {port}: {error}; {fix}"))
+        })?),
+    };
+    let others = reserve(0, nodes.len() as u16 - u16::from(first.is_some()))?;
+    Ok(first.into_iter().chain(others).collect())
+}
+
+/// Until the node listens, another `dev` could reserve the same port. An abstract socket serves as the lock, because like a
+/// port it belongs to the network namespace and ends with its process.
+fn bind_exclusively(port: u16) -> io::Result<Port> {
+    let lock = UnixDatagram::bind_addr(&net::SocketAddr::from_abstract_name(format!("jackdaw-dev-port-{port}"))?)?;
+    Ok(Port { _lock: Some(lock), ..bind(port)? })
+}
+
 fn bind(port: u16) -> io::Result<Port> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseaddr(true)?;
     socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
-    Ok(Port { address: socket.local_addr()?, _socket: socket })
+    Ok(Port { address: socket.local_addr()?, _socket: socket, _lock: None })
 }

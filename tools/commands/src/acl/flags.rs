@@ -3,10 +3,14 @@
 use std::net::IpAddr;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{
     Acl, CLUSTER, Filter, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
 };
+
+/// The ACLs of a subject are those of a topic with this prefix, which no real topic can have.
+const SUBJECT_PREFIX: &str = "_schemas:";
 
 /// The resources that ACLs apply to.
 #[derive(Clone, Debug, Default, Args)]
@@ -29,6 +33,9 @@ pub struct Resources {
     /// User resource, which controls access to that user's delegation tokens; may be repeated
     #[arg(long = "user-principal", value_name = "USER:NAME")]
     pub users: Vec<String>,
+    /// Schema Registry subject, which is the topic resource _schemas:SUBJECT; * matches all subjects; may be repeated
+    #[arg(long = "subject", value_name = "SUBJECT", value_parser = NonEmptyStringValueParser::new())]
+    pub subjects: Vec<String>,
     /// How resource names match: `literal` or `prefixed`. For list and remove also `any` (both types) and `match` (all
     /// ACLs that apply to the name)
     #[arg(long, value_name = "TYPE", default_value = "literal", value_parser = pattern)]
@@ -88,6 +95,27 @@ impl Resources {
         self.resource_pattern_type.unwrap_or(PatternFilter::Is(PatternType::Literal))
     }
 
+    /// The topic resources of the subjects. The wildcard is the bare prefix.
+    fn subject_resources(&self) -> impl Iterator<Item = String> {
+        self.subjects.iter().map(|name| format!("{SUBJECT_PREFIX}{}", if name == WILDCARD { "" } else { name }))
+    }
+
+    fn is_subject(&self, resource_type: ResourceType, name: &str) -> bool {
+        resource_type == ResourceType::Topic && self.subject_resources().any(|subject| subject == name)
+    }
+
+    /// The pattern type that finds the ACLs of one resource.
+    fn pattern_of(&self, resource_type: ResourceType, name: &str) -> PatternFilter {
+        match self.pattern() {
+            // There is one cluster, and its rules are literal.
+            _ if resource_type == ResourceType::Cluster => PatternFilter::Any,
+            PatternFilter::Is(_) if name == SUBJECT_PREFIX && self.is_subject(resource_type, name) => {
+                PatternFilter::Is(PatternType::Prefixed)
+            }
+            pattern => pattern,
+        }
+    }
+
     /// Each with its type and name.
     fn all(&self) -> Vec<(ResourceType, String)> {
         let named = [
@@ -98,6 +126,7 @@ impl Resources {
             (ResourceType::User, &self.users),
         ];
         let named = named.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.clone())));
+        let named = named.chain(self.subject_resources().map(|name| (ResourceType::Topic, name)));
         named.chain(self.cluster.then(|| (ResourceType::Cluster, CLUSTER.to_owned()))).collect()
     }
 
@@ -107,10 +136,8 @@ impl Resources {
         if all.is_empty() {
             return vec![Filter::any()];
         }
-        let filter = |(resource_type, name)| {
-            // There is one cluster, and its rules are literal.
-            let is_cluster = resource_type == ResourceType::Cluster;
-            let pattern = if is_cluster { PatternFilter::Any } else { self.pattern() };
+        let filter = |(resource_type, name): (ResourceType, String)| {
+            let pattern = self.pattern_of(resource_type, &name);
             Filter { resource_type: Some(resource_type), resource: Some(name), pattern, ..Filter::any() }
         };
         all.into_iter().map(filter).collect()
@@ -119,11 +146,12 @@ impl Resources {
 
 impl Entries {
     /// Operations that are meant for a resource of that type.
-    fn operations(&self, resource_type: ResourceType) -> Vec<Operation> {
+    fn operations(&self, resource_type: ResourceType, is_subject: bool) -> Vec<Operation> {
         use Operation::{All, Create, Describe, IdempotentWrite, Read, Write};
         let mut operations = Vec::new();
         if self.producer {
             operations.extend_from_slice(match resource_type {
+                ResourceType::Topic if is_subject => &[Read, Write, Describe],
                 ResourceType::Topic => &[Write, Describe, Create],
                 ResourceType::TransactionalId => &[Write, Describe],
                 ResourceType::Cluster if self.idempotent => &[IdempotentWrite],
@@ -150,13 +178,13 @@ impl Entries {
     /// # Errors
     /// Says what is missing, or does not fit together.
     pub fn rules(&self, resources: &Resources) -> Result<Vec<Acl>, String> {
-        let PatternFilter::Is(pattern) = resources.pattern() else {
+        if !matches!(resources.pattern(), PatternFilter::Is(_)) {
             return Err(
                 "a new ACL must be literal or prefixed: --resource-pattern-type any and match are only for list \
                  and remove"
                     .to_owned(),
             );
-        };
+        }
         if self.allowed.is_empty() && self.denied.is_empty() {
             return Err("specify a principal: --allow-principal User:NAME or --deny-principal User:NAME".to_owned());
         }
@@ -175,9 +203,11 @@ impl Entries {
         }
         let mut rules = Vec::new();
         for (resource_type, resource) in all {
-            let is_cluster = resource_type == ResourceType::Cluster;
-            let pattern = if is_cluster { PatternType::Literal } else { pattern };
-            for operation in self.operations(resource_type) {
+            let pattern = match resources.pattern_of(resource_type, &resource) {
+                PatternFilter::Is(pattern) => pattern,
+                _ => PatternType::Literal,
+            };
+            for operation in self.operations(resource_type, resources.is_subject(resource_type, &resource)) {
                 check(resource_type, operation)?;
                 rules.extend(self.who().map(|(permission, principal, host)| Acl {
                     resource_type,
@@ -238,8 +268,8 @@ impl Entries {
         let rules = self.rules(&literal)?;
         let filter = |rule: Acl| Filter {
             resource_type: Some(rule.resource_type),
+            pattern: resources.pattern_of(rule.resource_type, &rule.resource),
             resource: Some(rule.resource),
-            pattern: if rule.resource_type == ResourceType::Cluster { PatternFilter::Any } else { resources.pattern() },
             principal: Some(rule.principal.to_string()),
             host: Some(rule.host),
             operation: Some(rule.operation),

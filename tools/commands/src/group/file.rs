@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use clap::Args;
 use jackdaw_admin::groups::{self, find};
 use jackdaw_client::Client;
+use jackdaw_terminal::input_file;
 use jackdaw_terminal::output::{self, CliError, OutputArgs};
 use jackdaw_terminal::report::Report;
 
 use super::offset_rows::{self, Entry};
 use super::reset::{self, Confirmation};
-use crate::input_file;
 
 #[derive(Debug, Args)]
 pub(super) struct ExportArgs {

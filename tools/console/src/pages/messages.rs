@@ -10,11 +10,13 @@ use axum::response::IntoResponse;
 use bytes::Bytes;
 use jackdaw_admin::records::{self, Field, MAX_PARTITIONS, Page, Positions, Record, Scan};
 use jackdaw_client::consumer::start::{self, Start};
+use jackdaw_client::registry::Part;
 use jackdaw_terminal::timestamp;
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::topics::Heading;
+use crate::decoding::Decoding;
 use crate::payload::{self, Encoding, Payload};
 use crate::show::{Number, Text};
 use crate::visit::{Outcome, Problem, Visit};
@@ -23,8 +25,15 @@ const PAGE_RECORDS: usize = 50;
 /// How much of a field is shown in the list, and on the record's own page.
 const LISTED_BYTES: usize = 4 << 10;
 const DETAILED_BYTES: usize = 256 << 10;
-const ENCODINGS: [(Encoding, &str); 4] =
-    [(Encoding::Auto, "Automatic"), (Encoding::Text, "Text"), (Encoding::Json, "JSON"), (Encoding::Hex, "Hex")];
+/// Only a complete field can be decoded, so this many times more is read than shown.
+const DECODED_FACTOR: usize = 4;
+const ENCODINGS: [(Encoding, &str); 5] = [
+    (Encoding::Auto, "Automatic"),
+    (Encoding::Text, "Text"),
+    (Encoding::Json, "JSON"),
+    (Encoding::Hex, "Hex"),
+    (Encoding::Schema, "Schema"),
+];
 
 /// The browser's form, and the positions in its links.
 #[derive(Debug, Default, Deserialize)]
@@ -95,8 +104,16 @@ struct Shown {
 }
 
 impl Shown {
-    fn new(topic: &str, record: &Record, view: Encoding) -> Shown {
-        let value_view = if view == Encoding::Json { Encoding::Text } else { view };
+    async fn new(topic: &str, record: &Record, view: Encoding, decoding: &mut Option<Decoding<'_>>) -> Shown {
+        let (key, value) = match decoding {
+            Some(it) => (it.payload(record, Part::Key).await, it.payload(record, Part::Value).await),
+            None => (Payload::new(record.key.as_ref(), view), Payload::new(record.value.as_ref(), view)),
+        };
+        let value_view = match view {
+            Encoding::Json => Encoding::Text,
+            Encoding::Schema => Encoding::Auto,
+            other => other,
+        };
         let header = |(name, value): &(Field, Option<Field>)| {
             (payload::inline(name, Encoding::Text), value.as_ref().map(|value| payload::inline(value, value_view)))
         };
@@ -105,8 +122,8 @@ impl Shown {
             partition: record.partition,
             offset: record.offset,
             timestamp: record.timestamp,
-            key: Payload::new(record.key.as_ref(), view),
-            value: Payload::new(record.value.as_ref(), view),
+            key,
+            value,
             headers: record.headers.iter().map(header).collect(),
             omitted_headers: record.omitted_headers,
         }
@@ -171,15 +188,25 @@ impl Search {
             after: self.after.as_deref().map(parse_positions).transpose()?,
             key: key.transpose().map_err(|error| format!("Key: {error}."))?,
             limit: PAGE_RECORDS,
-            max_field_bytes: LISTED_BYTES,
+            max_field_bytes: bytes_to_read(self.view, LISTED_BYTES),
         })
     }
 }
 
-fn views(selected: Encoding) -> Vec<Choice> {
+fn bytes_to_read(view: Encoding, shown: usize) -> usize {
+    if view == Encoding::Schema { shown * DECODED_FACTOR } else { shown }
+}
+
+fn decoding(visit: &Visit, view: Encoding, shown: usize) -> Result<Option<Decoding<'_>>, Problem> {
+    (view == Encoding::Schema).then(|| Ok(Decoding::new(visit.registry()?, shown))).transpose()
+}
+
+fn views(visit: &Visit, selected: Encoding) -> Vec<Choice> {
     ENCODINGS
+        .into_iter()
+        .filter(|(encoding, _)| *encoding != Encoding::Schema || visit.has_registry())
         .map(|(encoding, label)| Choice { value: encoding.name(), label, is_selected: encoding == selected })
-        .into()
+        .collect()
 }
 
 async fn read(visit: &Visit, topic: &str, scan: &Scan) -> Result<Page, Problem> {
@@ -216,8 +243,9 @@ pub(super) async fn browse(
     Path(topic): Path<String>,
     Query(search): Query<Search>,
 ) -> Outcome {
+    let mut decoding = decoding(&visit, search.view, LISTED_BYTES)?;
     let scan = search.scan();
-    let (page, notices) = match &scan {
+    let (page, mut notices) = match &scan {
         Ok(scan) => {
             let page = read(&visit, &topic, scan).await?;
             let notices = notices(&page, scan);
@@ -225,11 +253,18 @@ pub(super) async fn browse(
         }
         Err(error) => (Page::default(), vec![("bad", error.clone())]),
     };
+    let mut records = Vec::new();
+    for record in &page.records {
+        records.push(Shown::new(&topic, record, search.view, &mut decoding).await);
+    }
+    if let Some(reason) = records.iter().flat_map(Shown::fields).find_map(|(_, field)| field.failure.as_ref()) {
+        notices.push(("warn", format!("Some records are not decoded. The first one: {reason}")));
+    }
     let scan = scan.ok();
     let browser = Browser {
         heading: Heading::new(&visit, &topic, "messages"),
-        views: views(search.view),
-        records: page.records.iter().map(|record| Shown::new(&topic, record, search.view)).collect(),
+        views: views(&visit, search.view),
+        records,
         notices,
         ends: positions_text(&page.ends),
         next: page.next.as_ref().map(|next| visit.link_with("resume", &positions_text(next))),
@@ -267,8 +302,11 @@ pub(super) async fn one(
     Path(path): Path<(String, i32, i64)>,
     Query(View { view }): Query<View>,
 ) -> Outcome {
-    let record = Shown::new(&path.0, &read_one(&visit, &path, DETAILED_BYTES).await?, view);
-    visit.page(&format!("Offset {} of {}", path.2, path.0), &Detail { topic: &path.0, record, views: views(view) })
+    let mut decoding = decoding(&visit, view, DETAILED_BYTES)?;
+    let record = read_one(&visit, &path, bytes_to_read(view, DETAILED_BYTES)).await?;
+    let record = Shown::new(&path.0, &record, view, &mut decoding).await;
+    let views = views(&visit, view);
+    visit.page(&format!("Offset {} of {}", path.2, path.0), &Detail { topic: &path.0, record, views })
 }
 
 /// A response body that keeps its permit until it has been sent.

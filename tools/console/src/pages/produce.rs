@@ -23,6 +23,12 @@ pub(super) struct Draft {
     partition: String,
     encoding: Encoding,
     tombstone: bool,
+    /// `SUBJECT[:VERSION]`. If it is empty, the key is text.
+    key_schema: String,
+    key_message: String,
+    /// If it is empty, the subject is `TOPIC-value`.
+    value_schema: String,
+    value_message: String,
 }
 
 #[derive(Template)]
@@ -30,12 +36,29 @@ pub(super) struct Draft {
 struct Produce<'a> {
     heading: Heading<'a>,
     draft: &'a Draft,
+    has_registry: bool,
     error: Option<String>,
     /// The path, partition and offset of the record that was just written.
     written: Option<(String, i32, i64)>,
 }
 
 impl Draft {
+    /// Replaces the JSON of the record with its encoding.
+    async fn encode(&self, visit: &Visit, topic: &str, record: &mut NewRecord) -> Result<(), Problem> {
+        let default = format!("{topic}-value");
+        let parts = [
+            ("Key", &mut record.key, given(&self.key_schema), &self.key_message),
+            ("Value", &mut record.value, given(&self.value_schema).or(Some(&default)), &self.value_message),
+        ];
+        for (label, data, selector, message) in parts {
+            let (Some(data), Some(selector)) = (data, selector) else { continue };
+            let invalid = |reason: String| Problem::invalid(format!("{label}: {reason}."));
+            let codec = visit.registry()?.codec(&selector.parse().map_err(invalid)?, given(message)).await?;
+            *data = codec.encode(data).map_err(invalid)?;
+        }
+        Ok(())
+    }
+
     fn record(&self) -> Result<NewRecord, String> {
         let header = |line: &str| {
             let (name, value) = line.split_once(':').ok_or_else(|| format!("Headers: {line:?} is not NAME: VALUE."))?;
@@ -58,8 +81,14 @@ impl Draft {
     }
 }
 
+fn given(text: &str) -> Option<&str> {
+    Some(text.trim()).filter(|text| !text.is_empty())
+}
+
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Written {
+    #[serde(default)]
+    encoding: Encoding,
     partition: Option<i32>,
     offset: Option<i64>,
 }
@@ -67,7 +96,7 @@ pub(super) struct Written {
 pub(super) async fn form(
     Extension(visit): Extension<Visit>,
     Path(topic): Path<String>,
-    Query(Written { partition, offset }): Query<Written>,
+    Query(Written { encoding, partition, offset }): Query<Written>,
 ) -> Outcome {
     if visit.gate.read_only {
         return Err(Problem::read_only());
@@ -75,7 +104,8 @@ pub(super) async fn form(
     visit.viewer.client().await?.topic(&topic).await?;
     let written = partition.zip(offset).map(|(index, offset)| (messages::link(&topic, index, offset), index, offset));
     let heading = Heading::new(&visit, &topic, "produce");
-    visit.page(&topic, &Produce { heading, draft: &Draft::default(), error: None, written })
+    let draft = &Draft { encoding, ..Draft::default() };
+    visit.page(&topic, &Produce { heading, draft, has_registry: visit.has_registry(), error: None, written })
 }
 
 pub(super) async fn submit(
@@ -89,19 +119,24 @@ pub(super) async fn submit(
     match produce(&visit, &topic, &draft).await {
         // A redirect, so that reloading the page does not produce the record again.
         Ok((partition, offset)) => {
-            let next = format!("/topics/{}/produce?partition={partition}&offset={offset}", topic.url());
+            let encoding = if draft.encoding == Encoding::Schema { "&encoding=schema" } else { "" };
+            let next = format!("/topics/{}/produce?partition={partition}&offset={offset}{encoding}", topic.url());
             Ok(Redirect::to(&next).into_response())
         }
         Err(problem) => {
             let heading = Heading::new(&visit, &topic, "produce");
-            let page = Produce { heading, draft: &draft, error: Some(problem.detail), written: None };
+            let has_registry = visit.has_registry();
+            let page = Produce { heading, draft: &draft, has_registry, error: Some(problem.detail), written: None };
             Ok((problem.status, visit.page(&topic, &page)?).into_response())
         }
     }
 }
 
 async fn produce(visit: &Visit, topic: &str, draft: &Draft) -> Result<(i32, i64), Problem> {
-    let record = draft.record().map_err(Problem::invalid)?;
+    let mut record = draft.record().map_err(Problem::invalid)?;
+    if draft.encoding == Encoding::Schema {
+        draft.encode(visit, topic, &mut record).await?;
+    }
     let client = visit.viewer.record_client().await?;
     records::produce(&client, topic, &record).await.map_err(|error| {
         let is_uncertain = error.is_retriable() && !error.is_unknown_topic();

@@ -99,7 +99,8 @@ async fn authenticate(gate: &Gate, attempt: &Attempt) -> Result<Arc<Viewer>, (St
         Access::Kafka(kafka) => {
             let rejected = (StatusCode::FORBIDDEN, "The cluster rejected this user name, password or mechanism.");
             let entrance = kafka.entrance(&attempt.mechanism, &attempt.user, &attempt.password).ok_or(rejected)?;
-            let viewer = Viewer::new(&gate.bootstrap, entrance);
+            let registry = gate.registry.clone().map(|settings| settings.with_login(entrance.login.as_ref()));
+            let viewer = Viewer::new(&gate.bootstrap, entrance, registry);
             let Err(error) = viewer.client().await else { return Ok(viewer) };
             let reason: String = error.to_string().shown().chars().take(400).collect();
             tracing::info!("console: a sign-in failed: {reason}");

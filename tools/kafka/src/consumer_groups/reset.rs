@@ -8,8 +8,8 @@ use jackdaw_client::consumer::start::{self, Start};
 use jackdaw_client::escape::abbreviate;
 use jackdaw_client::{Client, ClientError, Offsets, READ_UNCOMMITTED, human};
 use jackdaw_commands::group::offset_rows::{self, Selection};
-use jackdaw_commands::input_file;
 use jackdaw_protocol::messages::ResponseError;
+use jackdaw_terminal::input_file;
 use jackdaw_terminal::output::CliError;
 use jiff::{Span, SpanRelativeTo};
 

@@ -170,6 +170,7 @@ fn print_batch(
             key: record.key,
             value: record.value,
             headers: record.headers().map(|header| (header.key, header.value)).collect(),
+            contents: Default::default(),
         };
         if message.offset < from_offset {
             continue;

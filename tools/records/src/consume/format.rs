@@ -23,6 +23,19 @@ pub struct Message<'a> {
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
     pub headers: Vec<(&'a [u8], Option<&'a [u8]>)>,
+    /// What the key and the value hold.
+    pub contents: [Content; 2],
+}
+
+/// Whether a schema was applied to a key or value.
+#[derive(Debug, Clone, Copy, Default)]
+pub enum Content {
+    #[default]
+    Raw,
+    /// JSON in place of the record's bytes.
+    Decoded,
+    /// The record's bytes, which must not pass for decoded ones.
+    Undecodable,
 }
 
 /// How records are printed.
@@ -255,9 +268,13 @@ impl<'a> Envelope<'a> {
         let pair = |(key, value): &(&[u8], Option<&[u8]>)| [Some(text(key)), value.map(text)];
         let binary_pair = |(key, value): &(&[u8], Option<&[u8]>)| [Some(text(key)), value.map(base64)];
         let has_binary = message.headers.iter().any(|(_, value)| Field::from(*value).is_binary());
-        let field =
-            |bytes: Option<&'a [u8]>| if style.is_nested { Field::from(bytes).nested() } else { Field::from(bytes) };
-        let (key, payload) = (field(message.key), field(message.value));
+        let field = |bytes: Option<&'a [u8]>, content| match content {
+            Content::Raw if style.is_nested => Field::from(bytes).nested(),
+            Content::Raw => Field::from(bytes),
+            Content::Decoded => Field::from(bytes).unquoted(),
+            Content::Undecodable => bytes.map_or(Field::Null, Field::Binary),
+        };
+        let (key, payload) = (field(message.key, message.contents[0]), field(message.value, message.contents[1]));
         let time = if style.has_iso_time { iso_time(message.timestamp) } else { None };
         Envelope {
             topic: message.topic,
@@ -292,10 +309,15 @@ impl<'a> From<Option<&'a [u8]>> for Field<'a> {
 impl Field<'_> {
     /// Scalars stay quoted, so that a string in the output always is the record's text.
     fn nested(self) -> Self {
-        let Field::Text(text) = self else { return self };
-        if !text.trim_start().starts_with(['{', '[']) {
-            return self;
+        match self {
+            Field::Text(text) if text.trim_start().starts_with(['{', '[']) => self.unquoted(),
+            _ => self,
         }
+    }
+
+    /// Text that is JSON, as that JSON.
+    fn unquoted(self) -> Self {
+        let Field::Text(text) = self else { return self };
         // In valid JSON a line break can only be white space, and the envelope must stay on one line.
         let valid = serde_json::from_str::<&RawValue>(text);
         valid.and_then(|raw| RawValue::from_string(raw.get().replace(['\n', '\r'], " "))).map_or(self, Field::Nested)

@@ -282,7 +282,7 @@ impl Session<'_, '_> {
                 self.positions.insert(partition.clone(), range.offset);
                 self.ends.insert(partition, range.end);
             }
-            News::Fetched(fetched) => self.print(&fetched)?,
+            News::Fetched(fetched) => self.print(&fetched).await?,
             News::Freed(partition) => drop(self.stuck.remove(&partition)),
             News::Deleted(partition) => {
                 output::complain(&format_args!("{} was deleted", label(&partition)));
@@ -315,26 +315,27 @@ impl Session<'_, '_> {
         Ok(())
     }
 
-    fn print(&mut self, fetched: &Fetched) -> Result<(), CliError> {
+    async fn print(&mut self, fetched: &Fetched) -> Result<(), CliError> {
         let end = self.plan.end.and(self.ends.get(&fetched.partition).copied());
         // A group may have committed an offset after the end. Its position must not move back.
         let wanted = fetched.from..end.unwrap_or(i64::MAX).max(fetched.from);
         let origin = Origin { topic: &fetched.partition.0, partition: fetched.partition.1, broker: fetched.broker };
         let mut filter = Committed::new(&fetched.aborted);
-        let mut next = None;
+        let position = self.positions.entry(fetched.partition.clone()).or_insert(fetched.from);
+        let mut has_printed = false;
         let batches = fetched.batches.iter().take_while(|batch| batch.header().base_offset() < wanted.end);
-        let printed = batches.filter(|batch| filter.admits(batch)).try_for_each(|batch| {
-            self.sink.print(origin, batch, |offset| wanted.contains(&offset), |offset| next = Some(offset + 1))
-        });
-        if next.is_some() {
+        for batch in batches.filter(|batch| filter.admits(batch)) {
+            let on_printed = |offset| (*position, has_printed) = (offset + 1, true);
+            self.sink.print(origin, batch, |offset| wanted.contains(&offset), on_printed).await?;
+        }
+        if has_printed {
             self.last_record.send_replace(Instant::now());
         }
         // The position passes control batches and gaps, but never a record that was not printed.
-        if printed.is_ok() && !self.sink.is_full() {
-            next = Some(fetched.next.min(wanted.end));
+        if !self.sink.is_full() {
+            *position = fetched.next.min(wanted.end);
         }
-        self.positions.extend(next.map(|next| (fetched.partition.clone(), next)));
-        printed
+        Ok(())
     }
 }
 

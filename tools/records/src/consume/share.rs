@@ -117,6 +117,7 @@ struct Reader<'a, 'b> {
 
 impl Reader<'_, '_> {
     /// May be cancelled at any await: printing, flushing and queueing the acknowledgements happen between two of them.
+    /// The exception is a wait for the Schema Registry, whose cancellation releases the printed records of one delivery.
     async fn consume(&mut self) -> Result<(), CliError> {
         let started = Instant::now();
         let (mut idle_since, mut reported, mut was_assigned) = (started, None, false);
@@ -127,7 +128,7 @@ impl Reader<'_, '_> {
                 output::complain(&error);
             }
             for delivery in &polled.deliveries {
-                self.print(delivery)?;
+                self.print(delivery).await?;
             }
             let failure = self.consumer.failure();
             if !polled.deliveries.is_empty() || failure.is_some() || !was_assigned {
@@ -153,12 +154,16 @@ impl Reader<'_, '_> {
         Ok(())
     }
 
-    fn print(&mut self, delivery: &Delivery) -> Result<(), CliError> {
+    async fn print(&mut self, delivery: &Delivery) -> Result<(), CliError> {
         let origin = Origin { topic: self.topic, partition: delivery.partition, broker: delivery.broker };
         let is_acquired = |offset| delivery.delivery_count(offset).is_some();
-        let (sink, mut last_printed) = (&mut self.sink, -1);
-        let mut batches = delivery.batches.iter();
-        let printed = batches.try_for_each(|batch| sink.print(origin, batch, is_acquired, |at| last_printed = at));
+        let (mut printed, mut last_printed) = (Ok(()), -1);
+        for batch in &delivery.batches {
+            printed = self.sink.print(origin, batch, is_acquired, |at| last_printed = at).await;
+            if printed.is_err() {
+                break;
+            }
+        }
         self.sink.flush()?;
         for range in delivery.acquired.iter().take_while(|range| *range.offsets.start() <= last_printed) {
             let offsets = *range.offsets.start()..=last_printed.min(*range.offsets.end());

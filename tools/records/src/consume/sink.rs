@@ -6,6 +6,7 @@ use std::time::Duration;
 use jackdaw_protocol::records::{Batch, records};
 use jackdaw_terminal::output::CliError;
 
+use super::decode::Decoding;
 use super::format::{Message, Printer};
 
 /// The decompressed size limit of one batch.
@@ -67,17 +68,22 @@ pub struct Sink<'a> {
     destination: &'a mut dyn Destination,
     /// If not empty, records with other keys are skipped.
     keys: &'a [String],
+    decoding: Option<Decoding<'a>>,
     /// The number of records still to print, if there is a limit.
     pub(crate) left: Option<u64>,
 }
 
 impl<'a> Sink<'a> {
     pub fn new(destination: &'a mut dyn Destination, limit: Option<u64>) -> Sink<'a> {
-        Sink { destination, keys: &[], left: limit }
+        Sink { destination, keys: &[], decoding: None, left: limit }
     }
 
     pub(super) fn with_keys(self, keys: &'a [String]) -> Sink<'a> {
         Sink { keys, ..self }
+    }
+
+    pub(super) fn with_decoding(self, decoding: Option<Decoding<'a>>) -> Sink<'a> {
+        Sink { decoding, ..self }
     }
 
     pub(crate) fn rebalanced(&mut self, duration: Duration) {
@@ -93,8 +99,9 @@ impl<'a> Sink<'a> {
         self.destination.flush()
     }
 
-    /// Prints the records whose offsets are wanted, and calls `on_printed` with the offset of each.
-    pub(crate) fn print(
+    /// Prints the records whose offsets are wanted, and calls `on_printed` with the offset of each. It waits only for
+    /// the Schema Registry, and may be cancelled then.
+    pub(crate) async fn print(
         &mut self,
         origin: Origin<'_>,
         batch: &Batch,
@@ -113,7 +120,7 @@ impl<'a> Sink<'a> {
             let record = record.map_err(|error| corrupt(&error))?;
             let offset = decoded.offset(&record);
             let has_key = self.keys.is_empty() || self.keys.iter().any(|key| record.key == Some(key.as_bytes()));
-            if !is_wanted(offset) || !has_key {
+            if !is_wanted(offset) || !has_key && self.decoding.is_none() {
                 continue;
             }
             if self.is_full() {
@@ -130,8 +137,14 @@ impl<'a> Sink<'a> {
                 key: record.key,
                 value: record.value,
                 headers: record.headers().map(|header| (header.key, header.value)).collect(),
+                contents: Default::default(),
             };
-            self.destination.write(&message)?;
+            if let Some(decoding) = &mut self.decoding {
+                let Some(json) = decoding.decode(&message, self.keys).await? else { continue };
+                self.destination.write(&json.apply(message))?;
+            } else {
+                self.destination.write(&message)?;
+            }
             self.left = self.left.map(|left| left - 1);
             on_printed(offset);
         }

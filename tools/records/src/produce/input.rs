@@ -5,6 +5,7 @@ use std::fmt;
 use std::io::{self, BufRead};
 
 use base64::Engine;
+use jackdaw_client::registry::{Codec, Part};
 use jackdaw_terminal::{output, timestamp};
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
@@ -41,6 +42,13 @@ pub(super) enum Layout {
     Json,
 }
 
+/// The schemas of the parts that are given as JSON and written encoded.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Schemas<'a> {
+    pub(super) key: Option<&'a Codec>,
+    pub(super) value: Option<&'a Codec>,
+}
+
 /// A line and what became of it.
 pub struct Line {
     pub number: u64,
@@ -58,6 +66,7 @@ pub(super) fn read_lines(
     mut input: impl BufferedBytes,
     layout: &Layout,
     empty_is_null: bool,
+    schemas: Schemas<'_>,
     chunks: &mpsc::Sender<io::Result<Chunk>>,
 ) {
     let mut number = 0;
@@ -75,14 +84,16 @@ pub(super) fn read_lines(
             number += 1;
             position += line.len() as u64;
             bytes += line.len();
-            if number == 1 && line.ends_with(b"\r\n") && *layout != Layout::Json {
+            if number == 1 && line.ends_with(b"\r\n") && *layout != Layout::Json && schemas.value.is_none() {
                 let decode = if input.is_utf16() { "iconv -f UTF-16 -t UTF-8 | " } else { "" };
                 output::complain(&format_args!(
                     "lines end in CR LF, as on Windows: the CR stays in the values; `{decode}tr -d '\\r'` removes it"
                 ));
             }
-            if let Some(line) = text_of(line, number, layout) {
-                let parsed = parse(line, layout, empty_is_null);
+            // A blank line is no JSON.
+            let is_skipped = |line: &Vec<u8>| schemas.value.is_some() && !empty_is_null && line.trim_ascii().is_empty();
+            if let Some(line) = text_of(line, number, layout).filter(|line| !is_skipped(line)) {
+                let parsed = parse(line, layout, empty_is_null, schemas);
                 if !has_warned
                     && let Ok(Input { timestamp: Some(ms), .. }) = &parsed
                     && let Some(warning) = timestamp::record_warning(*ms)
@@ -159,7 +170,13 @@ impl<R: io::Read> BufferedBytes for io::BufReader<Text<R>> {
 }
 
 /// One line to a record, or what is wrong with it.
-pub(super) fn parse(line: Vec<u8>, layout: &Layout, empty_is_null: bool) -> Result<Input, String> {
+pub(super) fn parse(
+    mut line: Vec<u8>,
+    layout: &Layout,
+    empty_is_null: bool,
+    mut schemas: Schemas<'_>,
+) -> Result<Input, String> {
+    line.pop_if(|last| *last == b'\r' && schemas.value.is_some());
     let mut input = match layout {
         Layout::Value => Input { value: Some(line), ..Input::default() },
         Layout::Keyed(delimiter) => match find(&line, delimiter.as_bytes()) {
@@ -170,11 +187,20 @@ pub(super) fn parse(line: Vec<u8>, layout: &Layout, empty_is_null: bool) -> Resu
                 ..Input::default()
             },
         },
-        Layout::Json => json(&line)?,
+        Layout::Json => json(&line, &mut schemas)?,
     };
-    if empty_is_null {
-        input.key = input.key.filter(|key| !key.is_empty());
-        input.value = input.value.filter(|value| !value.is_empty());
+    for (part, field, codec) in
+        [(Part::Key, &mut input.key, schemas.key), (Part::Value, &mut input.value, schemas.value)]
+    {
+        let empty: &[u8] = if codec.is_some() && *layout == Layout::Json { b"\"\"" } else { b"" };
+        field.take_if(|data| empty_is_null && data == empty);
+        if let (Some(data), Some(codec)) = (field, codec) {
+            // The encoder sees a single line, so its line number would mislead.
+            let explain = |reason: String| reason.replace(" line 1,", " line 1").replace(" line 1 column", " column");
+            *data = codec.encode(data).map_err(|reason| format!("{}: {}", part.name(), explain(reason)))?;
+            // The header of a copied record would override the new schema id.
+            input.headers.retain(|(name, _)| name != part.header());
+        }
     }
     Ok(input)
 }
@@ -187,7 +213,8 @@ pub fn find(line: &[u8], delimiter: &[u8]) -> Option<usize> {
 /// The longest part of a wrong value that an error repeats, in characters.
 const QUOTED_LENGTH: usize = 60;
 
-fn json(line: &[u8]) -> Result<Input, String> {
+/// Removes the schema of a part that is given in base64, which is written unchanged.
+fn json(line: &[u8], schemas: &mut Schemas<'_>) -> Result<Input, String> {
     let Fields(fields) = serde_json::from_slice(line).map_err(|error| {
         // The parser sees a single line, so its line number would mislead.
         let reason = error.to_string().replace(" at line 1 column ", " at column ");
@@ -206,7 +233,7 @@ fn json(line: &[u8]) -> Result<Input, String> {
         };
         let set = match seen.insert(field, name) {
             Some(first) => Err(format!("it repeats the field {first:?}")),
-            None => set_field(&mut input, field, raw),
+            None => set_field(&mut input, field, raw, schemas),
         };
         set.map_err(|reason| format!("field {name:?} with value {}: {reason}", shortened(raw.get())))?;
     }
@@ -237,14 +264,16 @@ impl<'a> Visitor<'a> for Fields<'a> {
     }
 }
 
-fn set_field(input: &mut Input, field: &str, raw: &RawValue) -> Result<(), String> {
+fn set_field(input: &mut Input, field: &str, raw: &RawValue, schemas: &mut Schemas<'_>) -> Result<(), String> {
     match field {
-        "key" => input.key = bytes_of(raw)?,
-        "value" => input.value = bytes_of(raw)?,
+        "key" => input.key = bytes_of(raw, schemas.key.is_some())?,
+        "value" => input.value = bytes_of(raw, schemas.value.is_some())?,
         "key_base64" | "value_base64" => {
             if let Some(text) = typed::<String>(raw, "a string in base64")? {
-                let target = if field == "key_base64" { &mut input.key } else { &mut input.value };
-                *target = Some(decoded(&text)?);
+                match field {
+                    "key_base64" => (input.key, schemas.key) = (Some(decoded(&text)?), None),
+                    _ => (input.value, schemas.value) = (Some(decoded(&text)?), None),
+                }
             }
         }
         "headers" => input.headers = typed(raw, "an object")?.map_or(Ok(Vec::new()), headers)?,
@@ -290,9 +319,9 @@ fn shortened(text: &str) -> String {
     }
 }
 
-/// A string is its text, null is null, and any other JSON is itself as written.
-fn bytes_of(raw: &RawValue) -> Result<Option<Vec<u8>>, String> {
-    if raw.get().starts_with(['"', 'n']) {
+/// A string is its text, null is null, and any other JSON is itself as written. For a schema, a string is JSON too.
+fn bytes_of(raw: &RawValue, has_schema: bool) -> Result<Option<Vec<u8>>, String> {
+    if raw.get() == "null" || raw.get().starts_with('"') && !has_schema {
         return Ok(typed::<String>(raw, "a string of valid Unicode")?.map(String::into_bytes));
     }
     Ok(Some(raw.get().as_bytes().to_vec()))

@@ -14,6 +14,7 @@ fn message<'a>() -> Message<'a> {
         key: Some(b"k"),
         value: Some(b"value"),
         headers: vec![(b"a", Some(b"1")), (b"a", None)],
+        contents: Default::default(),
     }
 }
 

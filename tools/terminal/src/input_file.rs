@@ -4,7 +4,8 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use jackdaw_security::properties;
-use jackdaw_terminal::output::CliError;
+
+use crate::output::CliError;
 
 const MAX_BYTES: u64 = 256 << 20;
 

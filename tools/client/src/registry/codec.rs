@@ -1,0 +1,128 @@
+//! Keys and values to JSON and back.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+use jackdaw_schemas::framing::{self, FIRST_MESSAGE, Framed, KEY_HEADER, SchemaId, VALUE_HEADER};
+use jackdaw_schemas::{Error, Schema};
+
+use super::{Registry, RegistryError, Resolved};
+
+/// What a cache entry costs beyond its schema.
+const ENTRY_BYTES: usize = 256;
+/// An unknown id is requested again after this time, because a mirror may deliver a schema after its records.
+const FAILURE_LIFETIME: Duration = Duration::from_secs(5);
+
+/// One line of JSON, or why the data cannot be decoded.
+pub type Decoded = Result<String, String>;
+
+/// The part of a record that has a schema.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Part {
+    Key,
+    Value,
+}
+
+impl Part {
+    pub fn name(self) -> &'static str {
+        if self == Part::Key { "key" } else { "value" }
+    }
+
+    /// The record header that can hold its schema id.
+    pub fn header(self) -> &'static str {
+        if self == Part::Key { KEY_HEADER } else { VALUE_HEADER }
+    }
+}
+
+/// Encodes and decodes with one schema.
+pub struct Codec {
+    schema: Schema,
+    message: Vec<u32>,
+    prefix: Vec<u8>,
+}
+
+impl Codec {
+    /// Without an id, it writes bare payloads. `message` names a Protobuf message other than the first.
+    pub fn new(schema: &Resolved, id: Option<i32>, message: Option<&str>) -> Result<Codec, Error> {
+        let schema = schema.parse()?;
+        let message = message.map_or_else(|| Ok(FIRST_MESSAGE.to_vec()), |name| schema.message_path(name))?;
+        let prefix = id.map(|id| framing::prefix(id, schema.format(), &message)).unwrap_or_default();
+        Ok(Codec { schema, message, prefix })
+    }
+
+    pub fn encode(&self, json: &[u8]) -> Result<Vec<u8>, String> {
+        let json = str::from_utf8(json).map_err(|error| format!("JSON must be UTF-8: {error}"))?;
+        let payload = self.schema.encode(&self.message, json).map_err(|error| error.to_string())?;
+        Ok([&self.prefix[..], &payload].concat())
+    }
+
+    /// Decodes a bare payload, or else one with any schema id. The bare form comes first, because Avro can begin with the
+    /// same bytes as an id.
+    pub fn decode(&self, data: &[u8], header: Option<&[u8]>) -> Decoded {
+        let bare = || self.schema.decode(&self.message, data).map_err(|error| error.to_string());
+        match Framed::parse(data, header) {
+            None => bare(),
+            Some(framed) if header.is_some() => decode_framed(&self.schema, framed),
+            Some(framed) => bare().or_else(|_| decode_framed(&self.schema, framed)),
+        }
+    }
+}
+
+/// Decodes with the schemas that the records name.
+pub struct Decoder<'a> {
+    registry: &'a Registry,
+    /// `:.NAME:`, or empty.
+    context: String,
+    /// A failure has its reason and its time.
+    cache: HashMap<SchemaId, Result<Schema, (String, Instant)>>,
+    cached_bytes: usize,
+    max_cached_bytes: usize,
+}
+
+impl<'a> Decoder<'a> {
+    pub fn new(registry: &'a Registry, context: Option<&str>, max_cached_bytes: usize) -> Decoder<'a> {
+        let context = context.map(|name| format!(":.{}:", name.trim_matches(':').trim_start_matches('.')));
+        let context = context.unwrap_or_default();
+        Decoder { registry, context, cache: HashMap::new(), cached_bytes: 0, max_cached_bytes }
+    }
+
+    /// `header` is the value of the record's last [`Part::header`]. An error is the registry's, and not the record's.
+    pub async fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Result<Decoded, RegistryError> {
+        let Some(framed) = Framed::parse(data, header) else { return Ok(Err("it has no schema id".to_owned())) };
+        loop {
+            let decoded = match self.cache.get(&framed.id) {
+                Some(Ok(schema)) => decode_framed(schema, framed),
+                Some(Err((reason, since))) if since.elapsed() < FAILURE_LIFETIME => Err(reason.clone()),
+                _ => {
+                    Box::pin(self.load(framed.id)).await?;
+                    continue;
+                }
+            };
+            return Ok(decoded.map_err(|reason| format!("schema {}: {reason}", framed.id)));
+        }
+    }
+
+    async fn load(&mut self, id: SchemaId) -> Result<(), RegistryError> {
+        let fetch =
+            async { self.registry.resolve(&self.context, &self.registry.by_id(id, &self.context).await?).await };
+        let schema = match fetch.await {
+            Ok(resolved) => resolved.parse().map_err(|error| error.to_string()),
+            Err(error) if error.is_not_found() || matches!(error, RegistryError::Schema(_)) => Err(error.to_string()),
+            Err(error) => return Err(error),
+        };
+        let bytes = ENTRY_BYTES + schema.as_ref().map_or_else(String::len, Schema::footprint);
+        // Few schemas are in use at one time, so the cache refills quickly.
+        if self.cached_bytes + bytes > self.max_cached_bytes {
+            self.cache.clear();
+            self.cached_bytes = 0;
+        }
+        self.cached_bytes += bytes;
+        self.cache.insert(id, schema.map_err(|reason| (reason, Instant::now())));
+        Ok(())
+    }
+}
+
+fn decode_framed(schema: &Schema, framed: Framed<'_>) -> Decoded {
+    let decoded = framed.payload(schema.format()).and_then(|(message, payload)| schema.decode(&message, payload));
+    decoded.map_err(|error| error.to_string())
+}

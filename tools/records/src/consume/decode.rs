@@ -1,0 +1,152 @@
+//! Decodes the keys and values of consumed records to JSON.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use jackdaw_client::registry::{Codec, Decoded, Decoder, Part, Registry};
+use jackdaw_terminal::output::{CliError, Tally};
+use jackdaw_terminal::registry::{ClientConfig, RegistryArgs};
+use jackdaw_terminal::schema_file::SchemaFile;
+use serde_json::Value;
+
+use super::format::{Content, Message};
+
+const CACHE_BYTES: usize = 64 << 20;
+
+/// The schema options of `jackdaw consume`.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Schemas")]
+pub(super) struct DecodeArgs {
+    /// Print Avro, Protobuf and JSON Schema data as JSON, with the schemas of the registry. A record that cannot be
+    /// decoded is reported and printed as it is, and the exit code is 1
+    #[arg(long, value_enum, value_name = "PART")]
+    decode: Option<Parts>,
+    /// The registry's context that the schema ids belong to
+    #[arg(long, value_name = "NAME", requires = "decode")]
+    schema_context: Option<String>,
+    /// Decode values with this schema, without a registry; they need no schema id
+    #[arg(long, value_name = "FILE")]
+    value_schema_file: Option<PathBuf>,
+    /// The Protobuf message of values without a schema id [default: the first]
+    #[arg(long, value_name = "NAME", requires = "value_schema_file")]
+    value_message: Option<String>,
+    /// Like --value-schema-file, for keys
+    #[arg(long, value_name = "FILE")]
+    key_schema_file: Option<PathBuf>,
+    /// Like --value-message, for keys
+    #[arg(long, value_name = "NAME", requires = "key_schema_file")]
+    key_message: Option<String>,
+    #[command(flatten)]
+    registry: RegistryArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Parts {
+    Value,
+    Key,
+    Both,
+}
+
+impl DecodeArgs {
+    fn selects(&self, part: Parts) -> bool {
+        self.decode.is_some_and(|parts| parts == part || parts == Parts::Both)
+    }
+
+    /// The registry, if it is needed.
+    pub(super) fn registry(&self, config: &ClientConfig) -> Result<Option<Registry>, CliError> {
+        let is_needed = self.selects(Parts::Key) && self.key_schema_file.is_none()
+            || self.selects(Parts::Value) && self.value_schema_file.is_none();
+        is_needed.then(|| self.registry.open(config)).transpose()
+    }
+
+    /// `None` if nothing is decoded. `failures` counts the keys and values that cannot be decoded.
+    pub(super) fn decoding<'a>(
+        &self,
+        registry: Option<&'a Registry>,
+        failures: &'a mut Tally,
+    ) -> Result<Option<Decoding<'a>>, CliError> {
+        let source = |part, file: &Option<PathBuf>, message: &Option<String>| match file {
+            Some(path) => SchemaFile::read(path, None)?.codec(message.as_deref()).map(Source::File).map(Some),
+            None => Ok(registry
+                .filter(|_| self.selects(part))
+                .map(|registry| Source::Registry(Decoder::new(registry, self.schema_context.as_deref(), CACHE_BYTES)))),
+        };
+        let key = source(Parts::Key, &self.key_schema_file, &self.key_message)?;
+        let value = source(Parts::Value, &self.value_schema_file, &self.value_message)?;
+        Ok((key.is_some() || value.is_some()).then_some(Decoding { key, value, failures }))
+    }
+}
+
+enum Source<'a> {
+    File(Codec),
+    Registry(Decoder<'a>),
+}
+
+/// Where the schemas of keys and values come from.
+pub(super) struct Decoding<'a> {
+    key: Option<Source<'a>>,
+    value: Option<Source<'a>>,
+    failures: &'a mut Tally,
+}
+
+/// The key and the value of a record; `None` if one is null or not to be decoded.
+pub(super) struct DecodedRecord([Option<Decoded>; 2]);
+
+impl Decoding<'_> {
+    /// `None` if the record has none of the `keys`. It fails if the registry does, because a later run could decode the
+    /// record.
+    pub(super) async fn decode(
+        &mut self,
+        message: &Message<'_>,
+        keys: &[String],
+    ) -> Result<Option<DecodedRecord>, CliError> {
+        let key = self.part(message, Part::Key).await?;
+        let matches = |wanted: &String| match &key {
+            Some(Ok(json)) => is_same_key(json, wanted),
+            _ => message.key == Some(wanted.as_bytes()),
+        };
+        if !keys.is_empty() && !keys.iter().any(matches) {
+            return Ok(None);
+        }
+        Ok(Some(DecodedRecord([key, self.part(message, Part::Value).await?])))
+    }
+
+    async fn part(&mut self, message: &Message<'_>, part: Part) -> Result<Option<Decoded>, CliError> {
+        let selected = if part == Part::Key { (&mut self.key, message.key) } else { (&mut self.value, message.value) };
+        let (Some(source), Some(data)) = selected else { return Ok(None) };
+        let header = message.headers.iter().rfind(|(name, _)| *name == part.header().as_bytes()).and_then(|it| it.1);
+        let place = || format!("{}[{}] at offset {}", message.topic, message.partition, message.offset);
+        let decoded = match source {
+            Source::File(codec) => codec.decode(data, header),
+            Source::Registry(decoder) => {
+                let decoded = decoder.decode(data, header).await;
+                decoded.map_err(|error| CliError::Failed(format!("stopped in {}: {error}", place())))?
+            }
+        };
+        if let Err(reason) = &decoded {
+            self.failures.failed(&format_args!("cannot decode the {} in {}: {reason}", part.name(), place()));
+        }
+        Ok(Some(decoded))
+    }
+}
+
+impl DecodedRecord {
+    /// The message with JSON in place of what was decoded.
+    pub(super) fn apply<'a>(&'a self, mut message: Message<'a>) -> Message<'a> {
+        let fields = [&mut message.key, &mut message.value].into_iter().zip(&mut message.contents);
+        for ((data, content), decoded) in fields.zip(&self.0) {
+            match decoded {
+                Some(Ok(json)) => (*data, *content) = (Some(json.as_bytes()), Content::Decoded),
+                Some(Err(_)) => *content = Content::Undecodable,
+                None => {}
+            }
+        }
+        message
+    }
+}
+
+/// A key is given as JSON in any layout, or as the text of a string.
+fn is_same_key(json: &str, wanted: &str) -> bool {
+    let parse = |text| serde_json::from_str::<Value>(text).ok();
+    json == wanted || parse(json).is_some_and(|key| key.as_str() == Some(wanted) || Some(key) == parse(wanted))
+}

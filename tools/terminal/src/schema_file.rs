@@ -1,0 +1,97 @@
+//! A schema in a local file: its type, and the files that it imports.
+
+use std::collections::HashSet;
+use std::fmt::Display;
+use std::path::{Component, Path, PathBuf};
+
+use jackdaw_client::registry::{Codec, Resolved};
+use jackdaw_schemas::{Format, MAX_REFERENCES, MAX_RESOLVED_BYTES, Schema, protobuf_imports};
+use serde_json::Value;
+
+use crate::input_file;
+use crate::output::CliError;
+
+pub struct SchemaFile {
+    path: PathBuf,
+    pub format: Format,
+    pub text: String,
+}
+
+impl SchemaFile {
+    /// Without a `format`, the extension or else the content determines it.
+    pub fn read(path: &Path, format: Option<Format>) -> Result<SchemaFile, CliError> {
+        let text = input_file::read(path)?.replace("\r\n", "\n");
+        let file = SchemaFile { path: path.to_owned(), format: format.unwrap_or_else(|| detect(path, &text)), text };
+        match file.text.trim().len() {
+            0 => Err(CliError::Failed(format!("{} is empty, but must contain a schema", path.display()))),
+            size if size > MAX_RESOLVED_BYTES => Err(file.error(format!("{size} bytes are too many for a schema"))),
+            _ => Ok(file),
+        }
+    }
+
+    pub fn parse(&self) -> Result<Schema, CliError> {
+        self.resolve()?.parse().map_err(|error| self.error(error))
+    }
+
+    /// The codec for payloads without a schema id.
+    pub fn codec(&self, message: Option<&str>) -> Result<Codec, CliError> {
+        Codec::new(&self.resolve()?, None, message).map_err(|error| self.error(error))
+    }
+
+    /// Reads the imports of a Protobuf file.
+    pub fn resolve(&self) -> Result<Resolved, CliError> {
+        let mut dependencies = Vec::new();
+        if self.format == Format::Protobuf {
+            self.add_imports(&mut HashSet::new(), &mut dependencies)?;
+        }
+        Ok(Resolved { format: self.format, text: self.text.clone(), dependencies })
+    }
+
+    fn add_imports(&self, seen: &mut HashSet<String>, out: &mut Vec<(String, String)>) -> Result<(), CliError> {
+        for name in protobuf_imports(&self.text).map_err(|error| self.error(error))? {
+            if !seen.insert(name.clone()) {
+                continue;
+            }
+            if seen.len() > MAX_REFERENCES {
+                return Err(self.error(format!("more than {MAX_REFERENCES} files are imported")));
+            }
+            let missing = || self.error(format!("the import {name:?} is not in this file's directory or one above it"));
+            let import = SchemaFile::read(&self.find(Path::new(&name)).ok_or_else(missing)?, Some(Format::Protobuf))?;
+            import.add_imports(seen, out)?;
+            out.push((name, import.text));
+        }
+        Ok(())
+    }
+
+    /// An import is relative to the root of a source tree, which can be any directory above this file.
+    fn find(&self, import: &Path) -> Option<PathBuf> {
+        let is_plain = import.components().all(|part| matches!(part, Component::Normal(_)));
+        let path = std::path::absolute(&self.path).ok().filter(|_| is_plain && extension(import) == "proto")?;
+        path.ancestors().skip(1).map(|root| root.join(import)).find(|candidate| candidate.is_file())
+    }
+
+    fn error(&self, reason: impl Display) -> CliError {
+        CliError::Failed(format!("{} (read as {}): {reason}", self.path.display(), self.format))
+    }
+}
+
+fn extension(path: &Path) -> String {
+    path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
+}
+
+fn detect(path: &Path, text: &str) -> Format {
+    match (extension(path).as_str(), serde_json::from_str::<Value>(text)) {
+        ("avsc", _) => Format::Avro,
+        ("proto", _) => Format::Protobuf,
+        (_, Ok(Value::String(_) | Value::Array(_))) => Format::Avro,
+        (extension, Ok(schema)) => match schema["type"].as_str() {
+            _ if schema.get("$schema").is_some() => Format::Json,
+            // Both formats have these types.
+            Some("string" | "boolean" | "null" | "array") if extension == "json" => Format::Json,
+            None | Some("object" | "integer" | "number") => Format::Json,
+            Some(_) => Format::Avro,
+        },
+        (_, Err(_)) if text.trim_start().starts_with(['{', '[', '"']) => Format::Json,
+        (_, Err(_)) => Format::Protobuf,
+    }
+}

@@ -1,0 +1,92 @@
+//! The pages of the Schema Registry, and records with schemas.
+
+use jackdaw_test_support::{Options, ports};
+
+use super::*;
+
+const V1: &str = r#"{"type":"record","name":"Order","fields":[{"name":"note","type":"string"}]}"#;
+
+fn free_url() -> String {
+    format!("http://127.0.0.1:{}", ports::reserve())
+}
+
+fn register(broker: &Broker, url: &str, subject: &str, schema: &str) {
+    run(broker, &["schema", "register", subject, "-", "--schema-registry", url], schema);
+}
+
+fn produce(console: &Console, value: &str) -> Response {
+    console.post("/topics/t/produce", &[("encoding", "schema"), ("key", "plain"), ("value", value)])
+}
+
+#[test]
+fn subjects_versions_and_differences_are_shown_as_text() {
+    let url = free_url();
+    let broker = Options::new().set("schema.registry.listener", &url).start();
+    let console = Console::start(&broker, &["--schema-registry", &url]);
+    assert!(console.page("/schemas").contains("No subjects yet"));
+    register(&broker, &url, "../<u>", V1);
+    register(&broker, &url, "../<u>", &V1.replace("\"fields", "\"doc\":\"<u>changed\",\"fields"));
+    let list = console.page("/schemas");
+    let path = format!("/schemas/detail{}", between(&list, "/schemas/detail", "\"")[0]);
+    let [latest, first, diff] = ["", "&version=1", "&compare=1"].map(|query| console.page(&format!("{path}{query}")));
+    assert!(latest.contains("changed") && latest.contains("BACKWARD") && !first.contains("changed"));
+    assert!(matches!(between(&diff, "<code class=\"good\">", "<")[..], [line] if line.contains("changed")), "{diff}");
+    assert!(![list, latest, diff].concat().contains("<u>"));
+    assert_eq!(console.get(&format!("{path}&version=3")).status, 404);
+
+    let mut command = jackdaw(&broker, &["console", "--listen", "127.0.0.1:0"]);
+    let without = Console::spawn(command.env("SCHEMA_REGISTRY_URL", "not a URL"));
+    assert!(!without.page("/topics").contains("Schemas") && without.get("/schemas").status == 404);
+}
+
+#[test]
+fn the_form_encodes_and_the_record_views_decode() {
+    let url = free_url();
+    let broker = Options::new().set("schema.registry.listener", &url).start();
+    register(&broker, &url, "t-value", V1);
+    run(&broker, &["produce", "t"], "\0\0\0\0\x63\n");
+    let console = Console::start(&broker, &["--schema-registry", &url]);
+    let rejected = produce(&console, r#"{"note":1}"#);
+    assert!(rejected.status == 400 && rejected.body.contains("Value: note"), "{}", rejected.body);
+    assert_eq!(produce(&console, r#"{"note":"<u>"}"#).status, 303);
+    assert_eq!(produce(&console, &format!(r#"{{"note":"{}"}}"#, "x".repeat(20_000))).status, 303);
+    assert_eq!(run(&broker, &["consume", "t", "-o1", "-n1", "-f%k%s"], "").out, "plain\0\0\0\0\x01\x06<u>");
+
+    let read_only = Console::start(&broker, &["--schema-registry", &url, "--read-only"]);
+    assert_eq!(produce(&read_only, r#"{"note":""}"#).status, 403);
+    assert!(!read_only.page("/topics/t/messages").contains("note"));
+    let list = read_only.page("/topics/t/messages?view=schema");
+    for text in ["note", "plain", "Not decoded: schema 99", "too large for this page"] {
+        assert!(list.contains(text) && !list.contains("<u>"), "{text}");
+    }
+    assert!(read_only.page("/topics/t/messages/0/2?view=schema").contains("note"));
+}
+
+#[test]
+fn each_session_has_only_its_users_permissions_in_the_registry() {
+    let url = free_url();
+    let as_alice = url.replace("//", "//alice:pw@");
+    let users = r#"org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="pw" user_bob="pw";"#;
+    let broker = Options::new()
+        .argument("--listen=SASL_PLAINTEXT://127.0.0.1:0")
+        .argument("--console=127.0.0.1:0")
+        .argument(format!("--console-schema-registry={as_alice}"))
+        .set("schema.registry.listener", &url)
+        .set("inter.broker.listener.name", "PLAINTEXT")
+        .set("sasl.enabled.mechanisms", "PLAIN")
+        .set("sasl.jaas.config", users)
+        .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .set("super.users", "User:ANONYMOUS;User:alice")
+        .start();
+    register(&broker, &as_alice, "t-value", V1);
+    run(&broker, &["topic", "create", "t"], "");
+    run(&broker, &["acl", "add", "--allow-principal", "User:bob", "--topic", "t"], "");
+    for (user, is_allowed) in [("alice", true), ("bob", false)] {
+        let mut console = Console::of(&broker);
+        console.sign_in(&[("user", user), ("password", "pw"), ("mechanism", "PLAIN")]);
+        assert_eq!(produce(&console, r#"{"note":""}"#).status, if is_allowed { 303 } else { 403 });
+        assert_eq!(console.page("/schemas").contains("t-value"), is_allowed);
+        assert_eq!(console.get("/schemas/detail?name=t-value").status, if is_allowed { 200 } else { 403 });
+        assert_eq!(console.page("/topics/t/messages?view=schema").contains("note"), is_allowed);
+    }
+}
