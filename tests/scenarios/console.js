@@ -201,6 +201,8 @@ async function main() {
   await check("quotas", () => see("user alice"));
   await change("delete-quota", ["Delete"], null, "not set", { confirm: "alice" });
   await change("pause", ["Balance", "Pause balancer"], null, "will start no moves");
+  // After a drain, the balancer waits for the stabilization time that applied during it.
+  run(["config", "set", "--all-brokers", "balancer.stabilization.ms=0"]);
   await change("drain", ["Drain"], null, "Broker 1 will be cordoned");
   await check("balance", async () => {
     await see("Paused");
@@ -208,7 +210,7 @@ async function main() {
   });
   await change("uncordon", ["Uncordon"], null, "Broker 1 will accept");
   await check("planned-moves", async () => {
-    run(["config", "set", "--all-brokers", "balancer.mode=plan", "balancer.stabilization.ms=0", "balancer.disk.max.percent=100"]);
+    run(["config", "set", "--all-brokers", "balancer.mode=plan", "balancer.disk.max.percent=100"]);
     await page.reload();
     await page.getByRole("cell", { name: "Planned" }).first().waitFor();
   });
