@@ -317,7 +317,10 @@ pub(crate) async fn carry_out(
     let arrived: Vec<(String, i32)> = journey.arrived().map(Move::key).collect();
     let led = lead(client, &arrived).await;
     let bytes = total_size(journey.arrived());
-    report.say(format!("moved {} of {count} partitions ({bytes}); {led} changed leader", arrived.len()))?;
+    report.say(format!(
+        "moved {} of {count} partitions ({bytes}), and then elected {led} preferred leaders",
+        arrived.len()
+    ))?;
     for ended in &journey.ended {
         if ended.result == GIVEN_UP {
             let (topic, index) = ended.step.key();
