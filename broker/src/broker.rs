@@ -102,7 +102,7 @@ pub struct Broker {
     pub(crate) cluster_id: String,
     pub(crate) metadata_cache: MetadataCache,
     pub(crate) mirror_status: MirrorStatuses,
-    pub(crate) schemas: Schemas,
+    pub(crate) schemas: Arc<Schemas>,
     pub(crate) share_leader: ShareLeader,
     /// None if `remote.log.storage.url` is not set.
     pub(crate) tiering: Option<Arc<Tiering>>,

@@ -48,6 +48,11 @@ impl Failure {
     pub fn with(error: ResponseError, message: impl Into<Cow<'static, str>>) -> Failure {
         Failure { error, message: Some(message.into()), records: Vec::new() }
     }
+
+    /// The explanation, or else the name of the error.
+    pub(crate) fn reason(&self) -> String {
+        self.message.as_deref().map_or_else(|| self.error.to_string(), str::to_owned)
+    }
 }
 
 impl From<ResponseError> for Failure {

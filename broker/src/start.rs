@@ -48,7 +48,6 @@ use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
 use crate::replication;
 use crate::schemas::server::RegistryPort;
-use crate::schemas::state::Schemas;
 use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
 use crate::share::calls::ShareCalls;
@@ -303,7 +302,7 @@ impl Broker {
             cold_reads: ColdReads::new(&flushers, tiered_reads),
             new_producers: NewProducers::default(),
             retained_fetches: RetainedSets::default(),
-            schemas: Schemas::default(),
+            schemas: Arc::default(),
             share_leader: ShareLeader::default(),
             connections: Registry::default(),
             authorizer: Authorizer::of(&config.load()),
@@ -368,10 +367,13 @@ impl Broker {
         self.topics.resume_moves();
         // Coordinators go where the partitions of their topics are led.
         let (groups, transactions) = (self.groups.clone(), self.transactions.clone());
-        let share_states = self.share_states.clone();
+        let (share_states, schemas) = (self.share_states.clone(), self.schemas.clone());
         let (view, node, quotas) = (self.topics.view().clone(), self.node_id(), self.quotas.clone());
         self.topics.on_publish(Arc::new(move |registry| {
             quotas.follow(&registry.image.access.quotas);
+            if registry.needs_schemas {
+                schemas.activate();
+            }
             // Nor does it coordinate the partitions that it led in its life before: it knows what is committed when it
             // leads.
             if !view.is_of_former_life(&registry.image) {

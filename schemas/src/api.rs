@@ -17,8 +17,8 @@ mod subjects;
 use serde_json::json;
 
 pub use error::{ApiError, Code};
+pub use request::Request;
 use request::{Action, Route};
-pub use request::{Kind, Request};
 pub use response::MAX_RESPONSE_BYTES;
 
 use crate::registry::settings::Mode;
@@ -95,6 +95,7 @@ impl Call<'_> {
             }
             Route::ServerVersion => Ok(json!({ "version": env!("CARGO_PKG_VERSION"), "commitId": "" }).to_string()),
             Route::Contexts => self.list_contexts(),
+            Route::DeleteContext(context) => self.delete_context(context),
             Route::Subjects => self.list_subjects(),
             Route::Schemas => self.list_schemas(),
             Route::Id(id, view) => self.by_id(*id, *view),
@@ -105,8 +106,7 @@ impl Call<'_> {
     }
 
     fn on_subject(&mut self, named: &Subject, action: Action) -> Result<String> {
-        let alias = self.registry.own_config(named).and_then(|it| it.alias.as_deref()).filter(|it| !it.is_empty());
-        let alias = alias.map(|it| named.sibling(it));
+        let alias = self.registry.alias(named);
         for subject in [named].into_iter().chain(&alias) {
             let operation = match action {
                 Action::Register => Operation::Write,

@@ -99,6 +99,11 @@ impl Schema {
         root.is_named().then(|| root.name.clone())
     }
 
+    /// Confluent's serializers write the type `bytes` without its length if that is the whole schema.
+    fn is_raw(&self) -> bool {
+        matches!(self.types[self.root].kind, Kind::Bytes)
+    }
+
     pub(crate) fn footprint(&self) -> usize {
         size_of::<Schema>() + self.types.iter().map(Type::footprint).sum::<usize>()
     }

@@ -21,6 +21,10 @@ impl Budget {
         Budget(1_000_000 + 200 * bytes as u64)
     }
 
+    pub(crate) fn remaining(&self) -> u64 {
+        self.0
+    }
+
     #[inline]
     pub(crate) fn spend(&mut self, steps: u64) -> Result<(), Error> {
         let remaining = self.0.checked_sub(steps);

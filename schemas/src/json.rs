@@ -36,7 +36,7 @@ pub(crate) struct Schema {
 }
 
 impl Schema {
-    pub(crate) fn parse(text: &str, dependencies: &[Dependency<'_>]) -> Result<Schema, Error> {
+    pub(crate) fn parse(text: &str, dependencies: &[Dependency<'_>], checks_strings: bool) -> Result<Schema, Error> {
         let mut values = 0;
         let root = value::parse(text.as_bytes(), &mut values).map_err(|it| unparsable("the schema", &it))?;
         let mut documents = Vec::new();
@@ -47,7 +47,7 @@ impl Schema {
         }
         let graph = parse::graph(&root, &documents)?;
         let title = root.get("title").and_then(Value::as_str).map(str::to_owned);
-        Ok(Schema { canonical: value::compact(text), title, compiled: Compiled::new(&graph)?, graph })
+        Ok(Schema { canonical: value::compact(text), title, compiled: Compiled::new(&graph, checks_strings)?, graph })
     }
 
     pub(crate) fn canonical(&self) -> String {
@@ -56,6 +56,10 @@ impl Schema {
 
     pub(crate) fn normalized(&self) -> String {
         value::sorted(&self.canonical).expect("the text has been parsed before")
+    }
+
+    pub(crate) fn compilation_steps(&self) -> u64 {
+        self.compiled.steps
     }
 
     pub(crate) fn footprint(&self) -> usize {
@@ -71,7 +75,7 @@ impl Schema {
     }
 
     pub(crate) fn check(&self, payload: &[u8], budget: &mut Budget) -> Result<(), Error> {
-        if let Some(cause) = self.graph.unsupported.as_ref().or(self.compiled.unsupported.as_ref()) {
+        if let Some(cause) = &self.graph.unsupported {
             return Err(Error::invalid(format!("this schema cannot validate records: {cause}")));
         }
         let size = payload.len();

@@ -11,31 +11,19 @@
 pub mod api;
 mod avro;
 mod budget;
+mod dependency;
 mod error;
 pub mod framing;
 mod json;
+mod limits;
 mod protobuf;
 pub mod registry;
 mod schema;
 pub mod validation;
 
 pub use budget::Budget;
+pub use dependency::Dependency;
 pub use error::Error;
+pub(crate) use limits::MAX_REASONS;
+pub use limits::{MAX_REFERENCES, MAX_RESOLVED_BYTES, MAX_SCHEMA_BYTES};
 pub use schema::{Format, Schema, protobuf_imports};
-
-/// The most bytes in the text of one schema.
-pub const MAX_SCHEMA_BYTES: usize = 1 << 20;
-/// The most bytes in the texts of a schema and of all that it references, directly or not.
-pub const MAX_RESOLVED_BYTES: usize = 4 << 20;
-/// The most schemas that one schema references, directly or not.
-pub const MAX_REFERENCES: usize = 1_000;
-/// The most reasons that one comparison reports.
-const MAX_REASONS: usize = 50;
-
-/// A schema that another one references.
-#[derive(Clone, Copy, Debug)]
-pub struct Dependency<'a> {
-    /// The name in the reference: an Avro type's full name, the path of a Protobuf import, or the URL of a `$ref`.
-    pub name: &'a str,
-    pub text: &'a str,
-}

@@ -18,6 +18,7 @@ mod wire;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 
+pub(crate) use self::link::is_built_in;
 use self::model::{Message, Model};
 use self::print::Order;
 use crate::error::excerpt;
@@ -111,7 +112,7 @@ impl Schema {
 
 pub(crate) fn imports(text: &str) -> Result<Vec<String>, Error> {
     let source = source::Source::read(text, &mut limits::Limits::default())?;
-    Ok(source.header.dependency.into_iter().filter(|name| !link::is_built_in(name)).collect())
+    Ok(source.header.dependency.into_iter().filter(|name| !is_built_in(name)).collect())
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@
 //!
 //! # Invariants
 //!
-//! - An id names one definition in its context. If two records claim it, the first one wins.
+//! - An id names one definition in its context. If two records claim it, the first one wins, and is not rewritten
+//!   or deleted while compaction could expose the other.
 //! - An id is never assigned twice. Before a tombstone can remove the highest one, a record of its own stores that number.
 //! - A compacted log replays to the same state as the whole log. So no record needs an earlier one of its key, and a deletion
 //!   writes a tombstone for every spelling of a key that other registries have used.
@@ -28,8 +29,10 @@ use definition::{Definition, Stored};
 use record::Key;
 pub use record::Record;
 use settings::{Config, Mode, Setting};
-use subject::Subject;
+use subject::{GLOBAL_CONTEXT, Subject};
 
+/// What [`Registry::skip_ids`] should skip at least.
+pub const SKIPPED_IDS: i32 = 1_000_000;
 /// The memory of a version or a setting without its texts.
 pub(crate) const ENTRY_BYTES: usize = 512;
 
@@ -59,10 +62,12 @@ pub struct Registry {
     /// By each version that they reference.
     by_reference: Index,
     settings: OrdMap<Key, Setting>,
-    /// By context: the highest id that was ever used.
+    /// By context: the highest id that was ever used. New contexts begin after that of [`GLOBAL_CONTEXT`].
     highest_ids: OrdMap<Subject, i32>,
     /// By context: the highest id that a record of its own stores.
     reserved_ids: OrdMap<Subject, i32>,
+    /// The versions that were skipped because another schema has their id.
+    conflicts: OrdMap<(Subject, i32), Version>,
     spellings: Spellings,
     /// Those of deleted entries that have no tombstone yet.
     orphans: Spellings,
@@ -111,7 +116,11 @@ impl Registry {
     }
 
     pub(crate) fn highest_id(&self, context: &Subject) -> i32 {
-        self.highest_ids.get(context).copied().unwrap_or(0)
+        self.highest_ids
+            .get(context)
+            .or_else(|| self.highest_ids.get(&Subject::new(GLOBAL_CONTEXT)))
+            .copied()
+            .unwrap_or(0)
     }
 
     /// The entries of `hash`, from the subject `first` on.
@@ -133,6 +142,12 @@ impl Registry {
     pub(crate) fn with_definition<'a>(&'a self, definition: &Definition) -> impl Iterator<Item = &'a Version> {
         let found = self.indexed(&self.by_guid, definition.digest().as_u128(), Subject::default());
         found.filter(move |it| it.schema.definition == *definition)
+    }
+
+    /// A skipped version that claims the id of this one, and that no later record has replaced.
+    pub(crate) fn conflict(&self, version: &Version) -> Option<&Version> {
+        let mut claims = self.conflicts.values().filter(|it| it.schema.id == version.schema.id);
+        claims.find(|it| it.subject.context_prefix() == version.subject.context_prefix())
     }
 
     /// Whether a version of the subject has this id.
@@ -158,6 +173,11 @@ impl Registry {
             Setting::Config(config) => Some(config),
             Setting::Mode(_) => None,
         }
+    }
+
+    /// The subject that replaces this one in requests.
+    pub(crate) fn alias(&self, subject: &Subject) -> Option<Subject> {
+        self.own_config(subject)?.alias.as_deref().filter(|it| !it.is_empty()).map(|it| subject.sibling(it))
     }
 
     pub(crate) fn own_mode(&self, subject: &Subject) -> Option<Mode> {

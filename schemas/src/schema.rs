@@ -49,6 +49,13 @@ impl FromStr for Format {
 /// in the file, then that of a nested one, and so on. Other formats ignore it.
 pub struct Schema(Parsed);
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Records,
+    /// The schema is only printed and compared, so the patterns of its strings are not compiled.
+    Comparison,
+}
+
 enum Parsed {
     Avro(Box<avro::Schema>),
     Json(Box<json::Schema>),
@@ -69,6 +76,15 @@ impl Schema {
     /// `dependencies` has all direct and indirect references, each name once, and each after those that it references.
     /// Nothing else is ever read.
     pub fn parse(format: Format, text: &str, dependencies: &[Dependency<'_>]) -> Result<Schema, Error> {
+        Schema::parse_for(Purpose::Records, format, text, dependencies)
+    }
+
+    pub(crate) fn parse_for(
+        purpose: Purpose,
+        format: Format,
+        text: &str,
+        dependencies: &[Dependency<'_>],
+    ) -> Result<Schema, Error> {
         let resolved = text.len() + dependencies.iter().map(|it| it.text.len()).sum::<usize>();
         let sizes = [
             (text.len(), MAX_SCHEMA_BYTES, "bytes"),
@@ -81,7 +97,9 @@ impl Schema {
         let text = text.trim_start_matches('\u{feff}');
         Ok(Schema(match format {
             Format::Avro => Parsed::Avro(Box::new(avro::Schema::parse(text, dependencies)?)),
-            Format::Json => Parsed::Json(Box::new(json::Schema::parse(text, dependencies)?)),
+            Format::Json => {
+                Parsed::Json(Box::new(json::Schema::parse(text, dependencies, purpose == Purpose::Records)?))
+            }
             Format::Protobuf => Parsed::Protobuf(Box::new(protobuf::Schema::parse(text, dependencies)?)),
         }))
     }
@@ -121,6 +139,11 @@ impl Schema {
     /// An Avro schema with the referenced types defined in place, for `format=resolved`.
     pub fn resolved(&self) -> Option<String> {
         if let Parsed::Avro(it) = &self.0 { Some(it.resolved()) } else { None }
+    }
+
+    /// The steps of a [`Budget`] that its patterns have taken, which do not follow from the length of its text.
+    pub(crate) fn compilation_steps(&self) -> u64 {
+        if let Parsed::Json(it) = &self.0 { it.compilation_steps() } else { 0 }
     }
 
     /// An estimate of the bytes that this value occupies, which errs on the high side.

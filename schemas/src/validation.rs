@@ -7,6 +7,7 @@ use crate::framing::{Framed, SchemaId};
 use crate::registry::definition::Stored;
 use crate::registry::subject::Subject;
 use crate::registry::{Registry, Version};
+use crate::schema::Purpose;
 use crate::{Budget, Error, Format, Schema};
 
 /// The most bytes of parsed schemas that are kept.
@@ -55,7 +56,8 @@ impl SchemaCache {
             return Ok(known.clone());
         }
         budget.spend(LOOKUP_STEPS)?;
-        let schema = Arc::new(registry.parse_version(version, budget)?);
+        let schema =
+            Arc::new(registry.parse(&version.subject, &version.schema.definition, Purpose::Records, budget)?);
         let bytes = schema.footprint() + version.bytes();
         let mut cached = self.0.write().unwrap_or_else(PoisonError::into_inner);
         let evicted = (cached.bytes + bytes > CACHE_BYTES).then(|| std::mem::take(&mut *cached));
@@ -150,6 +152,7 @@ impl<'a> Validator<'a> {
                 (Subject::new(&format!("{prefix}{name}")), (format == Format::Protobuf).then(|| message.into_owned()))
             }
         };
+        let subject = registry.alias(&subject).unwrap_or(subject);
         let is_registered = match id {
             SchemaId::Number(id) => registry.has_id(&subject, id),
             SchemaId::Guid(guid) => registry.has_guid(&subject, guid),

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use jackdaw_broker_core::config::schemas::{PROTECTED, is_managed};
 use jackdaw_broker_core::metadata::catalog::AddPartitions;
 use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -32,7 +33,13 @@ impl Handler for CreatePartitionsRequest {
         let (internal, mut once): (Vec<_>, Vec<_>) = once.into_iter().partition(|topic| is_internal(&topic.name));
         let (mut share, mut results) = (MetadataShare::of(ctx), duplicates(twice));
         once.retain(|topic| {
-            let Err(failure) = share.reserve_partitions(&topic.name, topic.count) else { return true };
+            let admitted = match ctx.broker.topics.topic(&topic.name) {
+                Some(found) if is_managed(&found.image.configs) => {
+                    Err(Failure::with(ResponseError::PolicyViolation, PROTECTED))
+                }
+                _ => share.reserve_partitions(&topic.name, topic.count),
+            };
+            let Err(failure) = admitted else { return true };
             results.push(result(topic.name.clone(), Some(failure)));
             false
         });

@@ -19,6 +19,6 @@ impl Handler for SyncSchemasRequest {
 }
 
 fn failed(failure: Failure) -> SyncSchemasResponse {
-    let message = leader::reason(&failure).into();
+    let message = failure.reason().into();
     SyncSchemasResponse::default().with_error_code(failure.error.code()).with_error_message(Some(message))
 }

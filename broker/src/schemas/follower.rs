@@ -9,7 +9,7 @@ use jackdaw_broker_core::config::schemas::TOPIC;
 use jackdaw_protocol::records::Batch;
 use uuid::Uuid;
 
-use super::state::{LOG_TIMEOUT, Snapshot};
+use super::state::{BRIEF_TIMEOUT, LOG_TIMEOUT, Snapshot};
 use super::{leader, topic};
 use crate::broker::Broker;
 use crate::coordinator::load::{Entry, each};
@@ -24,11 +24,13 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let schemas = &broker.schemas;
     schemas.round_wanted.notified().await;
     let mut follower = Follower { broker: &broker, read: Arc::default(), current_at: broker.clock.monotonic() };
-    let mut is_logged = false;
+    let (mut is_logged, mut failing_since) = (false, None);
     loop {
         let round = schemas.rounds_started.fetch_add(1, Ordering::SeqCst) + 1;
+        let began = broker.clock.monotonic();
         let error = follower.catch_up().await.err();
         let has_failed = error.is_some();
+        failing_since = failing_since.or(Some(began)).filter(|_| has_failed);
         if !has_failed {
             schemas.snapshot.store(follower.read.clone());
             is_logged = false;
@@ -38,6 +40,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         schemas.rounds.send_modify(|rounds| {
             rounds.succeeded = if has_failed { rounds.succeeded } else { round };
             rounds.error = error;
+            rounds.is_outage = failing_since.is_some_and(|it| it + BRIEF_TIMEOUT < broker.clock.monotonic());
         });
         if has_failed {
             tokio::time::sleep(RETRY_PAUSE).await;
@@ -91,7 +94,7 @@ impl Follower<'_> {
                     tracing::error!(offset, "{TOPIC} has lost records, so schemas may be missing; reading it again");
                     self.restart(found.id());
                 }
-                leader::reason(&failure)
+                failure.reason()
             })?;
             let end = response.high_watermark;
             if self.read.offset < end {
@@ -130,6 +133,7 @@ fn apply(snapshot: &mut Snapshot, batches: Bytes, end: i64) -> Result<(), String
         };
         each(&batch, visit).map_err(corrupt)?;
         snapshot.offset = batch.header().last_offset() + 1;
+        snapshot.ends_with_marker = batch.header().is_control();
         snapshot.last_epoch = Some(batch.header().leader_epoch());
     }
     Ok(())

@@ -49,10 +49,6 @@ pub(super) async fn call(broker: &Arc<Broker>, request: SyncSchemasRequest) -> O
     }
 }
 
-pub(crate) fn reason(failure: &Failure) -> String {
-    failure.message.as_deref().map_or_else(|| failure.error.to_string(), str::to_owned)
-}
-
 pub(crate) async fn serve(broker: Arc<Broker>, request: SyncSchemasRequest) -> Outcome {
     let partition = broker.topics.partition(TOPIC, 0).filter(|it| it.topic_id() == request.topic_id);
     let partition = partition.ok_or(ResponseError::NotLeaderOrFollower)?;

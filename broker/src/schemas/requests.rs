@@ -7,13 +7,13 @@ use bytes::Bytes;
 use jackdaw_broker_core::config::schemas::{self as settings, TOPIC, is_managed};
 use jackdaw_broker_core::metadata::read_only;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
-use jackdaw_schemas::api::{self, ApiError, Code, Environment, Kind, Outcome, Permissions, Request};
-use jackdaw_schemas::registry::Record;
+use jackdaw_schemas::api::{self, ApiError, Code, Environment, Outcome, Permissions, Request};
+use jackdaw_schemas::registry::{Record, Registry};
 use tokio::sync::{Mutex, Semaphore};
 
 use super::follower::RETRY_PAUSE;
 use super::permissions::{Caller, SubjectAcls};
-use super::state::{LOG_TIMEOUT, Snapshot};
+use super::state::{BRIEF_TIMEOUT, LOG_TIMEOUT, Snapshot};
 use super::{leader, topic};
 use crate::broker::Broker;
 use crate::coordinator::batches;
@@ -53,12 +53,12 @@ impl Requests {
     /// The body of the response.
     pub(super) async fn respond(&self, request: Request, caller: Caller) -> Result<String, ApiError> {
         let (schemas, call) = (&self.broker.schemas, Arc::new((request, caller)));
-        if call.0.kind() == Kind::Immutable
-            && let Ok(known) = decide(&self.broker, &schemas.snapshot.load(), &call)
+        if call.0.reads_immutable_data()
+            && let Ok(known) = decide(&self.broker, &schemas.snapshot.load().registry, &call)
         {
             return Ok(known.body);
         }
-        let snapshot = match schemas.current_if_available().await {
+        let snapshot = match schemas.current_if_available(BRIEF_TIMEOUT).await {
             Ok(snapshot) => snapshot,
             Err(_) => {
                 if call.0.accepts_outdated_state()
@@ -78,8 +78,11 @@ impl Requests {
         // The work keeps its permit if the client disconnects.
         let permit = self.threads.clone().acquire_owned().await;
         let (broker, snapshot, call) = (self.broker.clone(), snapshot.clone(), call.clone());
-        let decided = spawn::blocking(move || (decide(&broker, &snapshot, &call), permit).0).await;
-        decided.map_err(|error| unavailable(format!("has failed: {error}")))?
+        let decided = spawn::blocking(move || {
+            let _permit = permit;
+            decide(&broker, &snapshot.with_safe_ids(&broker.topics.image()), &call)
+        });
+        decided.await.map_err(|error| unavailable(format!("has failed: {error}")))?
     }
 
     async fn commit(&self, call: &Call, snapshot: Arc<Snapshot>, outcome: Outcome) -> Result<String, ApiError> {
@@ -135,14 +138,14 @@ impl Requests {
         match leader::call(broker, snapshot.request().with_records(batches)).await {
             Ok(_) => {
                 // So that this node no longer serves a deleted id. The change is committed even if this fails.
-                let _ = broker.schemas.current_if_available().await;
+                let _ = broker.schemas.current_if_available(BRIEF_TIMEOUT).await;
                 Ok(())
             }
             Err(failure) if failure.error == leader::CONFLICT => {
                 tokio::time::sleep(RETRY_PAUSE.mul_f32(rand::random::<f32>() / 4.0)).await;
-                Err(WriteError::Outdated(leader::reason(&failure)))
+                Err(WriteError::Outdated(failure.reason()))
             }
-            Err(failure) => Err(WriteError::Unknown(leader::reason(&failure))),
+            Err(failure) => Err(WriteError::Unknown(failure.reason())),
         }
     }
 
@@ -150,7 +153,14 @@ impl Requests {
     async fn prepare_topic(&self, snapshot: &Snapshot) -> Result<usize, WriteError> {
         let broker = &self.broker;
         let prepared = match broker.topics.topic(TOPIC) {
-            None => topic::create(broker).await,
+            None => {
+                if let Some(reason) = broker.topics.image().mirrors.reservation(TOPIC) {
+                    return Err(WriteError::Rejected(
+                        Code::NotPermitted.because(format!("{TOPIC} is missing, and {reason}.")),
+                    ));
+                }
+                topic::create(broker).await
+            }
             Some(found) if found.id() != snapshot.topic_id => Ok(()),
             Some(found) => {
                 let writable = read_only::check_writable(&broker.topics.image(), found.id());
@@ -169,7 +179,7 @@ impl Requests {
     /// Protects and repairs a topic that comes from another registry, without waiting for the first write. Never returns.
     pub(super) async fn maintain_topic(&self) {
         let broker = &self.broker;
-        broker.schemas.round_wanted.notify_one();
+        broker.schemas.activate();
         let (mut repaired, mut failures) = (None, 0);
         loop {
             broker.pause(UPKEEP_INTERVAL).await;
@@ -185,21 +195,24 @@ impl Requests {
                 if let (Err(error), 1) = (result, failures) {
                     tracing::error!(error, "the Schema Registry cannot adopt {TOPIC}, so it is read-only; retrying");
                 }
-            } else if repaired != position && self.write(&snapshot, snapshot.registry.repairs()).await.is_ok() {
-                repaired = position;
+            } else if repaired != position {
+                let is_intact = snapshot.registry.repairs().is_empty();
+                if is_intact || self.write(&snapshot, snapshot.with_safe_ids(&image).repairs()).await.is_ok() {
+                    repaired = position;
+                }
             }
         }
     }
 }
 
-fn decide(broker: &Broker, snapshot: &Snapshot, (request, caller): &(Request, Caller)) -> Result<Outcome, ApiError> {
+fn decide(broker: &Broker, registry: &Registry, (request, caller): &(Request, Caller)) -> Result<Outcome, ApiError> {
     let acls = broker.authorizer.as_ref().map(|authorizer| SubjectAcls { authorizer, topics: &broker.topics, caller });
     let environment = Environment {
         permissions: acls.as_ref().map(|it| it as &dyn Permissions),
         cluster_id: broker.cluster_id(),
         max_bytes: settings::max_bytes(&broker.config().values),
     };
-    api::respond(&snapshot.registry, request, &environment)
+    api::respond(registry, request, &environment)
 }
 
 /// The records as consecutive batches.

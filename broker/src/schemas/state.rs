@@ -1,13 +1,16 @@
 //! This node's copy of the registry, and the wait until it is current.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::losses;
 use jackdaw_protocol::messages::SyncSchemasRequest;
-use jackdaw_schemas::registry::Registry;
+use jackdaw_schemas::registry::{Registry, SKIPPED_IDS};
 use jackdaw_schemas::validation::SchemaCache;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, watch};
@@ -19,7 +22,7 @@ use crate::topics::Topics;
 /// How long a request waits for the log. It covers the election of a leader.
 pub(super) const LOG_TIMEOUT: Duration = Duration::from_secs(10);
 /// The same for a request that can continue without the log.
-const BRIEF_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const BRIEF_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The registry as of an offset.
 #[derive(Clone, Default)]
@@ -31,10 +34,25 @@ pub(crate) struct Snapshot {
     pub(super) offset: i64,
     /// The leader epoch of the last of them.
     pub(super) last_epoch: Option<i32>,
+    /// Whether the last batch is a control batch, as after the stop of a mirror.
+    pub(super) ends_with_marker: bool,
     pub(super) skipped_records: u64,
 }
 
 impl Snapshot {
+    /// The state for decisions. It skips ids if clients may know some that this log lacks: nothing was written since an uncertain
+    /// election, or since a mirror stopped. The next write stores that, with the registry's repairs.
+    pub(super) fn with_safe_ids(&self, image: &Image) -> Cow<'_, Registry> {
+        let election =
+            losses::last_uncertain_election(image, self.topic_id, 0).filter(|it| Some(*it) >= self.last_epoch);
+        let mut registry = Cow::Borrowed(&self.registry);
+        if let Some(epoch) = election.or(self.ends_with_marker.then_some(0)) {
+            // The next election may lose that write too, and must then skip to another range.
+            registry.to_mut().skip_ids(SKIPPED_IDS + epoch % 100 * (SKIPPED_IDS / 100));
+        }
+        registry
+    }
+
     /// A request that continues the log from here.
     pub(super) fn request(&self) -> SyncSchemasRequest {
         SyncSchemasRequest::default()
@@ -52,6 +70,8 @@ pub(super) struct Rounds {
     pub(super) succeeded: u64,
     /// Why the last one failed, if it did.
     pub(super) error: Option<String>,
+    /// Whether they have failed for longer than [`BRIEF_TIMEOUT`].
+    pub(super) is_outage: bool,
 }
 
 /// The invalid records of a topic.
@@ -81,24 +101,31 @@ pub(crate) struct Schemas {
 impl Schemas {
     /// A snapshot with every change that was acknowledged before this call, or why there is none.
     pub(super) async fn current(&self) -> Result<Arc<Snapshot>, String> {
-        self.await_round(LOG_TIMEOUT).await
+        self.await_round(LOG_TIMEOUT, |_| false).await
     }
 
-    /// Like [`Schemas::current`], but waits only briefly, and not at all during an outage.
-    pub(super) async fn current_if_available(&self) -> Result<Arc<Snapshot>, String> {
-        let is_failing = self.rounds.borrow().error.is_some();
-        self.await_round(if is_failing { Duration::ZERO } else { BRIEF_TIMEOUT }).await
+    /// Like [`Schemas::current`], but does not wait during an outage.
+    pub(super) async fn current_if_available(&self, timeout: Duration) -> Result<Arc<Snapshot>, String> {
+        self.await_round(timeout, |it| it.is_outage).await
     }
 
-    async fn await_round(&self, timeout: Duration) -> Result<Arc<Snapshot>, String> {
+    async fn await_round(&self, timeout: Duration, gives_up: fn(&Rounds) -> bool) -> Result<Arc<Snapshot>, String> {
         let mut rounds = self.rounds.subscribe();
         let earlier = self.rounds_started.load(Ordering::SeqCst);
         self.round_wanted.notify_one();
-        if tokio::time::timeout(timeout, rounds.wait_for(|it| it.succeeded > earlier)).await.is_ok() {
+        drop(tokio::time::timeout(timeout, rounds.wait_for(|it| it.succeeded > earlier || gives_up(it))).await);
+        if rounds.borrow().succeeded > earlier {
             return Ok(self.snapshot.load_full());
         }
         let error = rounds.borrow().error.clone();
         Err(format!("cannot read _schemas: {}", error.as_deref().unwrap_or("the read timed out")))
+    }
+
+    /// Starts to read the log, before the first request needs it.
+    pub(crate) fn activate(&self) {
+        if self.rounds_started.load(Ordering::SeqCst) == 0 {
+            self.round_wanted.notify_one();
+        }
     }
 
     pub(crate) fn collect(&self, topics: &Topics, scrape: &mut Scrape) {

@@ -23,7 +23,9 @@ const SEGMENT_BYTES: usize = 16 << 20;
 /// The registry uses only the first partition, but another writer may have used all.
 pub(super) fn check_partitions(topic: &TopicImage) -> Result<(), String> {
     match topic.partitions.len() {
-        count @ 2.. if !is_managed(&topic.configs) => Err(format!("it has {count} partitions: recreate it with one")),
+        count @ 2.. if !is_managed(&topic.configs) => {
+            Err(format!("it has {count} partitions: save any records that it has, and recreate it with one"))
+        }
         _ => Ok(()),
     }
 }

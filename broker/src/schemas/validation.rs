@@ -15,7 +15,7 @@ use jackdaw_schemas::framing::{KEY_HEADER, VALUE_HEADER};
 use jackdaw_schemas::validation::{Budgets, SubjectRule, Validator, Violation};
 use tokio::sync::Semaphore;
 
-use super::state::Snapshot;
+use super::state::{BRIEF_TIMEOUT, LOG_TIMEOUT, Snapshot};
 use crate::broker::Broker;
 use crate::errors::{self, Failure};
 use crate::partition::Partition;
@@ -65,8 +65,8 @@ impl FullValidation {
         if findings.has_unregistered {
             let current = match &self.caught_up {
                 Some(result) => result.clone(),
-                None if rules.rejects => self.caught_up.insert(schemas.current().await).clone(),
-                None => schemas.current_if_available().await,
+                None if rules.rejects => self.caught_up.insert(schemas.current_if_available(LOG_TIMEOUT).await).clone(),
+                None => schemas.current_if_available(BRIEF_TIMEOUT).await,
             };
             match current {
                 Ok(current) if Arc::ptr_eq(&current, &known) => {}

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use imbl::shared_ptr::DefaultSharedPtr;
 use imbl::{GenericHashMap, OrdSet};
 use jackdaw_broker_core::config::TopicConfig;
+use jackdaw_broker_core::config::schemas::SchemaPolicy;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_security::acl::Index;
 use jackdaw_storage::Log;
@@ -127,6 +128,8 @@ pub struct Registry {
     withholding: OrdSet<Uuid>,
     /// What fetch sets must resolve again: changed partitions, and all after a change of a broker, an ACL or a broker setting.
     pub(crate) invalidations: Invalidations,
+    /// Whether this node has ever hosted a topic that validates its records.
+    pub(crate) needs_schemas: bool,
     /// Keeps the totals from decreasing when a topic is deleted.
     traffic_of_deleted: TrafficTotals,
 }
@@ -171,6 +174,8 @@ impl Registry {
 
     pub(super) fn put(&mut self, topic: Topic) {
         let topic = Arc::new(topic);
+        let is_validated = matches!(topic.config.schema_policy(), Some(SchemaPolicy::Validated(_)));
+        self.needs_schemas |= is_validated && topic.partitions().next().is_some();
         if topic.failed.is_empty() {
             self.unmade.remove(&topic.id());
         } else {

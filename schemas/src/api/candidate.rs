@@ -11,6 +11,7 @@ use crate::registry::Version;
 use crate::registry::definition::{Annotation, Definition, Fingerprints, Reference};
 use crate::registry::settings::{Config, Mode};
 use crate::registry::subject::Subject;
+use crate::schema::Purpose;
 use crate::{Error, Format, MAX_SCHEMA_BYTES, Schema};
 
 /// The most bytes in metadata, in a rule set, and in a configuration.
@@ -33,6 +34,8 @@ struct Body<'a> {
 pub(super) struct Candidate {
     /// As it would be stored.
     pub(super) definition: Definition,
+    /// As the request has it.
+    pub(super) submitted: Definition,
     pub(super) id: Option<i32>,
     pub(super) version: Option<i32>,
     pub(super) fingerprints: Fingerprints,
@@ -75,18 +78,22 @@ impl<'a> Call<'a> {
         let (config, is_import) = (self.registry.config(subject), self.registry.mode(subject) == Mode::Import);
         let latest = self.registry.live_versions(subject).next_back().filter(|_| !is_import);
         let latest = latest.map(|it| &it.schema.definition);
-        let mut definition = match (body.schema.filter(|it| !it.is_empty()), latest) {
+        let submitted = match (body.schema.filter(|it| !it.is_empty()), latest) {
             (Some(text), _) => {
                 let format = body.schema_type.filter(|it| !it.is_empty()).map_or(Ok(Format::Avro), |it| it.parse())?;
                 let references = body.references.unwrap_or_default();
-                Definition { format, text, references, metadata: None, rule_set: None }
+                Definition { format, text, references, metadata, rule_set }
             }
-            (None, Some(latest)) if annotated.contains(&true) => latest.clone(),
+            (None, Some(latest)) if annotated.contains(&true) => {
+                self.authorize(Operation::Read, subject)?;
+                Definition { metadata, rule_set, ..latest.clone() }
+            }
             (None, _) => return Err(Error::invalid("the member `schema` is missing or empty").into()),
         };
+        let mut definition = submitted.clone();
         let layers = if is_import { &Config::default() } else { &config };
-        let metadata = metadata.as_ref().or_else(|| latest?.metadata.as_ref());
-        let rule_set = rule_set.as_ref().or_else(|| latest?.rule_set.as_ref());
+        let metadata = submitted.metadata.as_ref().or_else(|| latest?.metadata.as_ref());
+        let rule_set = submitted.rule_set.as_ref().or_else(|| latest?.rule_set.as_ref());
         definition.metadata =
             Annotation::merged([layers.default_metadata.as_ref(), metadata, layers.override_metadata.as_ref()]);
         definition.rule_set =
@@ -94,13 +101,13 @@ impl<'a> Call<'a> {
 
         check_size(&definition.text)?;
         self.pin_references(subject, &mut definition)?;
-        let schema = self.registry.parse(subject, &definition, &mut self.budget)?;
+        let schema = self.registry.parse(subject, &definition, Purpose::Comparison, &mut self.budget)?;
         let normalizes = self.request.flag("normalize") || config.normalize == Some(true);
         definition.text = if normalizes { schema.normalized() } else { schema.canonical() };
         check_size(&definition.text)?;
-        let fingerprints = Fingerprints::of(&schema, &definition.references);
+        let fingerprints = Fingerprints::of(&schema, &self.registry.dependencies(subject, &definition)?);
         let [id, version] = [body.id, body.version].map(|number| number.filter(|it| *it > 0));
-        Ok(Candidate { definition, id, version, fingerprints, schema, annotated, config })
+        Ok(Candidate { definition, submitted, id, version, fingerprints, schema, annotated, config })
     }
 
     /// Replaces the version -1 with the latest. Errors and comparisons reveal referenced schemas, so they need a permission.

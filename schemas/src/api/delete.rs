@@ -19,6 +19,7 @@ impl Call<'_> {
         self.check_writable(subject)?;
         let deleted = if is_permanent { all } else { live };
         for version in &deleted {
+            self.check_uncontested(version)?;
             self.check_unreferenced(version, &|referrer| referrer.subject != *subject)?;
         }
         if is_permanent {
@@ -36,6 +37,7 @@ impl Call<'_> {
         let what = format!("Version {} of '{subject}'", version.number);
         let is_permanent = self.check_order(&what, version.is_deleted, codes)?;
         self.check_writable(subject)?;
+        self.check_uncontested(version)?;
         self.check_unreferenced(version, &|_| true)?;
         if is_permanent {
             self.remove(subject, &[version]);
@@ -46,6 +48,15 @@ impl Call<'_> {
             }
         }
         Ok(version.number.to_string())
+    }
+
+    /// An empty context is not listed, and its ids stay reserved. So this changes nothing.
+    pub(super) fn delete_context(&self, context: &Subject) -> Result<String> {
+        self.authorize(Operation::Delete, context)?;
+        if self.registry.versions_with_prefix(context.clone()).next().is_some() {
+            return Err(Code::ContextNotEmpty.because("The context has subjects: first delete them permanently."));
+        }
+        Ok("{}".to_owned())
     }
 
     /// Checks that the soft deletion comes first, and only once. Returns whether this one is permanent.
@@ -59,16 +70,28 @@ impl Call<'_> {
         }
     }
 
+    fn check_uncontested(&self, version: &Version) -> Result<()> {
+        let Some(other) = self.registry.conflict(version) else { return Ok(()) };
+        let (id, name) = (version.schema.id, self.visible_name(other));
+        Err(Code::NotPermitted.because(format!(
+            "A skipped record of {name} also has the id {id}, and would take it over: first import that version with a new id."
+        )))
+    }
+
+    fn visible_name(&self, Version { subject, number, .. }: &Version) -> String {
+        match self.would_allow(Operation::Describe, subject) {
+            true => format!("version {number} of '{subject}'"),
+            false => "another subject".to_owned(),
+        }
+    }
+
     /// A soft-deleted schema is still served, so its references must outlast it.
     fn check_unreferenced(&self, version: &Version, remains: &dyn Fn(&Version) -> bool) -> Result<()> {
         let mut referrers = self.registry.referrers(version);
         let Some(referrer) = referrers.find(|it| remains(it) && (version.is_deleted || !it.is_deleted)) else {
             return Ok(());
         };
-        let name = match self.would_allow(Operation::Describe, &referrer.subject) {
-            true => format!("version {} of '{}'", referrer.number, referrer.subject),
-            false => "another subject".to_owned(),
-        };
+        let name = self.visible_name(referrer);
         let (Version { subject, number, .. }, how) = (version, if version.is_deleted { " permanently" } else { "" });
         Err(Code::Referenced
             .because(format!("Version {number} of '{subject}' is referenced by {name}: first delete that{how}.")))

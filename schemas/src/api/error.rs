@@ -33,6 +33,7 @@ pub enum Code {
     IdMismatch = 42207,
     InvalidSubject = 42208,
     TooLarge = 42209,
+    ContextNotEmpty = 42211,
     Store = 50001,
     Timeout = 50002,
 }

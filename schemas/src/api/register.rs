@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use serde_json::json;
 use uuid::Uuid;
 
 use super::candidate::Candidate;
+use super::response::SchemaResponse;
 use super::{Call, Code, Result};
 use crate::registry::definition::{Definition, Stored, secure_hash};
 use crate::registry::record::to_json;
@@ -24,6 +26,15 @@ pub(super) fn check_name(subject: &Subject) -> Result<()> {
     Err(Code::InvalidSubject.because(format!("The subject {:?} must have {rule}.", subject.to_string())))
 }
 
+/// Clients replace their schema with one in the response. So it has one only to add metadata or rules, with their own text.
+fn registered(version: &Version, Candidate { submitted, .. }: &Candidate) -> String {
+    let Version { subject, number, schema, .. } = version;
+    if schema.definition.annotations().eq(submitted.annotations()) {
+        return json!({ "id": schema.id, "guid": schema.guid, "subject": subject, "version": number }).to_string();
+    }
+    to_json(&SchemaResponse { text: submitted.text.as_str().into(), ..SchemaResponse::of(version) })
+}
+
 impl Call<'_> {
     pub(super) fn register(&mut self, subject: &Subject) -> Result<String> {
         check_name(subject)?;
@@ -38,17 +49,19 @@ impl Call<'_> {
         };
         let requested = Vec::from_iter(live.iter().copied().filter(is_requested));
         if let Some(existing) = self.find(&candidate, &requested, |it| it.strict)? {
-            return self.describe(existing);
+            return Ok(registered(existing, &candidate));
         }
         self.check_writable(subject)?;
-        if self.registry.contexts().len() >= MAX_CONTEXTS && self.registry.highest_id(&subject.context()) == 0 {
+        if self.registry.contexts().len() >= MAX_CONTEXTS
+            && self.registry.contexts().all(|it| &**it != subject.context_prefix())
+        {
             return Err(Code::TooLarge.because(format!("The registry has {MAX_CONTEXTS} contexts: use one of those.")));
         }
         let last = self.registry.versions(subject).next_back().map_or(0, |it| it.number);
         let number = candidate.version.or(last.checked_add(1));
         let number = number.ok_or_else(|| Code::InvalidVersion.because("The subject has no higher version number."))?;
         let schema = match (self.registry.mode(subject) == Mode::Import, candidate.id) {
-            (true, Some(id)) => self.import(subject, number, id, candidate)?,
+            (true, Some(id)) => self.import(subject, number, id, &candidate)?,
             (false, None) if number - 1 != last => {
                 return Err(
                     Code::InvalidSchema.because(format!("Version {number} does not follow the last one, {last}."))
@@ -56,7 +69,7 @@ impl Call<'_> {
             }
             (false, None) => {
                 self.check_compatible(subject, &candidate, &live)?;
-                self.assign_id(subject, candidate.definition)?
+                self.assign_id(subject, candidate.definition.clone())?
             }
             (is_import, _) => {
                 let problem =
@@ -67,7 +80,7 @@ impl Call<'_> {
         let version = Version { subject: subject.clone(), number, schema, is_deleted: false };
         self.check_capacity(version.bytes())?;
         self.records.push(Record::of_version(&version));
-        self.describe(&version)
+        Ok(registered(&version, &candidate))
     }
 
     fn check_compatible(&mut self, subject: &Subject, candidate: &Candidate, live: &[&Version]) -> Result<()> {
@@ -100,17 +113,17 @@ impl Call<'_> {
         Ok(self.stored(&context, id, definition))
     }
 
-    fn import(&mut self, subject: &Subject, number: i32, id: i32, candidate: Candidate) -> Result<Arc<Stored>> {
+    fn import(&mut self, subject: &Subject, number: i32, id: i32, candidate: &Candidate) -> Result<Arc<Stored>> {
         if let Some(other) = self.registry.version(subject, number).map(|it| it.schema.id).filter(|it| *it != id) {
             return Err(
                 Code::IdMismatch.because(format!("Version {number} of '{subject}' has the id {other}, not {id}."))
             );
         }
         let Some(known) = self.registry.with_id(subject.context(), id).next() else {
-            return Ok(self.stored(&subject.context(), id, candidate.definition));
+            return Ok(self.stored(&subject.context(), id, candidate.definition.clone()));
         };
         let is_annotated_alike = known.schema.definition.annotations().eq(candidate.definition.annotations());
-        if is_annotated_alike && self.find(&candidate, &[known], |it| it.strict)?.is_some() {
+        if is_annotated_alike && self.find(candidate, &[known], |it| it.strict)?.is_some() {
             return Ok(known.schema.clone());
         }
         Err(Code::NotPermitted.because(format!("The id {id} names another schema: import into another context.")))

@@ -23,21 +23,13 @@ pub struct Request {
     body: Vec<u8>,
 }
 
-/// What a request needs of the registry's state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// It is quick, and if it succeeds with an outdated state, its response is right.
-    Immutable,
-    Read,
-    Write,
-}
-
 pub(super) enum Route {
     Root,
     Types,
     ClusterId,
     ServerVersion,
     Contexts,
+    DeleteContext(Subject),
     Subjects,
     Schemas,
     Id(SchemaId, View),
@@ -103,9 +95,7 @@ impl Request {
         let decoded = decoded.map_err(|_| Code::BadRequest.because("The path is not UTF-8."))?;
         let segments = Vec::from_iter(decoded.iter().map(|it| &**it));
         let (context, segments) = match &segments[..] {
-            ["contexts", name, rest @ ..] if !rest.is_empty() => {
-                (Subject::new(&format!(":.{}:", name.trim_matches(':').trim_start_matches('.'))).context(), rest)
-            }
+            ["contexts", name, rest @ ..] if !rest.is_empty() => (Subject::of_context(name), rest),
             all => (Subject::default(), all),
         };
         let Some(found) = route(if method == "HEAD" { "GET" } else { method }, segments, &context)? else {
@@ -120,18 +110,14 @@ impl Request {
         Ok(Request { route: found, context, query, body })
     }
 
-    pub fn kind(&self) -> Kind {
+    /// Whether it is quick, and a successful response from an outdated state is right.
+    pub fn reads_immutable_data(&self) -> bool {
         match self.route {
-            Route::Root | Route::Types | Route::ClusterId | Route::ServerVersion => Kind::Immutable,
-            Route::Id(_, View::Definition | View::Text)
-                if self.parameter("format").is_none() && !self.flag("fetchMaxId") =>
-            {
-                Kind::Immutable
+            Route::Root | Route::Types | Route::ClusterId | Route::ServerVersion => true,
+            Route::Id(_, View::Definition | View::Text) => {
+                self.parameter("format").is_none() && !self.flag("fetchMaxId")
             }
-            Route::Subject(_, Action::Register | Action::Delete | Action::DeleteVersion(_))
-            | Route::Config(_, Some(_))
-            | Route::Mode(_, Some(_)) => Kind::Write,
-            _ => Kind::Read,
+            _ => false,
         }
     }
 
@@ -186,6 +172,7 @@ fn route(method: &str, segments: &[&str], context: &Subject) -> Result<Option<Ro
         ("GET", ["v1", "metadata", "id"]) => Route::ClusterId,
         ("GET", ["v1", "metadata", "version"]) => Route::ServerVersion,
         ("GET", ["contexts"]) => Route::Contexts,
+        ("DELETE", ["contexts", name]) => Route::DeleteContext(Subject::of_context(name)),
         ("GET", ["schemas"]) => Route::Schemas,
         ("GET", ["schemas", "types"]) => Route::Types,
         ("GET", ["schemas", "ids", id]) => by_id(id, View::Definition)?,

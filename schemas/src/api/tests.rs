@@ -1,6 +1,7 @@
 //! The API on a registry whose log is in memory.
 
 mod log;
+mod real_schemas;
 
 use serde_json::{Value, json};
 
@@ -122,6 +123,7 @@ fn each_mistake_has_its_error_code() {
         ("GET /subjects/a/versions/2", Value::Null, 40402),
         ("GET /subjects/a/versions/0", Value::Null, 42202),
         ("GET /schemas/ids/2", Value::Null, 40403),
+        ("DELETE /contexts/.", Value::Null, 42211),
         ("GET /config/a", Value::Null, 40408),
         ("GET /mode/a", Value::Null, 40409),
         ("POST /subjects/a", avro("long"), 40403),

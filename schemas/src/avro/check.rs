@@ -7,6 +7,9 @@ use crate::{Budget, Error};
 
 impl Schema {
     pub(crate) fn check(&self, payload: &[u8], budget: &mut Budget) -> std::result::Result<(), Error> {
+        if self.is_raw() {
+            return Ok(());
+        }
         // For the UTF-8 validation of all strings.
         budget.spend(payload.len() as u64 / 16)?;
         let mut checker = Checker { types: &self.types, input: Input(payload), budget };

@@ -2,7 +2,7 @@
 
 use std::fmt::{Arguments, Write};
 
-use super::binary::{Input, Items};
+use super::binary::{Input, Items, write_bytes};
 use super::encode::unwrap_branch;
 use super::fault::{Result, deeper, fault};
 use super::scalar::{self, Source};
@@ -16,6 +16,13 @@ const MAX_EXPANSION: usize = 64;
 
 impl Schema {
     pub(crate) fn decode(&self, payload: &[u8], budget: &mut Budget) -> std::result::Result<String, Error> {
+        let mut with_length = Vec::new();
+        let payload = if self.is_raw() {
+            write_bytes(&mut with_length, payload);
+            &with_length
+        } else {
+            payload
+        };
         let limit = MAX_RESOLVED_BYTES + MAX_EXPANSION * payload.len();
         let mut decoder = Decoder { schema: self, input: Input(payload), budget, out: String::new(), limit };
         decoder.value(self.root, false, 0)?;

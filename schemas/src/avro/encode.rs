@@ -1,6 +1,6 @@
 //! From JSON to a payload. A union's value may be plain, or wrapped as `{"branch": value}` as in Avro's JSON encoding.
 
-use super::binary::{write_bytes, write_integer};
+use super::binary::{Input, write_bytes, write_integer};
 use super::fault::{Result, deeper, fault};
 use super::scalar::{self, Source};
 use super::syntax::{Dialect, Json, Members};
@@ -12,7 +12,7 @@ impl Schema {
     pub(crate) fn encode(&self, json: &str, budget: &mut Budget) -> std::result::Result<Vec<u8>, Error> {
         let mut encoder = Encoder { schema: self, budget, out: Vec::new() };
         encoder.value(self.root, &Json::parse(json, Dialect::Value)?, Source::User, 0)?;
-        Ok(encoder.out)
+        Ok(if self.is_raw() { Input(&encoder.out).bytes()?.to_vec() } else { encoder.out })
     }
 
     /// The branch for a plain value: the only one for its JSON type, or else the first one that it fits.

@@ -141,7 +141,8 @@ impl Parser {
         let name = self.qualify(name, json.string_at("namespace").unwrap_or(enclosing))?;
         let (namespace, simple) = split_name(&name);
         let name = if namespace.is_empty() { simple } else { &name };
-        name.split('.').try_for_each(validate_name)?;
+        // Older releases of Java accepted any namespace, and connectors have registered some with hyphens.
+        validate_name(simple)?;
         if Kind::primitive(name).is_some() {
             return Err(fault!("{name} is the name of a primitive type: rename the {keyword}"));
         }

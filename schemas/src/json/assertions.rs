@@ -17,6 +17,7 @@ use crate::{Budget, Error};
 const MAX_PATTERN_MEMORY: u64 = 128 << 20;
 /// A smaller automaton is certainly within the size limit of the `regex` crate.
 const LARGE_PATTERN_STATES: u64 = 20_000;
+const PATTERN_BYTES_PER_STEP: u64 = 6;
 const STEPS_PER_CALL: u64 = 10;
 const BYTES_PER_SCHEMA: usize = 2_048;
 
@@ -25,15 +26,15 @@ pub(super) struct Compiled {
     schemas: Schemas,
     /// For each node, its assertions and the steps to look up the properties that they name.
     nodes: Vec<(SchemaIndex, u64)>,
-    /// Each pattern with its width, if it is supported.
-    patterns: HashMap<String, Option<(SchemaIndex, u64)>>,
-    /// Why records cannot be validated.
-    pub unsupported: Option<String>,
+    /// Each pattern with its width, or why it is not supported.
+    patterns: HashMap<String, Result<(SchemaIndex, u64), String>>,
+    /// What compiling the patterns has taken.
+    pub steps: u64,
     pub footprint: usize,
 }
 
 impl Compiled {
-    pub(super) fn new(graph: &Graph) -> Result<Compiled, Error> {
+    pub(super) fn new(graph: &Graph, checks_strings: bool) -> Result<Compiled, Error> {
         let mut compiled = Compiled::default();
         let mut known = HashMap::new();
         let mut memory = Budget::new(MAX_PATTERN_MEMORY);
@@ -45,18 +46,16 @@ impl Compiled {
             compiled
                 .nodes
                 .push((index.clone().map_err(Error::Invalid)?, names.map(|it| 3 + it.len() as u64 / 16).sum()));
-            for pattern in node.pattern_properties.keys().chain(pattern) {
+            for pattern in node.pattern_properties.keys().chain(pattern.iter().filter(|_| checks_strings)) {
                 if compiled.patterns.contains_key(pattern) {
                     continue;
                 }
                 let result = compiled.compile_pattern(pattern, &mut memory);
-                if let (Err(cause), None) = (&result, &compiled.unsupported) {
-                    compiled.unsupported = Some(format!("rewrite the pattern {} ({cause})", excerpt(pattern)));
-                }
                 compiled.footprint += 128 + pattern.len();
-                compiled.patterns.insert(pattern.clone(), result.ok());
+                compiled.patterns.insert(pattern.clone(), result);
             }
         }
+        compiled.steps = (MAX_PATTERN_MEMORY - memory.remaining()) / PATTERN_BYTES_PER_STEP;
         Ok(compiled)
     }
 
@@ -97,10 +96,22 @@ impl Compiled {
         error.and_then(|it| it.causes.first().map(|it| excerpt(&it.kind.to_string()))).unwrap_or_default()
     }
 
+    /// Like [`Compiled::matches`], for a record. An unsupported pattern fails only the records that it applies to.
+    pub(super) fn evaluate(&self, pattern: &str, text: &Value, budget: &mut Budget) -> Result<bool, Error> {
+        self.matches(pattern, text, budget)?.ok_or_else(|| {
+            let cause =
+                self.patterns.get(pattern).and_then(|it| it.as_ref().err()).map_or("it is not compiled", |it| it);
+            Error::invalid(format!(
+                "this schema cannot validate records: rewrite the pattern {} ({cause})",
+                excerpt(pattern)
+            ))
+        })
+    }
+
     /// Whether a string matches a pattern of this schema; `None` if the pattern is not supported.
     pub(super) fn matches(&self, pattern: &str, text: &Value, budget: &mut Budget) -> Result<Option<bool>, Error> {
         budget.spend(2 * STEPS_PER_CALL + pattern.len() as u64 / 16)?;
-        let Some(&Some((index, width))) = self.patterns.get(pattern) else { return Ok(None) };
+        let Some(&Ok((index, width))) = self.patterns.get(pattern) else { return Ok(None) };
         budget.spend((1 + length(text)) * (1 + width / 4))?;
         Ok(Some(self.schemas.validate(text, index).is_ok()))
     }

@@ -253,6 +253,8 @@ fn get<'a>(at: &Place<'a>, keyword: &str) -> Option<&'a Value> {
         "if" | "then" | "else" => Draft::V7,
         "$recursiveRef" | "dependentRequired" | "dependentSchemas" => Draft::V2019_09,
         "maxContains" | "minContains" | "unevaluatedItems" | "unevaluatedProperties" => Draft::V2019_09,
+        // pydantic writes tuples like this, without naming a draft.
+        "prefixItems" if at.resource.root.get("$schema").is_none() => Draft::V4,
         "$dynamicRef" | "prefixItems" => Draft::V2020_12,
         _ => Draft::V4,
     };

@@ -18,7 +18,7 @@ const MAX_RESOURCES: usize = 10_000;
 /// A document, or a subschema with an `$id`: the scope of fragments.
 pub(super) struct Resource<'a> {
     pub draft: Draft,
-    root: &'a Value,
+    pub root: &'a Value,
     url: Url,
     document: *const Value,
 }

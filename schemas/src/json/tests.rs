@@ -13,7 +13,7 @@ const DRAFT_2020: &str = "https://json-schema.org/draft/2020-12/schema";
 
 fn parse(root: &Value, dependencies: &[(&str, Value)]) -> Result<Schema, Error> {
     let texts: Vec<_> = dependencies.iter().map(|(name, it)| (name, it.to_string())).collect();
-    Schema::parse(&root.to_string(), &Vec::from_iter(texts.iter().map(|(name, text)| Dependency { name, text })))
+    Schema::parse(&root.to_string(), &Vec::from_iter(texts.iter().map(|(name, text)| Dependency { name, text })), true)
 }
 
 fn schema(root: &Value) -> Schema {
@@ -39,7 +39,7 @@ fn assert_fails<T>(result: Result<T, Error>, expected: &str) {
 fn round_trips_remove_only_whitespace() {
     let text = r#" { "z" : [ 1.10, 123456789012345678901234567890 ], "title": "a \" b\\" , "a" : 1E2 } "#;
     let compact = r#"{"z":[1.10,123456789012345678901234567890],"title":"a \" b\\","a":1E2}"#;
-    let schema = Schema::parse(text, &[]).unwrap();
+    let schema = Schema::parse(text, &[], true).unwrap();
     assert_eq!(schema.canonical(), compact);
     assert_eq!(schema.record_name().unwrap(), r#"a " b\"#);
     assert_eq!(schema.encode(text, &mut Budget::for_bytes(0)).unwrap(), compact.as_bytes());
@@ -53,14 +53,14 @@ fn round_trips_remove_only_whitespace() {
 #[test]
 fn normalization_ignores_key_order_and_escapes() {
     for text in [r#"{"b": [{"y": 1.50, "x": "\u0041"}], "a": 2}"#, r#"{"a":2,"\u0062":[{"x":"A","y":1.50}]}"#] {
-        assert_eq!(Schema::parse(text, &[]).unwrap().normalized(), r#"{"a":2,"b":[{"x":"A","y":1.50}]}"#);
+        assert_eq!(Schema::parse(text, &[], true).unwrap().normalized(), r#"{"a":2,"b":[{"x":"A","y":1.50}]}"#);
     }
 }
 
 /// redpanda 4297: a name that was defined twice was accepted.
 #[test]
 fn ambiguous_names_are_rejected() {
-    assert_fails(Schema::parse(r#"{"properties":{"a":{},"a":{}}}"#, &[]), "the key a occurs twice");
+    assert_fails(Schema::parse(r#"{"properties":{"a":{},"a":{}}}"#, &[], true), "the key a occurs twice");
     assert_fails(check(&schema(&json!({})), r#"{"a":1,"a":2}"#), "the key a occurs twice");
     let twice = json!({"a": {"$id": "x"}, "b": {"$id": "x"}});
     schema(&json!({"properties": twice}));
@@ -174,6 +174,6 @@ fn lookaround_and_backreferences_register_and_compare_but_do_not_validate() {
             )
         });
         assert_eq!((reasons(&new, &old).len(), reasons(&old, &new).len()), (0, 1));
-        assert_fails(new.encode("{}", &mut Budget::for_bytes(2)), cause);
+        assert_fails(new.encode(r#"{"a":""}"#, &mut Budget::for_bytes(2)), cause);
     }
 }

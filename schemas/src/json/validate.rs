@@ -164,7 +164,7 @@ impl<'a> Validator<'a, '_> {
         ensure(compiled.accepts(id, value, self.budget)?, value, Cause::Assertions(id))?;
         match (value, &assertions.pattern, &assertions.multiple_of) {
             (Value::String(_), Some(pattern), _) => {
-                ensure(compiled.matches(pattern, value, self.budget)? == Some(true), value, Cause::Pattern(pattern))
+                ensure(compiled.evaluate(pattern, value, self.budget)?, value, Cause::Pattern(pattern))
             }
             (Value::Number(number), _, Some(divisor)) => {
                 ensure(is_multiple(number, divisor), value, Cause::MultipleOf(divisor))
@@ -222,7 +222,7 @@ impl<'a> Validator<'a, '_> {
             let valid = validator.attempt(node.property_names.unwrap_or(Id::ANY), &key, &mut [])?.is_none();
             ensure(valid, object, Cause::PropertyName(name))?;
             for (pattern, id) in &node.pattern_properties {
-                if self.schema.compiled.matches(pattern, &key, self.budget)? == Some(true) {
+                if self.schema.compiled.evaluate(pattern, &key, self.budget)? {
                     matching.push(*id);
                 }
             }

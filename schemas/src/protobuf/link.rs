@@ -43,7 +43,7 @@ pub(super) fn link(text: &str, dependencies: &[Dependency<'_>]) -> Result<Linked
     Ok(Linked { file, header, descriptor })
 }
 
-pub(super) fn is_built_in(name: &str) -> bool {
+pub(crate) fn is_built_in(name: &str) -> bool {
     well_known(name).is_some() || built_in_text(name).is_some()
 }
 

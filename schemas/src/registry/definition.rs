@@ -9,6 +9,8 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
+use super::Version;
+use crate::protobuf::is_built_in;
 use crate::{Format, Schema};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -110,6 +112,14 @@ impl Definition {
         Uuid::from_bytes(digest.finalize().into())
     }
 
+    /// Whether both are equal, apart from the spelling of JSON.
+    pub(super) fn is_equivalent(&self, other: &Definition) -> bool {
+        let json = |it: &Definition| serde_json::from_str::<Value>(&it.text).ok();
+        (self.format, &self.references) == (other.format, &other.references)
+            && self.annotations().eq(other.annotations())
+            && (self.text == other.text || json(self).is_some_and(|it| Some(it) == json(other)))
+    }
+
     pub(crate) fn annotations(&self) -> impl Iterator<Item = &str> {
         self.metadata.iter().chain(&self.rule_set).map(Annotation::text)
     }
@@ -167,14 +177,11 @@ pub(crate) struct Fingerprints {
 }
 
 impl Fingerprints {
-    pub(crate) fn of(schema: &Schema, references: &[Reference]) -> Fingerprints {
+    pub(crate) fn of(schema: &Schema, dependencies: &[(&str, &Version)]) -> Fingerprints {
         let format = schema.format();
         // Only some clients reference the files that are built in.
-        let is_built_in = |it: &Reference| {
-            format == Format::Protobuf
-                && ["google/protobuf/", "google/type/", "confluent/"].iter().any(|path| it.name.starts_with(path))
-        };
-        let mut references = Vec::from_iter(references.iter().filter(|it| !is_built_in(it)));
+        let own = dependencies.iter().filter(|(name, _)| format != Format::Protobuf || !is_built_in(name));
+        let mut references = Vec::from_iter(own.map(|(name, it)| (name, &it.subject, it.number)));
         references.sort();
         let hash = |text: String| secure_hash(&format!("{format}{references:?}{text}"));
         let lenient = hash(schema.lookup_key());

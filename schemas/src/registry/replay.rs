@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::record::{self, Key, Record, StoredKey};
 use super::settings::Setting;
-use super::subject::Subject;
+use super::subject::{GLOBAL_CONTEXT, Subject};
 use super::{ENTRY_BYTES, Index, Registry, Version, hash};
 use crate::error::excerpt;
 
@@ -32,7 +32,10 @@ impl Registry {
         };
         match (&applied, &key) {
             (Ok(()), Key::Schema(..) | Key::Config(_) | Key::Mode(_)) => self.add_spelling(key, spelling),
-            (Err(_), Key::Schema(subject, _)) => self.use_id(subject.context(), record::decode_number(value, "id")?),
+            (Err(_), Key::Schema(subject, _)) => {
+                self.use_id(subject.context(), record::decode_number(value, "id")?);
+                self.add_spelling(key, spelling);
+            }
             _ => {}
         }
         applied
@@ -91,11 +94,15 @@ impl Registry {
 
     fn put(&mut self, mut version: Version) -> Result<(), String> {
         let (context, id) = (version.subject.context(), version.schema.id);
-        if let Some(first) = self.with_id(context.clone(), id).next() {
+        let first = self.with_id(context.clone(), id).next();
+        if let Some(first) = first {
             // A soft deletion repeats the schema, and another release of its writer may print that differently.
             let is_update = self.version(&version.subject, version.number).is_some_and(|it| it.schema.id == id);
-            if !is_update && first.schema.definition != version.schema.definition {
-                return Err(format!("id {id} names another schema, in subject {}", first.subject));
+            if !is_update && !first.schema.definition.is_equivalent(&version.schema.definition) {
+                let reason =
+                    format!("id {id} of subject {} names another schema in {}", version.subject, first.subject);
+                self.conflicts.insert((version.subject.clone(), version.number), version);
+                return Err(reason);
             }
             version.schema = first.schema.clone();
         }
@@ -109,6 +116,7 @@ impl Registry {
 
     /// Returns whether the version existed.
     fn remove(&mut self, subject: &Subject, number: i32) -> bool {
+        self.conflicts.remove(&(subject.clone(), number));
         let Some(version) = self.versions.remove(&(subject.clone(), number)) else { return false };
         self.update_indexes(&version, |index, entry| drop(index.remove(&entry)));
         self.bytes -= version.bytes();
@@ -147,9 +155,9 @@ impl Registry {
         Registry { highest_ids: self.highest_ids.clone(), ..Registry::default() }
     }
 
-    /// Skips `count` ids in each context: this is an older copy, and clients may know later ids.
+    /// Skips `count` ids in each context, also in future ones: this is an older copy, and clients may know later ids.
     pub fn skip_ids(&mut self, count: i32) {
-        self.use_id(Subject::default(), 0);
+        self.use_id(Subject::new(GLOBAL_CONTEXT), 0);
         for (context, id) in self.highest_ids.clone().iter() {
             self.use_id(context.clone(), id.saturating_add(count));
         }

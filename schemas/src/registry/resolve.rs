@@ -1,11 +1,12 @@
 //! Parses a definition with the schemas that it references.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::definition::{Definition, Fingerprints};
 use super::subject::Subject;
 use super::{Registry, Version};
 use crate::error::excerpt;
+use crate::schema::Purpose;
 use crate::{Budget, Dependency, Error, MAX_REFERENCES, Schema};
 
 /// The steps of a [`Budget`] that parsing takes.
@@ -14,13 +15,14 @@ const STEPS_PER_SCHEMA: u64 = 10_000;
 
 impl Registry {
     /// The direct and indirect references of a definition in `subject` with their names, each after its own. Of two with
-    /// one name, the first counts, which also ends a cycle.
+    /// one name, the direct one counts, or else the first. That also ends a cycle.
     pub(crate) fn dependencies<'a>(
         &'a self,
         subject: &'a Subject,
         definition: &'a Definition,
     ) -> Result<Vec<(&'a str, &'a Version)>, Error> {
         let (mut found, mut names) = (Vec::new(), BTreeSet::new());
+        let direct = BTreeMap::from_iter(definition.references.iter().rev().map(|it| (&it.name, (subject, it))));
         let mut path = vec![(subject, definition.references.iter(), None)];
         while let Some((referrer, references, own)) = path.last_mut() {
             let Some(reference) = references.find(|it| names.insert(it.name.as_str())) else {
@@ -28,9 +30,10 @@ impl Registry {
                 path.pop();
                 continue;
             };
-            if names.len() > MAX_REFERENCES {
+            if names.len().max(definition.references.len()) > MAX_REFERENCES {
                 return Err(Error::invalid(format!("the schema has more than {MAX_REFERENCES} references")));
             }
+            let (referrer, reference) = direct.get(&reference.name).copied().unwrap_or((referrer, reference));
             let (subject, number) = (referrer.sibling(&reference.subject), reference.version);
             let target = self.version(&subject, number).ok_or_else(|| {
                 let name = excerpt(&reference.name);
@@ -45,6 +48,7 @@ impl Registry {
         &self,
         subject: &Subject,
         definition: &Definition,
+        purpose: Purpose,
         budget: &mut Budget,
     ) -> Result<Schema, Error> {
         let dependencies = self.dependencies(subject, definition)?.into_iter();
@@ -54,11 +58,13 @@ impl Registry {
             budget.spend(STEPS_PER_SCHEMA + STEPS_PER_BYTE * text.len() as u64)?;
         }
         // Only the caller's budget is a reason to retry.
-        Schema::parse(definition.format, &definition.text, &dependencies).map_err(|it| Error::invalid(it.to_string()))
+        let schema = Schema::parse_for(purpose, definition.format, &definition.text, &dependencies);
+        let schema = schema.map_err(|it| Error::invalid(it.to_string()))?;
+        budget.spend(schema.compilation_steps()).map(|()| schema)
     }
 
     pub(crate) fn parse_version(&self, version: &Version, budget: &mut Budget) -> Result<Schema, Error> {
-        self.parse(&version.subject, &version.schema.definition, budget)
+        self.parse(&version.subject, &version.schema.definition, Purpose::Comparison, budget)
     }
 
     /// `None` if the version does not parse.
@@ -67,7 +73,9 @@ impl Registry {
             return Ok(*known);
         }
         let fingerprints = match self.parse_version(version, budget) {
-            Ok(schema) => Some(Fingerprints::of(&schema, &version.schema.definition.references)),
+            Ok(schema) => {
+                Some(Fingerprints::of(&schema, &self.dependencies(&version.subject, &version.schema.definition)?))
+            }
             Err(Error::Invalid(_)) => None,
             Err(error) => return Err(error),
         };

@@ -23,6 +23,11 @@ impl Subject {
         }
     }
 
+    /// The context with this name, with or without its dot.
+    pub(crate) fn of_context(name: &str) -> Subject {
+        Subject::new(&format!(":.{}:", name.trim_matches(':').trim_start_matches('.'))).context()
+    }
+
     /// The subject `text`, which is in this one's context unless it names another.
     pub(crate) fn sibling(&self, text: &str) -> Subject {
         let context = if text.starts_with(":.") { "" } else { self.context_prefix() };

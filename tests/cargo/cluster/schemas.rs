@@ -114,6 +114,7 @@ fn the_topic_of_another_registry_is_adopted_protected_and_released() {
         "config set --topic _schemas cleanup.policy=delete schema.registry.managed=false",
         "config set --topic _schemas unclean.leader.election.enable=true",
         "topic delete _schemas --yes",
+        "topic alter _schemas --partitions 2",
     ] {
         assert!(jackdaw(&broker, line).expect(1).err.contains("built-in Schema Registry"), "{line}");
     }
@@ -133,7 +134,24 @@ fn a_mirror_brings_a_registry_along_which_is_read_only_until_the_promotion() {
     assert_eq!(registry.register("old", &avro("Old")), Ok(41));
     assert_eq!(registry.register("new", &avro("New")), Err(42205));
     jackdaw(&target, "mirror promote old --yes").expect(0);
-    assert_eq!(registry.register("new", &avro("New")), Ok(42));
+    let ids = ["New", "Newer"].map(|name| registry.register(name, &avro(name)));
+    assert_eq!(ids, [Ok(1_000_042), Ok(1_000_043)], "the source may have assigned further ids");
+}
+
+#[test]
+fn an_id_that_an_unclean_election_has_lost_is_not_assigned_again() {
+    let options = ClusterOptions::nodes(1).and_brokers(2).set("offsets.topic.replication.factor", 1);
+    let mut cluster = options.set_of(2, LISTENER.0, LISTENER.1).set_of(3, LISTENER.0, LISTENER.1).start();
+    (2..=3).for_each(|node| cluster.start_node(node));
+    assert_eq!(registry(&cluster, 2).register("a", &avro("A")), Ok(1));
+    cluster.jackdaw(&["topic", "reassign", TOPIC, "--replicas", "2,3", "--yes"]);
+    cluster.stop(3);
+    assert_eq!(registry(&cluster, 2).register("b", &avro("B")), Ok(2));
+    cluster.stop(2);
+    cluster.start_node(3);
+    cluster.wait_for("the election", |it| it.try_jackdaw(&["topic", "elect", TOPIC, "--unclean", "--yes"]).ok());
+    let [first, second] = ["C", "D"].map(|name| registry(&cluster, 3).register(name, &avro(name)).unwrap());
+    assert!(first > 2 && second == first + 1, "[DATA_LOSS] {first} {second}");
 }
 
 /// karapace PR 375

@@ -156,7 +156,11 @@ impl Registry {
         let mut dependencies = Vec::new();
         while let Some(step) = steps.pop() {
             let Reference { name, subject, version } = match step {
-                Step::Fetch(reference) if names.insert(reference.name.clone()) => reference,
+                Step::Fetch(reference) if names.insert(reference.name.clone()) => {
+                    // A direct reference overrides an indirect one of the same name.
+                    let direct = root.references.iter().find(|it| it.name == reference.name);
+                    direct.map_or(reference, |it| it.in_context_of(subject))
+                }
                 Step::Fetch(_) => continue,
                 Step::Add(name, text) => {
                     dependencies.push((name, text));

@@ -17,7 +17,8 @@ const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Bodies {
     requests: Semaphore,
-    responses: Arc<Semaphore>,
+    /// For those up to the size of a request, and for larger ones: unread lists must not block single schemas.
+    responses: [Arc<Semaphore>; 2],
 }
 
 /// Holds its share of the budget until it is sent.
@@ -34,7 +35,10 @@ impl AsRef<[u8]> for LargeResponse {
 
 impl Bodies {
     pub(super) fn new() -> Bodies {
-        Bodies { requests: Semaphore::new(REQUEST_BUDGET), responses: Arc::new(Semaphore::new(RESPONSE_BUDGET)) }
+        Bodies {
+            requests: Semaphore::new(REQUEST_BUDGET),
+            responses: [(); 2].map(|()| Arc::new(Semaphore::new(RESPONSE_BUDGET))),
+        }
     }
 
     /// The body, and the permit to hold until the request ends.
@@ -68,7 +72,8 @@ impl Bodies {
         if text.len() <= SMALL_BYTES {
             return Ok(text.into());
         }
-        let permit = self.responses.clone().try_acquire_many_owned(text.len().min(RESPONSE_BUDGET) as u32);
+        let budget = self.responses[usize::from(text.len() > MAX_BODY_BYTES)].clone();
+        let permit = budget.try_acquire_many_owned(text.len().min(RESPONSE_BUDGET) as u32);
         let permit = permit.map_err(|_| Code::Timeout.because("Too many large responses are being sent: retry."))?;
         Ok(Bytes::from_owner(LargeResponse { text: text.into(), _permit: permit }))
     }

@@ -22,6 +22,7 @@ use jackdaw_storage::{Origin, ReadError, TxnCheck};
 use crate::broker::Broker;
 use crate::control_plane::call::call_controller;
 use crate::partition::{Partition, Records, validation};
+use crate::schemas::validation::FullValidation;
 use crate::share;
 use crate::share::leader::partition::LedPartition;
 use crate::tiering::reads::is_remote;
@@ -177,6 +178,7 @@ async fn append(broker: &Broker, topic: &Topic, index: i32, batch: Bytes, within
         validation::take_in(&batch, &topic.config, broker.clock.now_ms()).map_err(|error| error.to_string())
     };
     let (batches, mut results) = ([partition.on_disk_thread(validate).await?], Vec::with_capacity(1));
+    FullValidation::default().check(broker, partition, &batches[0]).await.map_err(|failure| failure.reason())?;
     let records = Records { batches: &batches, origin: Origin::Client, check: TxnCheck::None };
     let epoch = partition.append_queued(records, &mut results).await;
     let appended = results.pop().ok_or("the append has no result")?.map_err(|error| error.to_string())?;

@@ -98,6 +98,32 @@ fn contradicting_and_malformed_records_are_skipped_and_their_ids_stay_reserved()
     assert_eq!(server.register("b", avro("long")), Ok(8));
 }
 
+/// karapace 876
+#[test]
+fn an_id_that_two_records_claim_keeps_its_first_schema_through_a_deletion() {
+    let mut server = Server::default();
+    for (subject, schema, is_applied) in [("a", "\"int\"", true), ("b", "\"long\"", false), ("c", " \"int\" ", true)] {
+        let key = json!({ "keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1 }).to_string();
+        let value = json!({ "id": 1, "schema": schema }).to_string();
+        assert_eq!(server.append(raw(&key, Some(&value))).is_ok(), is_applied, "{subject}");
+    }
+    assert_eq!(server.call("DELETE /subjects/a/versions/1"), Err(42205));
+    assert_eq!(server.register("b", avro("long")), Ok(2));
+    server.call("DELETE /subjects/a/versions/1").unwrap();
+    server.compact(usize::MAX);
+    assert_eq!(server.call("GET /schemas/ids/1/schema"), Ok(json!("int")));
+}
+
+#[test]
+fn skipped_ids_are_stored_and_apply_to_new_contexts() {
+    let mut server = Server::default();
+    server.register("a", avro("int")).unwrap();
+    server.registry.skip_ids(100);
+    server.send("PUT /config", json!({ "normalize": true })).unwrap();
+    server.compact(usize::MAX);
+    assert_eq!(["a", ":.new:a"].map(|subject| server.register(subject, avro("long"))), [Ok(102), Ok(101)]);
+}
+
 #[test]
 fn cyclic_references_in_the_log_end_with_an_error() {
     let mut server = Server::default();

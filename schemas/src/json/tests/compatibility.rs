@@ -37,7 +37,7 @@ MAX_ITEMS_DECREASED {"items":{"$ref":"#"},"maxItems":1} {"items":{"items":{"$ref
 fn widening_is_compatible_and_narrowing_reports_its_kind() {
     for rule in RULES.trim().lines() {
         let words: Vec<_> = rule.split(' ').collect();
-        let [narrow, wide] = [words[1], words[2]].map(|it| Schema::parse(it, &[]).unwrap());
+        let [narrow, wide] = [words[1], words[2]].map(|it| Schema::parse(it, &[], true).unwrap());
         assert_eq!(reasons(&wide, &narrow), [""; 0], "{rule}");
         let found = reasons(&narrow, &wide).join("\n");
         assert!(found.starts_with(&format!("{} at #/", words[0])), "{rule}: {found}");

@@ -148,10 +148,10 @@ fn corrupt_texts_never_panic_and_printed_texts_are_fixed_points() {
             bytes
         });
         let decoded = decode(&payload);
-        let Ok(schema) = Schema::parse(&String::from_utf8_lossy(&text), &[]) else { continue };
+        let Ok(schema) = Schema::parse(&String::from_utf8_lossy(&text), &[], true) else { continue };
         assert!(schema.check(&payload, &mut Budget::for_bytes(0)).is_err() || decoded.is_ok(), "seed {seed}");
         for print in [Schema::canonical, Schema::normalized] {
-            let mut reparsed = Schema::parse(&print(&schema), &[]).unwrap();
+            let mut reparsed = Schema::parse(&print(&schema), &[], true).unwrap();
             assert_eq!(print(&reparsed), print(&schema), "seed {seed}");
             // An unused node bypasses the shortcut for equal graphs.
             reparsed.graph.nodes.push(graph::Node::default());

@@ -16,11 +16,11 @@ fn nested(depth: usize, open: &str, core: &str, close: &str) -> String {
 fn deep_or_large_input_is_rejected() {
     let any = schema(&json!(true));
     let deep = nested(10_000, r#"{"not":"#, "{}", "}");
-    assert_fails(Schema::parse(&deep, &[]), "recursion limit");
+    assert_fails(Schema::parse(&deep, &[], true), "recursion limit");
     assert_fails(check(&any, &deep), "recursion limit");
     assert_eq!(decode(deep.as_bytes()).unwrap(), deep);
     let deepest = nested(126, r#"{"not":"#, "{}", "}");
-    assert_eq!(Schema::parse(&deepest, &[]).unwrap().normalized(), deepest);
+    assert_eq!(Schema::parse(&deepest, &[], true).unwrap().normalized(), deepest);
     assert_fails(crate::Schema::parse(crate::Format::Json, &" ".repeat(100_000_000), &[]), "the limit is");
     assert_fails(check(&any, " ".repeat(MAX_PAYLOAD_BYTES + 1)), "the limit is");
     assert_fails(check(&any, format!("[{}0]", "0,".repeat(MAX_VALUES))), "250000 values");
@@ -94,10 +94,10 @@ fn patterns_are_bounded_in_time_and_memory() {
     check(&pattern(&nested(24, "(", "a", ")+")), &record).unwrap();
     assert!(pattern("[ab]*a[ab]{20}c").footprint() > 2 << 20);
     for huge in ["((a{9999}){9999}){9999}", "a{250000}b{0,50000}", &r"(?i)\p{Any}".repeat(500), &"a".repeat(20_000)] {
-        assert_fails(check(&pattern(huge), 1), "rewrite the pattern");
+        assert_fails(check(&pattern(huge), json!("a")), "rewrite the pattern");
     }
     let many = (0..200).map(|it| json!({"pattern": format!("[ab]{{20}}{it}")}));
-    assert_fails(check(&schema(&json!({"anyOf": Value::from_iter(many)})), 1), "too much memory");
+    assert_fails(check(&schema(&json!({"anyOf": Value::from_iter(many)})), json!("a")), "too much memory");
 }
 
 #[test]

@@ -130,3 +130,20 @@ fn brokers_without_the_listener_accept_an_id_as_soon_as_it_is_assigned() {
         assert_eq!([produce(id).error_code, produce(id + 1).error_code], [0, INVALID_RECORD]);
     }
 }
+
+#[test]
+fn without_the_log_known_ids_pass_and_others_are_retriable() {
+    let options = ClusterOptions::nodes(1).and_brokers(1).set("offsets.topic.replication.factor", 1);
+    let mut cluster = options.set(scrape::LISTENER.0, scrape::LISTENER.1).set_of(2, LISTENER.0, LISTENER.1).start();
+    cluster.create_topic("orders", 1, 1, &[VALUES]);
+    cluster.start_node(2);
+    registry(&cluster, 2).register("orders-value", &avro("Order")).unwrap();
+    cluster.jackdaw(&["topic", "reassign", super::TOPIC, "--replicas", "2", "--yes"]);
+    cluster.wait_for("the copy", |it| {
+        Scrape::of(&it.said(1)).get("jackdaw_schema_registry_versions").filter(|it| *it > 0.0)
+    });
+    cluster.stop(2);
+    let produce =
+        |id| requests::produce_bytes(&mut cluster.client(1), "orders", 0, Batch::of([framed(id, VALID)]).bytes());
+    assert_eq!([produce(1).error_code, produce(2).error_code], [0, 19]);
+}

@@ -3,16 +3,13 @@
 use jackdaw_broker_core::config::schemas::{TOPIC, TOPIC_SETTINGS, is_managed};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_schemas::registry::Registry;
+use jackdaw_schemas::registry::{Registry, SKIPPED_IDS};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::schemas::SchemasId;
 use jackdaw_tiered::{Error, Store};
 use uuid::Uuid;
 
 use super::source::{Checkpoint, failed};
-
-/// Clients may know ids that were assigned after the copy.
-const SKIPPED_IDS: i32 = 1_000_000;
 
 pub(super) struct Schemas {
     pub(super) topic_id: Uuid,
