@@ -1,7 +1,7 @@
 //! Writes a payload in the proto3 JSON mapping, with the field names of the `.proto` file.
 //!
-//! It builds no tree of values, which could take hundreds of times the size of the payload. Like other parsers, it skips
-//! unknown fields, merges the occurrences of a singular message, and otherwise keeps the last value.
+//! It builds no tree of values, which could take hundreds of times the size of the payload. Like other parsers, it
+//! merges the occurrences of a singular message, and otherwise keeps the last value. An unknown field becomes `"@NUMBER"`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{Debug, Display, Write};
@@ -56,7 +56,8 @@ impl Decoder<'_> {
             while !input.is_empty() {
                 let (number, wire) = wire::read_tag(&mut input)?;
                 let Some(field) = message.field(number) else {
-                    wire::read_value(&mut input, number, wire)?;
+                    self.budget.spend(10)?;
+                    values.entry(number).or_default().push(wire::read_value(&mut input, number, wire)?);
                     continue;
                 };
                 let displaced = field.oneof.as_ref().and_then(|oneof| oneofs.insert(oneof, number));
@@ -102,12 +103,26 @@ impl Decoder<'_> {
     }
 
     fn members(&mut self, message: &Message, values: &Values<'_>, depth: usize) -> Result<(), Fault> {
-        for (field, values) in values.iter().filter_map(|(number, values)| Some((message.field(*number)?, values))) {
+        for (number, values) in values {
             self.separate();
+            let Some(field) = message.field(*number) else {
+                self.unknown(*number, values)?;
+                continue;
+            };
             self.put(format_args!("\"{}\":", field.name))?;
             self.field(field, values, depth).map_err(|fault| fault.in_field(&field.name))?;
         }
         Ok(())
+    }
+
+    /// Each occurrence is its bits as a number, or its bytes in Base64.
+    fn unknown(&mut self, number: u32, values: &[Raw<'_>]) -> Result<(), Fault> {
+        self.put(format_args!("\"@{number}\":["))?;
+        for Raw { bits, bytes } in values {
+            self.separate();
+            if bytes.is_empty() { self.put(bits) } else { self.quoted(BASE64_STANDARD.encode(bytes)) }?;
+        }
+        self.put("]")
     }
 
     fn any(&mut self, url: &str, content: Raw<'_>, depth: usize) -> Result<(), Fault> {

@@ -45,6 +45,14 @@ impl Registry {
         serde_json::from_slice(&response).map_err(|error| RegistryError::Malformed(error.to_string()))
     }
 
+    /// Checks the URL, the credentials and the registry's store, with a request for an id that is never assigned.
+    pub async fn probe(&self) -> Result<(), RegistryError> {
+        match self.by_id(SchemaId::Number(0), "").await {
+            Err(error) if !error.is_not_found() && !error.is_denied() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     /// The subjects with a prefix, in order. The prefix `:.NAME:` selects a context.
     pub async fn subjects(&self, prefix: Option<&str>, deleted: bool) -> Result<Vec<String>, RegistryError> {
         let prefix = prefix.map(|prefix| format!("&subjectPrefix={}", encoded(prefix))).unwrap_or_default();

@@ -82,8 +82,8 @@ pub struct ConsoleArgs {
     /// A host name under which browsers reach the console, such as that of a proxy; may be repeated
     #[arg(long, value_name = "HOST[:PORT]")]
     allow_host: Vec<String>,
-    /// Schema Registry URLs, separated by commas [default without --kafka-auth: $SCHEMA_REGISTRY_URL, or
-    /// schema.registry.url in --command-config]
+    /// Schema Registry URLs, separated by commas [default without --kafka-auth: schema.registry.url in
+    /// --command-config, or $SCHEMA_REGISTRY_URL]
     #[arg(long, value_name = "URL")]
     schema_registry: Option<String>,
     #[command(flatten)]

@@ -132,9 +132,12 @@ async fn execute(args: ConsumeArgs, undecodable: &mut Tally) -> Result<(), CliEr
     let mut stop = Stop::listen().map_err(CliError::io("signals"))?;
     let config = ClientConfig::read(args.connect.command_config.as_deref())?;
     let registry = args.schemas.registry(&config)?;
-    let decoding = args.schemas.decoding(registry.as_ref(), undecodable)?;
+    let decoding = args.schemas.decoding(registry.as_ref(), args.share_group.is_some(), undecodable)?;
     let subscription = subscribe(&args.topics);
     let found = async {
+        if let Some(registry) = registry.as_ref().filter(|_| args.share_group.is_some()) {
+            registry.probe().await?;
+        }
         let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.entrance).await?);
         let topics = find_topics(&client, &args.topics, &subscription).await?;
         Ok::<_, CliError>((client, topics))

@@ -13,8 +13,8 @@ use crate::output::CliError;
 /// Options for connecting to a Schema Registry. A command that needs no registry does not examine them.
 #[derive(Debug, Clone, Args)]
 pub struct RegistryArgs {
-    /// Schema Registry URLs, separated by commas [default: $SCHEMA_REGISTRY_URL, or schema.registry.url in
-    /// --command-config]
+    /// Schema Registry URLs, separated by commas [default: schema.registry.url in --command-config, or
+    /// $SCHEMA_REGISTRY_URL]
     #[arg(long, value_name = "URL", global = true)]
     schema_registry: Option<String>,
     /// Timeout of a request to the Schema Registry, including retries
@@ -51,9 +51,9 @@ impl RegistryArgs {
     }
 }
 
-/// The URLs in the environment, or else in the client properties.
+/// The URLs in the client properties, to which their credentials belong, or else in the environment.
 pub fn default_urls(properties: &BTreeMap<String, String>) -> Option<String> {
-    let candidates = [std::env::var(URL_VARIABLE).ok(), properties.get(URL_PROPERTY).cloned()];
+    let candidates = [properties.get(URL_PROPERTY).cloned(), std::env::var(URL_VARIABLE).ok()];
     candidates.into_iter().flatten().find(|urls| !urls.trim().is_empty())
 }
 

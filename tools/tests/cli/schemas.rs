@@ -117,6 +117,7 @@ fn a_check_distinguishes_incompatible_from_not_checked() {
     it.says(&format!("schema check orders v2.avsc {}", unreachable()), 3, "unavailable");
     it.ok("schema register breaking.avsc v1.avsc");
     it.says("schema check breaking.avsc ./breaking.avsc", 1, "incompatible with subject");
+    it.says("schema check breaking.avsc v2.avsc", 2, "both a file and a subject");
 }
 
 #[test]

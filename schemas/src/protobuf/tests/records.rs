@@ -92,7 +92,7 @@ fn unknown_fields_fail_the_check_outside_extension_ranges() {
     let schema = parse("message M { extensions 2; }");
     check(&schema, &[16, 1]).unwrap();
     assert_fails(check(&schema, &[24, 1]), "M has no field with the number 3");
-    assert_eq!(decode(&schema, &[24, 1]).unwrap(), "{}");
+    assert_eq!(decode(&schema, &[24, 1, 34, 1, 0]).unwrap(), r#"{"@3":[1],"@4":["AA=="]}"#);
 }
 
 #[test]

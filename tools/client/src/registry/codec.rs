@@ -38,16 +38,18 @@ impl Part {
 pub struct Codec {
     schema: Schema,
     message: Vec<u32>,
+    /// The user has named the message, so the indexes in records, which may be those of another file, do not count.
+    is_named: bool,
     prefix: Vec<u8>,
 }
 
 impl Codec {
     /// Without an id, it writes bare payloads. `message` names a Protobuf message other than the first.
     pub fn new(schema: &Resolved, id: Option<i32>, message: Option<&str>) -> Result<Codec, Error> {
-        let schema = schema.parse()?;
+        let (schema, is_named) = (schema.parse()?, message.is_some());
         let message = message.map_or_else(|| Ok(FIRST_MESSAGE.to_vec()), |name| schema.message_path(name))?;
         let prefix = id.map(|id| framing::prefix(id, schema.format(), &message)).unwrap_or_default();
-        Ok(Codec { schema, message, prefix })
+        Ok(Codec { schema, message, is_named, prefix })
     }
 
     pub fn encode(&self, json: &[u8]) -> Result<Vec<u8>, String> {
@@ -60,10 +62,11 @@ impl Codec {
     /// same bytes as an id.
     pub fn decode(&self, data: &[u8], header: Option<&[u8]>) -> Decoded {
         let bare = || self.schema.decode(&self.message, data).map_err(|error| error.to_string());
+        let named = self.is_named.then_some(&self.message[..]);
         match Framed::parse(data, header) {
             None => bare(),
-            Some(framed) if header.is_some() => decode_framed(&self.schema, framed),
-            Some(framed) => bare().or_else(|_| decode_framed(&self.schema, framed)),
+            Some(framed) if header.is_some() => decode_framed(&self.schema, framed, named),
+            Some(framed) => bare().or_else(|_| decode_framed(&self.schema, framed, named)),
         }
     }
 }
@@ -91,7 +94,7 @@ impl<'a> Decoder<'a> {
         let Some(framed) = Framed::parse(data, header) else { return Ok(Err("it has no schema id".to_owned())) };
         loop {
             let decoded = match self.cache.get(&framed.id) {
-                Some(Ok(schema)) => decode_framed(schema, framed),
+                Some(Ok(schema)) => decode_framed(schema, framed, None),
                 Some(Err((reason, since))) if since.elapsed() < FAILURE_LIFETIME => Err(reason.clone()),
                 _ => {
                     Box::pin(self.load(framed.id)).await?;
@@ -122,7 +125,9 @@ impl<'a> Decoder<'a> {
     }
 }
 
-fn decode_framed(schema: &Schema, framed: Framed<'_>) -> Decoded {
-    let decoded = framed.payload(schema.format()).and_then(|(message, payload)| schema.decode(&message, payload));
+fn decode_framed(schema: &Schema, framed: Framed<'_>, named: Option<&[u32]>) -> Decoded {
+    let decoded = framed
+        .payload(schema.format())
+        .and_then(|(message, payload)| schema.decode(named.unwrap_or(&message), payload));
     decoded.map_err(|error| error.to_string())
 }

@@ -143,6 +143,11 @@ pub(super) async fn delete(common: &Common, args: DeleteArgs) -> Result<(), CliE
 
 pub(super) async fn config(common: &Common, args: ConfigArgs) -> Result<(), CliError> {
     let (registry, subject) = (common.registry()?, args.subject.as_deref());
+    if let Some(subject) = subject.filter(|it| !it.ends_with(':'))
+        && registry.versions(subject, false).await.is_err_and(|error| error.is_not_found())
+    {
+        output::complain(&output::visible(&format!("warning: subject {subject} has no versions")));
+    }
     let is_change = args.compatibility.is_some() || args.mode.is_some() || !args.reset.is_empty();
     let mut settings = [(Setting::Compatibility, &args.compatibility), (Setting::Mode, &args.mode)];
     // A read-only registry rejects a new level, so that mode is left first and entered last.

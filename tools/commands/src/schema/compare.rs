@@ -144,7 +144,9 @@ async fn subject_and_file(
 
 pub(super) async fn check(common: &Common, args: CheckArgs) -> Result<(), CliError> {
     let (kind, verdict) = match Operand::parse(&args.old, Some(&args.new.file))? {
-        Operand::File(old) => ("file", check_files(&old, &args)),
+        Operand::File(old) => {
+            ("file", check_unambiguous(common, &args.old).await.and_then(|()| check_files(&old, &args)))
+        }
         Operand::Subject(old) => ("subject", check_subject(common, &old, &args).await),
     };
     let file = args.new.file.display();
@@ -165,6 +167,19 @@ pub(super) async fn check(common: &Common, args: CheckArgs) -> Result<(), CliErr
     if verdict.is_compatible { Ok(()) } else { Err(CliError::Reported) }
 }
 
+/// Otherwise a copy of a file that is named like its subject would be compared with itself.
+async fn check_unambiguous(common: &Common, name: &str) -> Result<(), CliError> {
+    let registry = common.registry().ok().filter(|_| !name.starts_with(['.', '/', '-']));
+    let Some(registry) = registry else { return Ok(()) };
+    match optional(registry.versions(name, false).await) {
+        Ok(None) => Ok(()),
+        Ok(Some(_)) => {
+            Err(CliError::Usage(format!("{name} is both a file and a subject: pass ./{name} or {name}:latest")))
+        }
+        Err(error) => Err(CliError::Failed(format!("{error}; ./{name} selects the file without a request"))),
+    }
+}
+
 async fn check_subject(common: &Common, old: &Selector, args: &CheckArgs) -> Result<Verdict, CliError> {
     if args.compatibility.is_some() {
         let text = format!("--compatibility is for two files, but {old} is read as a subject, which has its own level");
@@ -180,6 +195,7 @@ async fn check_subject(common: &Common, old: &Selector, args: &CheckArgs) -> Res
         return Err(CliError::Failed(text));
     }
     registry.resolve(&old.subject, &new).await?.parse().map_err(|error| CliError::Failed(error.to_string()))?;
+    output::complain(&output::visible(&format!("{} is a new subject, so nothing was compared", old.subject)));
     Ok(Verdict { is_compatible: true, reasons: Vec::new() })
 }
 

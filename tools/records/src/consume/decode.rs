@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use jackdaw_client::registry::{Codec, Decoded, Decoder, Part, Registry};
+use jackdaw_client::registry::{Codec, Decoded, Decoder, Part, Registry, RegistryError};
 use jackdaw_terminal::output::{CliError, Tally};
 use jackdaw_terminal::registry::{ClientConfig, RegistryArgs};
 use jackdaw_terminal::schema_file::SchemaFile;
@@ -27,7 +27,7 @@ pub(super) struct DecodeArgs {
     /// Decode values with this schema, without a registry; they need no schema id
     #[arg(long, value_name = "FILE")]
     value_schema_file: Option<PathBuf>,
-    /// The Protobuf message of values without a schema id [default: the first]
+    /// The Protobuf message of values [default: the one that a value names, or else the first]
     #[arg(long, value_name = "NAME", requires = "value_schema_file")]
     value_message: Option<String>,
     /// Like --value-schema-file, for keys
@@ -63,6 +63,7 @@ impl DecodeArgs {
     pub(super) fn decoding<'a>(
         &self,
         registry: Option<&'a Registry>,
+        is_share_group: bool,
         failures: &'a mut Tally,
     ) -> Result<Option<Decoding<'a>>, CliError> {
         let source = |part, file: &Option<PathBuf>, message: &Option<String>| match file {
@@ -73,7 +74,13 @@ impl DecodeArgs {
         };
         let key = source(Parts::Key, &self.key_schema_file, &self.key_message)?;
         let value = source(Parts::Value, &self.value_schema_file, &self.value_message)?;
-        Ok((key.is_some() || value.is_some()).then_some(Decoding { key, value, failures }))
+        Ok((key.is_some() || value.is_some()).then_some(Decoding {
+            key,
+            value,
+            failures,
+            is_share_group,
+            registry_error: None,
+        }))
     }
 }
 
@@ -87,6 +94,10 @@ pub(super) struct Decoding<'a> {
     key: Option<Source<'a>>,
     value: Option<Source<'a>>,
     failures: &'a mut Tally,
+    /// A share group drops a record that is released too often. So after a failure of the registry, the acquired records are
+    /// printed undecoded.
+    is_share_group: bool,
+    pub(super) registry_error: Option<RegistryError>,
 }
 
 /// The key and the value of a record; `None` if one is null or not to be decoded.
@@ -118,10 +129,12 @@ impl Decoding<'_> {
         let place = || format!("{}[{}] at offset {}", message.topic, message.partition, message.offset);
         let decoded = match source {
             Source::File(codec) => codec.decode(data, header),
-            Source::Registry(decoder) => {
-                let decoded = decoder.decode(data, header).await;
-                decoded.map_err(|error| CliError::Failed(format!("stopped in {}: {error}", place())))?
-            }
+            Source::Registry(_) if self.registry_error.is_some() => Err("the Schema Registry has failed".to_owned()),
+            Source::Registry(decoder) => match decoder.decode(data, header).await {
+                Ok(decoded) => decoded,
+                Err(error) if self.is_share_group => Err(self.registry_error.insert(error).to_string()),
+                Err(error) => return Err(CliError::Failed(format!("stopped in {}: {error}", place()))),
+            },
         };
         if let Err(reason) = &decoded {
             self.failures.failed(&format_args!("cannot decode the {} in {}: {reason}", part.name(), place()));

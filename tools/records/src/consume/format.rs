@@ -252,6 +252,9 @@ struct Envelope<'a> {
     payload: Field<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     payload_base64: Option<String>,
+    /// The fields that a schema has turned into JSON. A null in one of them is no tombstone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    decoded: Vec<&'static str>,
 }
 
 /// A key or value as JSON sees it.
@@ -276,6 +279,7 @@ impl<'a> Envelope<'a> {
         };
         let (key, payload) = (field(message.key, message.contents[0]), field(message.value, message.contents[1]));
         let time = if style.has_iso_time { iso_time(message.timestamp) } else { None };
+        let contents = ["key", "payload"].into_iter().zip(message.contents);
         Envelope {
             topic: message.topic,
             partition: message.partition,
@@ -289,6 +293,7 @@ impl<'a> Envelope<'a> {
             key,
             payload_base64: payload.base64(),
             payload,
+            decoded: contents.filter(|(_, it)| matches!(it, Content::Decoded)).map(|(name, _)| name).collect(),
         }
     }
 }

@@ -130,6 +130,7 @@ impl Reader<'_, '_> {
             for delivery in &polled.deliveries {
                 self.print(delivery).await?;
             }
+            self.sink.check_registry()?;
             let failure = self.consumer.failure();
             if !polled.deliveries.is_empty() || failure.is_some() || !was_assigned {
                 idle_since = Instant::now();

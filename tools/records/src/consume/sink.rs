@@ -95,6 +95,11 @@ impl<'a> Sink<'a> {
         self.left == Some(0)
     }
 
+    /// Fails if records were printed undecoded because the Schema Registry has failed.
+    pub(super) fn check_registry(&self) -> Result<(), CliError> {
+        self.decoding.as_ref().and_then(|it| it.registry_error.clone()).map_or(Ok(()), |error| Err(error.into()))
+    }
+
     pub(crate) fn flush(&mut self) -> Result<(), CliError> {
         self.destination.flush()
     }

@@ -222,9 +222,10 @@ fn json(line: &[u8], schemas: &mut Schemas<'_>) -> Result<Input, String> {
     })?;
     let mut input = Input::default();
     let mut seen = BTreeMap::new();
-    // The base64 fields override the plain ones, so they are applied last.
-    let (binary, plain): (Vec<_>, Vec<_>) = fields.iter().partition(|(name, _)| name.ends_with("_base64"));
-    for (name, raw) in plain.into_iter().chain(binary) {
+    // Some fields override the plain ones, so they are applied last.
+    let (overriding, plain): (Vec<_>, Vec<_>) =
+        fields.iter().partition(|(name, _)| name.ends_with("_base64") || name == "decoded");
+    for (name, raw) in plain.into_iter().chain(overriding) {
         let field = match name.as_str() {
             "payload" => "value",
             "payload_base64" => "value_base64",
@@ -274,6 +275,17 @@ fn set_field(input: &mut Input, field: &str, raw: &RawValue, schemas: &mut Schem
                     "key_base64" => (input.key, schemas.key) = (Some(decoded(&text)?), None),
                     _ => (input.value, schemas.value) = (Some(decoded(&text)?), None),
                 }
+            }
+        }
+        "decoded" => {
+            for name in typed::<Vec<String>>(raw, "a list of field names")?.unwrap_or_default() {
+                let (part, data, schema) = if name == "key" {
+                    ("key", &mut input.key, schemas.key)
+                } else {
+                    ("value", &mut input.value, schemas.value)
+                };
+                schema.ok_or_else(|| format!("pass --{part}-schema, or remove this field to write plain JSON"))?;
+                data.get_or_insert_with(|| b"null".to_vec());
             }
         }
         "headers" => input.headers = typed(raw, "an object")?.map_or(Ok(Vec::new()), headers)?,

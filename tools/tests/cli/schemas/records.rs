@@ -100,12 +100,52 @@ fn no_group_passes_a_record_whose_schema_could_not_be_fetched() {
     let it = with_one_order();
     it.feed("produce u -Z --value-schema orders", &format!("\n{ONE}")).expect(0);
     it.ok("config set share.auto.offset.reset=earliest --group queue");
-    for group in ["--group readers", "--share-group queue"] {
-        let consume = format!("consume u -e --decode value {group}");
-        assert_eq!(it.says(&format!("{consume} {}", unreachable()), 1, "stopped in u[0] at offset 1").out, "\n");
-        assert_eq!(it.says(&format!("{consume} --schema-registry {}/wrong", it.url), 1, "404").out, "");
-        assert_eq!(it.ok(&consume), ONE, "{}", jackdaw_test_support::DATA_LOSS);
+    let consume = "consume u -e --decode value --group readers";
+    assert_eq!(it.says(&format!("{consume} {}", unreachable()), 1, "stopped in u[0] at offset 1").out, "\n");
+    for (consume, rest) in [(consume, ONE), ("consume u -e --decode value --share-group queue", &format!("\n{ONE}"))] {
+        // More often than a share group delivers a record.
+        for _ in 0..6 {
+            assert_eq!(it.says(&format!("{consume} --schema-registry {}/wrong", it.url), 1, "404").out, "");
+        }
+        assert_eq!(it.ok(consume), rest, "{}", jackdaw_test_support::DATA_LOSS);
     }
+}
+
+#[test]
+fn a_share_group_prints_its_acquired_records_if_their_schema_is_denied() {
+    let options =
+        Options::new().set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let it = Project::with(options.set("allow.everyone.if.no.acl.found", true), "http");
+    it.feed("produce t", "\0\0\0\0\x01a\n\0\0\0\0\x01b\n").expect(0);
+    it.ok("config set share.auto.offset.reset=earliest --group queue");
+    it.ok("acl add --allow-principal User:other --operation read --subject *");
+    assert_eq!(it.says("consume t --decode value --share-group queue", 1, "40301").out, it.ok("consume t -e"));
+}
+
+#[test]
+fn a_decoded_null_is_not_copied_as_a_tombstone() {
+    let it = Project::new();
+    it.feed("schema register optional -", r#"["null","string"]"#).expect(0);
+    it.feed("produce t -Z --value-schema optional", "null\n\n").expect(0);
+    let lines = it.ok("consume t -e --decode value --json");
+    assert!(it.feed("produce plain --json", &lines).expect(1).err.contains("pass --value-schema"));
+    it.feed("produce copy --json --value-schema optional", &lines).expect(0);
+    assert_eq!(it.ok("consume copy -e -f %S,"), "6,-1,");
+}
+
+#[test]
+fn a_named_message_overrides_the_indexes_of_another_file() {
+    let it = Project::new();
+    it.file("one.proto", "message B { optional int32 count = 1; }");
+    it.feed("produce t", "\0\0\0\0\x01\x02\x04\x08\x01\n").expect(0);
+    assert_eq!(it.ok("consume t -e --value-schema-file one.proto --value-message B"), ONE);
+}
+
+#[test]
+fn the_url_in_the_file_with_the_credentials_overrides_the_variable() {
+    let it = with_one_order();
+    it.file("client.properties", format!("schema.registry.url={}", it.url));
+    Project { url: "not a URL".to_owned(), ..it }.says("schema list --command-config client.properties", 0, "orders");
 }
 
 #[test]
