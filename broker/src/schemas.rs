@@ -11,6 +11,7 @@
 //! - A copy has only records that are on the disks of all in-sync replicas. If the log loses some, the copy is read again.
 //! - "Not found", and the rejection of a record for its id, follow a catch-up that began after the request arrived. Without
 //!   one, the error is retriable.
+//! - If the log may lack ids that clients know, the next write skips them (`Snapshot::with_safe_ids`).
 //! - The leader appends only to a topic with `schema.registry.managed`, to which no client can produce.
 //! - A node that neither serves the API nor validates does nothing, except as that leader.
 

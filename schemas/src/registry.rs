@@ -31,7 +31,7 @@ pub use record::Record;
 use settings::{Config, Mode, Setting};
 use subject::{GLOBAL_CONTEXT, Subject};
 
-/// What [`Registry::skip_ids`] should skip at least.
+/// What [`Registry::skip_ids`] skips at least.
 pub const SKIPPED_IDS: i32 = 1_000_000;
 /// The memory of a version or a setting without its texts.
 pub(crate) const ENTRY_BYTES: usize = 512;
@@ -66,8 +66,8 @@ pub struct Registry {
     highest_ids: OrdMap<Subject, i32>,
     /// By context: the highest id that a record of its own stores.
     reserved_ids: OrdMap<Subject, i32>,
-    /// The versions that were skipped because another schema has their id.
-    conflicts: OrdMap<(Subject, i32), Version>,
+    /// The versions that were skipped because another schema has their id, each with whether that one was rewritten later.
+    conflicts: OrdMap<(Subject, i32), (Version, bool)>,
     spellings: Spellings,
     /// Those of deleted entries that have no tombstone yet.
     orphans: Spellings,
@@ -97,6 +97,12 @@ impl Registry {
     /// Oldest first, including soft-deleted ones.
     pub(crate) fn versions(&self, subject: &Subject) -> impl DoubleEndedIterator<Item = &Version> + use<'_> {
         self.versions.range((subject.clone(), 0)..=(subject.clone(), i32::MAX)).map(|(_, version)| version)
+    }
+
+    /// The highest version number, which may be that of a skipped version; 0 if there is none.
+    pub(crate) fn last_number(&self, subject: &Subject) -> i32 {
+        let skipped = self.conflicts.keys().filter(|(it, _)| it == subject).map(|(_, number)| *number);
+        skipped.chain(self.versions(subject).next_back().map(|it| it.number)).max().unwrap_or(0)
     }
 
     pub(crate) fn live_versions(&self, subject: &Subject) -> impl DoubleEndedIterator<Item = &Version> + use<'_> {
@@ -146,7 +152,7 @@ impl Registry {
 
     /// A skipped version that claims the id of this one, and that no later record has replaced.
     pub(crate) fn conflict(&self, version: &Version) -> Option<&Version> {
-        let mut claims = self.conflicts.values().filter(|it| it.schema.id == version.schema.id);
+        let mut claims = self.conflicts.values().map(|(it, _)| it).filter(|it| it.schema.id == version.schema.id);
         claims.find(|it| it.subject.context_prefix() == version.subject.context_prefix())
     }
 

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jackdaw_broker_core::config::schemas::TOPIC;
+use jackdaw_broker_core::config::schemas::{TOPIC, is_managed};
+use jackdaw_broker_core::metadata::image::TopicImage;
 use jackdaw_protocol::records::Batch;
-use uuid::Uuid;
 
 use super::state::{BRIEF_TIMEOUT, LOG_TIMEOUT, Snapshot};
 use super::{leader, topic};
@@ -67,9 +67,14 @@ impl Follower<'_> {
         self.broker.clock.monotonic().saturating_sub(self.current_at)
     }
 
-    fn restart(&mut self, topic_id: Uuid) {
-        self.read =
-            Arc::new(Snapshot { registry: self.read.registry.without_records(), topic_id, ..Snapshot::default() });
+    fn restart(&mut self, topic: Option<&TopicImage>) {
+        let is_old = |it: &TopicImage| is_managed(&it.configs) && it.partitions.iter().any(|it| it.leader_epoch > 0);
+        self.read = Arc::new(Snapshot {
+            registry: self.read.registry.without_records(),
+            topic_id: topic.map(|it| it.id).unwrap_or_default(),
+            expects_records: topic.is_some_and(is_old),
+            ..Snapshot::default()
+        });
         self.current_at = self.broker.clock.monotonic();
     }
 
@@ -79,20 +84,20 @@ impl Follower<'_> {
             if broker.schemas.rounds.receiver_count() > 0 {
                 topic::confirm_missing(broker).await?;
             }
-            self.restart(Uuid::nil());
+            self.restart(None);
             return Ok(());
         };
         topic::check_partitions(&found.image)?;
         let tombstone_lifetime = Duration::from_millis(found.config.delete_retention_ms.unsigned_abs());
         if found.id() != self.read.topic_id || self.lag() > tombstone_lifetime.max(2 * LOG_TIMEOUT) {
-            self.restart(found.id());
+            self.restart(Some(&found.image));
         }
         loop {
             let response = leader::call(broker, self.read.request()).await.map_err(|failure| {
                 if failure.error == leader::DIVERGED {
                     let offset = self.read.offset;
                     tracing::error!(offset, "{TOPIC} has lost records, so schemas may be missing; reading it again");
-                    self.restart(found.id());
+                    self.restart(Some(&found.image));
                 }
                 failure.reason()
             })?;

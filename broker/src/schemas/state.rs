@@ -7,10 +7,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::controller::recovery;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::losses;
 use jackdaw_protocol::messages::SyncSchemasRequest;
-use jackdaw_schemas::registry::{Registry, SKIPPED_IDS};
+use jackdaw_schemas::registry::Registry;
 use jackdaw_schemas::validation::SchemaCache;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, watch};
@@ -36,19 +37,20 @@ pub(crate) struct Snapshot {
     pub(super) last_epoch: Option<i32>,
     /// Whether the last batch is a control batch, as after the stop of a mirror.
     pub(super) ends_with_marker: bool,
+    /// Whether the registry had its topic in an earlier leader epoch than the one in which this node began to read.
+    pub(super) expects_records: bool,
     pub(super) skipped_records: u64,
 }
 
 impl Snapshot {
     /// The state for decisions. It skips ids if clients may know some that this log lacks: nothing was written since an uncertain
-    /// election, or since a mirror stopped. The next write stores that, with the registry's repairs.
+    /// election or the stop of a mirror, or an empty log may replace a lost one. The next write stores that, with the repairs.
     pub(super) fn with_safe_ids(&self, image: &Image) -> Cow<'_, Registry> {
-        let election =
-            losses::last_uncertain_election(image, self.topic_id, 0).filter(|it| Some(*it) >= self.last_epoch);
+        let election = losses::last_uncertain_election(image, self.topic_id, 0);
+        let may_be_replacement = self.offset == 0 && (self.expects_records || recovery::is_recovered(image));
         let mut registry = Cow::Borrowed(&self.registry);
-        if let Some(epoch) = election.or(self.ends_with_marker.then_some(0)) {
-            // The next election may lose that write too, and must then skip to another range.
-            registry.to_mut().skip_ids(SKIPPED_IDS + epoch % 100 * (SKIPPED_IDS / 100));
+        if (election.is_some() && election >= self.last_epoch) || self.ends_with_marker || may_be_replacement {
+            registry.to_mut().skip_ids(rand::random());
         }
         registry
     }

@@ -57,7 +57,7 @@ impl Call<'_> {
         {
             return Err(Code::TooLarge.because(format!("The registry has {MAX_CONTEXTS} contexts: use one of those.")));
         }
-        let last = self.registry.versions(subject).next_back().map_or(0, |it| it.number);
+        let last = self.registry.last_number(subject);
         let number = candidate.version.or(last.checked_add(1));
         let number = number.ok_or_else(|| Code::InvalidVersion.because("The subject has no higher version number."))?;
         let schema = match (self.registry.mode(subject) == Mode::Import, candidate.id) {

@@ -93,7 +93,7 @@ impl Decoder<'_> {
             || self.schema.branch_for(branches, &outline, Source::User, self.budget)? != Some(index)
         {
             self.budget.spend((self.out.len() - start) as u64 / 64)?;
-            self.out.insert_str(start, &format!("{{\"{}\":", self.schema.types[branches[index]].name));
+            self.out.insert_str(start, &format!("{{{:#}:", Quoted(&self.schema.types[branches[index]].name)));
             self.print(format_args!("}}"))?;
         }
         Ok(outline)

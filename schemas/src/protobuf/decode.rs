@@ -115,7 +115,7 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    /// Each occurrence is its bits as a number, or its bytes in Base64.
+    /// Each occurrence is its bits as a number, or its bytes in Base64. Empty bytes are 0.
     fn unknown(&mut self, number: u32, values: &[Raw<'_>]) -> Result<(), Fault> {
         self.put(format_args!("\"@{number}\":["))?;
         for Raw { bits, bytes } in values {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::record::{self, Key, Record, StoredKey};
 use super::settings::Setting;
 use super::subject::{GLOBAL_CONTEXT, Subject};
-use super::{ENTRY_BYTES, Index, Registry, Version, hash};
+use super::{ENTRY_BYTES, Index, Registry, SKIPPED_IDS, Version, hash};
 use crate::error::excerpt;
 
 /// The most entries whose missing tombstones one write adds.
@@ -101,10 +101,15 @@ impl Registry {
             if !is_update && !first.schema.definition.is_equivalent(&version.schema.definition) {
                 let reason =
                     format!("id {id} of subject {} names another schema in {}", version.subject, first.subject);
-                self.conflicts.insert((version.subject.clone(), version.number), version);
+                self.conflicts.insert((version.subject.clone(), version.number), (version, false));
                 return Err(reason);
             }
             version.schema = first.schema.clone();
+            for (key, (skipped, _)) in
+                self.conflicts.clone().iter().filter(|(_, (it, _))| is_update && it.schema.id == id)
+            {
+                self.conflicts.insert(key.clone(), (skipped.clone(), true));
+            }
         }
         self.use_id(context, id);
         self.remove(&version.subject, version.number);
@@ -155,8 +160,10 @@ impl Registry {
         Registry { highest_ids: self.highest_ids.clone(), ..Registry::default() }
     }
 
-    /// Skips `count` ids in each context, also in future ones: this is an older copy, and clients may know later ids.
-    pub fn skip_ids(&mut self, count: i32) {
+    /// Skips ids in each context, also in future ones: this is an older copy, and clients may know later ids. The number is
+    /// random, because another copy of the same state may skip too.
+    pub fn skip_ids(&mut self, random: u32) {
+        let count = SKIPPED_IDS + random.cast_signed().rem_euclid(2 * SKIPPED_IDS);
         self.use_id(Subject::new(GLOBAL_CONTEXT), 0);
         for (context, id) in self.highest_ids.clone().iter() {
             self.use_id(context.clone(), id.saturating_add(count));
@@ -176,7 +183,15 @@ impl Registry {
         };
         let ids = self.highest_ids.iter().filter(is_at_risk).map(|(context, id)| Record::of_highest_id(context, *id));
         let orphans = self.orphans.values().take(REPAIRS_PER_WRITE).flatten();
-        ids.chain(orphans.map(|key| Record { key: key.clone(), value: None })).collect()
+        let mut records = Vec::from_iter(ids.chain(orphans.map(|key| Record { key: key.clone(), value: None })));
+        // A skipped version must stay after the one that has its id.
+        for (key, (skipped, is_overtaken)) in &self.conflicts {
+            if *is_overtaken && !self.versions.contains_key(key) {
+                records.extend(self.tombstones(&Key::Schema(skipped.subject.clone(), skipped.number)));
+                records.push(Record::of_version(skipped));
+            }
+        }
+        records
     }
 
     /// Records that recreate this state. Ids ascend, so a schema usually follows those that it references.

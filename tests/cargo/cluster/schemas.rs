@@ -134,8 +134,18 @@ fn a_mirror_brings_a_registry_along_which_is_read_only_until_the_promotion() {
     assert_eq!(registry.register("old", &avro("Old")), Ok(41));
     assert_eq!(registry.register("new", &avro("New")), Err(42205));
     jackdaw(&target, "mirror promote old --yes").expect(0);
-    let ids = ["New", "Newer"].map(|name| registry.register(name, &avro(name)));
-    assert_eq!(ids, [Ok(1_000_042), Ok(1_000_043)], "the source may have assigned further ids");
+    let [first, second] = ["New", "Newer"].map(|name| registry.register(name, &avro(name)).unwrap());
+    assert!(first > 1_000_000 && second == first + 1, "the source may have assigned further ids: {first} {second}");
+}
+
+#[test]
+fn the_ids_of_a_lost_single_replica_are_not_assigned_again() {
+    let mut broker = options().start();
+    assert_eq!(Registry::of(&broker.said()).register("a", &avro("A")), Ok(1));
+    broker.stop();
+    std::fs::remove_dir_all(broker.data_dir().join("_schemas-0")).unwrap();
+    broker.start_again();
+    assert!(Registry::of(&broker.said()).register("b", &avro("B")).unwrap() > 1_000_000, "[DATA_LOSS]");
 }
 
 #[test]

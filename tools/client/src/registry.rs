@@ -20,7 +20,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-pub use codec::{Codec, Decoded, Decoder, Part};
+pub use codec::{Codec, Decoded, Decoder, Part, context_prefix};
 pub use error::RegistryError;
 use http::Transport;
 pub use model::{Definition, Reference, Resolved, Selector, Setting, Verdict, Version, Versioned};
@@ -45,12 +45,9 @@ impl Registry {
         serde_json::from_slice(&response).map_err(|error| RegistryError::Malformed(error.to_string()))
     }
 
-    /// Checks the URL, the credentials and the registry's store, with a request for an id that is never assigned.
-    pub async fn probe(&self) -> Result<(), RegistryError> {
-        match self.by_id(SchemaId::Number(0), "").await {
-            Err(error) if !error.is_not_found() && !error.is_denied() => Err(error),
-            _ => Ok(()),
-        }
+    /// Checks the URL, the credentials, and the permission to read a subject, which need not exist.
+    pub async fn probe(&self, subject: &str) -> Result<(), RegistryError> {
+        optional(self.version(subject, Version::Latest, false).await).map(drop)
     }
 
     /// The subjects with a prefix, in order. The prefix `:.NAME:` selects a context.

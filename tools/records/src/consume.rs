@@ -136,7 +136,7 @@ async fn execute(args: ConsumeArgs, undecodable: &mut Tally) -> Result<(), CliEr
     let subscription = subscribe(&args.topics);
     let found = async {
         if let Some(registry) = registry.as_ref().filter(|_| args.share_group.is_some()) {
-            registry.probe().await?;
+            args.schemas.probe(registry, &args.topics[0]).await?;
         }
         let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.entrance).await?);
         let topics = find_topics(&client, &args.topics, &subscription).await?;

@@ -23,7 +23,7 @@ impl Server {
         let tail = head.split_off(count.min(head.len()));
         let kept =
             Vec::from_iter(head.into_iter().rev().filter(|it| keys.insert(it.key.clone()) && it.value.is_some()));
-        kept.into_iter().rev().chain(tail).for_each(|record| self.append(record).unwrap());
+        kept.into_iter().rev().chain(tail).for_each(|record| drop(self.append(record)));
     }
 }
 
@@ -102,13 +102,20 @@ fn contradicting_and_malformed_records_are_skipped_and_their_ids_stay_reserved()
 #[test]
 fn an_id_that_two_records_claim_keeps_its_first_schema_through_a_deletion() {
     let mut server = Server::default();
-    for (subject, schema, is_applied) in [("a", "\"int\"", true), ("b", "\"long\"", false), ("c", " \"int\" ", true)] {
+    for (subject, schema, is_applied) in
+        [("a", "\"int\"", true), ("b", "\"long\"", false), ("a", "\"int\"", true), ("c", " \"int\" ", true)]
+    {
         let key = json!({ "keytype": "SCHEMA", "subject": subject, "version": 1, "magic": 1 }).to_string();
         let value = json!({ "id": 1, "schema": schema }).to_string();
         assert_eq!(server.append(raw(&key, Some(&value))).is_ok(), is_applied, "{subject}");
     }
-    assert_eq!(server.call("DELETE /subjects/a/versions/1"), Err(42205));
+    server.registry.repairs().into_iter().for_each(|record| drop(server.append(record)));
+    assert_eq!(server.registry.repairs(), []);
+    server.compact(usize::MAX);
     assert_eq!(server.register("b", avro("long")), Ok(2));
+    assert_eq!(server.call("DELETE /subjects/a/versions/1"), Err(42205));
+    server.send("PUT /mode/b?force=true", json!({ "mode": "IMPORT" })).unwrap();
+    server.register("b", with(with(avro("long"), "id", 2), "version", 1)).unwrap();
     server.call("DELETE /subjects/a/versions/1").unwrap();
     server.compact(usize::MAX);
     assert_eq!(server.call("GET /schemas/ids/1/schema"), Ok(json!("int")));
@@ -118,10 +125,10 @@ fn an_id_that_two_records_claim_keeps_its_first_schema_through_a_deletion() {
 fn skipped_ids_are_stored_and_apply_to_new_contexts() {
     let mut server = Server::default();
     server.register("a", avro("int")).unwrap();
-    server.registry.skip_ids(100);
+    server.registry.skip_ids(7);
     server.send("PUT /config", json!({ "normalize": true })).unwrap();
     server.compact(usize::MAX);
-    assert_eq!(["a", ":.new:a"].map(|subject| server.register(subject, avro("long"))), [Ok(102), Ok(101)]);
+    assert_eq!(["a", ":.new:a"].map(|subject| server.register(subject, avro("long"))), [Ok(1_000_009), Ok(1_000_008)]);
 }
 
 #[test]

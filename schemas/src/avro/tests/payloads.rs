@@ -27,6 +27,7 @@ fn values_round_trip_through_plain_json() {
         (json!(["int", "long"]), "2147483648", b"\x02\x80\x80\x80\x80\x10"),
         (json!([enumeration(&["A"]), "string"]), r#"{"string":"A"}"#, b"\x02\x02A"),
         (json!(["int", {"type": "map", "values": "int"}]), r#"{"map":{"int":1}}"#, b"\x02\x02\x06int\x02\0"),
+        (json!([record("A", json!({})), record("\".B", json!({}))]), r#"{"\".B":{}}"#, b"\x02"),
         (events.clone(), r#"{"y":1}"#, b"\x02\x02"),
         (events, r#"{"n.C":{"x":1}}"#, b"\x04\x02"),
     ];

@@ -145,7 +145,9 @@ fn mutated_records_are_rejected_or_valid() {
             let decoded = decode(&schema, &payload);
             if check(&schema, &payload).is_ok() {
                 assert!(prost_reflect::DynamicMessage::decode(oracle.clone(), &*payload).is_ok(), "seed {seed}");
-                assert!(decoded.iter().all(|json| schema.encode(&[0], json).is_ok()), "seed {seed}");
+                // An undeclared extension is printed as `@NUMBER`, which the encoder rejects.
+                let has_unknown = |json: &str| json.split("\"@").any(|rest| rest.starts_with(char::is_numeric));
+                assert!(decoded.iter().all(|it| has_unknown(it) || schema.encode(&[0], it).is_ok()), "seed {seed}");
             }
             if let Ok(payload) = schema.encode(&[0], &String::from_utf8_lossy(&mutated(json.as_bytes(), random))) {
                 assert_eq!(check(&schema, &payload), Ok(()), "seed {seed}");

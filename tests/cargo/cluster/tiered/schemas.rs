@@ -28,12 +28,15 @@ fn each_restore_keeps_the_ids_and_skips_those_that_clients_may_know() {
     registry.call("DELETE /subjects/deleted").unwrap();
     registry.register("live", &avro("Live")).unwrap();
     lose(old, &bucket, 2);
-    for (versions, name, id) in [(3, "Third", 1_000_003), (4, "Fourth", 2_000_004)] {
+    let mut highest = 2;
+    for (versions, name) in [(3, "Third"), (4, "Fourth")] {
         let (new, _dir) = restored(&bucket, options(&bucket), "_schemas");
         let registry = Registry::of(&new.said());
         assert_eq!([registry.schema(1), registry.schema(2)], [Ok(avro("Deleted")), Ok(avro("Live"))], "[DATA_LOSS]");
         assert_eq!(registry.call("GET /subjects/deleted/versions"), Err(40401));
-        assert_eq!(registry.register(name, &avro(name)), Ok(id));
+        let id = registry.register(name, &avro(name)).unwrap();
+        assert!(id > highest + 1_000_000, "{id} after {highest}");
+        highest = id;
         lose(new, &bucket, versions);
     }
 }
@@ -49,4 +52,15 @@ fn a_restore_without_the_schemas_needs_consent() {
     std::fs::remove_dir_all(bucket.cluster_dir().join("schemas")).unwrap();
     assert!(restore(&bucket, dir.path(), &["--yes"]).expect(1).err.contains("lacks the Schema Registry's schemas"));
     restore(&bucket, dir.path(), &["--yes", "--accept-data-loss"]).expect(0);
+}
+
+#[test]
+fn a_restored_cluster_skips_ids_even_without_a_trace_of_a_registry() {
+    let bucket = Bucket::new();
+    let mut old = options(&bucket).start();
+    super::support::tiered_topic(&mut old.client(), "orders", 60);
+    wait_restorable(&bucket, "the topic", |it| restore::end_offset(it, "orders").is_some());
+    old.kill();
+    let (new, _dir) = restored(&bucket, options(&bucket), "orders");
+    assert!(Registry::of(&new.said()).register("a", &avro("A")).unwrap() > 1_000_000);
 }

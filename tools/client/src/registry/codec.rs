@@ -84,8 +84,7 @@ pub struct Decoder<'a> {
 
 impl<'a> Decoder<'a> {
     pub fn new(registry: &'a Registry, context: Option<&str>, max_cached_bytes: usize) -> Decoder<'a> {
-        let context = context.map(|name| format!(":.{}:", name.trim_matches(':').trim_start_matches('.')));
-        let context = context.unwrap_or_default();
+        let context = context_prefix(context);
         Decoder { registry, context, cache: HashMap::new(), cached_bytes: 0, max_cached_bytes }
     }
 
@@ -123,6 +122,11 @@ impl<'a> Decoder<'a> {
         self.cache.insert(id, schema.map_err(|reason| (reason, Instant::now())));
         Ok(())
     }
+}
+
+/// `:.NAME:`, or nothing for the default context.
+pub fn context_prefix(name: Option<&str>) -> String {
+    name.map(|name| format!(":.{}:", name.trim_matches(':').trim_start_matches('.'))).unwrap_or_default()
 }
 
 fn decode_framed(schema: &Schema, framed: Framed<'_>, named: Option<&[u32]>) -> Decoded {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use jackdaw_client::registry::{Codec, Decoded, Decoder, Part, Registry, RegistryError};
+use jackdaw_client::registry::{Codec, Decoded, Decoder, Part, Registry, RegistryError, context_prefix};
 use jackdaw_terminal::output::{CliError, Tally};
 use jackdaw_terminal::registry::{ClientConfig, RegistryArgs};
 use jackdaw_terminal::schema_file::SchemaFile;
@@ -57,6 +57,19 @@ impl DecodeArgs {
         let is_needed = self.selects(Parts::Key) && self.key_schema_file.is_none()
             || self.selects(Parts::Value) && self.value_schema_file.is_none();
         is_needed.then(|| self.registry.open(config)).transpose()
+    }
+
+    /// Checks that the subjects of a topic are readable, before any record is acquired.
+    pub(super) async fn probe(&self, registry: &Registry, topic: &str) -> Result<(), RegistryError> {
+        let context = context_prefix(self.schema_context.as_deref());
+        for (parts, name, file) in
+            [(Parts::Key, "key", &self.key_schema_file), (Parts::Value, "value", &self.value_schema_file)]
+        {
+            if self.selects(parts) && file.is_none() {
+                registry.probe(&format!("{context}{topic}-{name}")).await?;
+            }
+        }
+        Ok(())
     }
 
     /// `None` if nothing is decoded. `failures` counts the keys and values that cannot be decoded.

@@ -48,7 +48,7 @@ impl Schemas {
         let loss =
             loss.or_else(|| registry.is_none().then(|| "the bucket lacks the Schema Registry's schemas".to_owned()));
         let mut registry = registry.unwrap_or_default();
-        registry.skip_ids(SKIPPED_IDS);
+        registry.skip_ids(Uuid::new_v4().as_u128() as u32);
         Ok(Some(Schemas { topic_id, registry, loss }))
     }
 
@@ -70,7 +70,7 @@ impl Schemas {
     pub(super) fn note(&self) -> String {
         let count = self.registry.version_count();
         let loss = self.loss.as_ref().map(|it| format!("{it}; ")).unwrap_or_default();
-        format!("{loss}{TOPIC} is restored with {count} schema versions, and the next {SKIPPED_IDS} ids are skipped")
+        format!("{loss}{TOPIC} is restored with {count} schema versions, and at least {SKIPPED_IDS} ids are skipped")
     }
 
     /// Stores the skipped ids, so that a second restore skips further ones.

@@ -119,6 +119,8 @@ fn a_share_group_prints_its_acquired_records_if_their_schema_is_denied() {
     it.feed("produce t", "\0\0\0\0\x01a\n\0\0\0\0\x01b\n").expect(0);
     it.ok("config set share.auto.offset.reset=earliest --group queue");
     it.ok("acl add --allow-principal User:other --operation read --subject *");
+    assert_eq!(it.says("consume t --decode value --share-group queue", 1, "t-value").out, "");
+    it.ok("acl add --allow-principal User:ANONYMOUS --operation read --subject t-value");
     assert_eq!(it.says("consume t --decode value --share-group queue", 1, "40301").out, it.ok("consume t -e"));
 }
 
