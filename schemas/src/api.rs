@@ -21,10 +21,12 @@ pub use request::Request;
 use request::{Action, Route};
 pub use response::MAX_RESPONSE_BYTES;
 
+use crate::budget::Budget;
+use crate::limits::MAX_SCHEMA_BYTES;
 use crate::registry::settings::Mode;
 use crate::registry::subject::Subject;
 use crate::registry::{Record, Registry};
-use crate::{Budget, Format, MAX_SCHEMA_BYTES};
+use crate::schema::Format;
 
 /// The most bytes in the body of a request. A schema's quotes are escaped there.
 pub const MAX_BODY_BYTES: usize = 2 * MAX_SCHEMA_BYTES;

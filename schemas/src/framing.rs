@@ -7,7 +7,8 @@ use std::fmt;
 
 use uuid::Uuid;
 
-use crate::{Error, Format};
+use crate::error::Error;
+use crate::schema::Format;
 
 pub const KEY_HEADER: &str = "__key_schema_id";
 pub const VALUE_HEADER: &str = "__value_schema_id";

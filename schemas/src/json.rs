@@ -17,8 +17,9 @@ mod value;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::error::excerpt;
-use crate::{Budget, Dependency, Error};
+use crate::budget::Budget;
+use crate::dependency::Dependency;
+use crate::error::{Error, excerpt};
 use assertions::Compiled;
 use graph::Graph;
 

@@ -24,6 +24,5 @@ pub mod validation;
 pub use budget::Budget;
 pub use dependency::Dependency;
 pub use error::Error;
-pub(crate) use limits::MAX_REASONS;
 pub use limits::{MAX_REFERENCES, MAX_RESOLVED_BYTES, MAX_SCHEMA_BYTES};
 pub use schema::{Format, Schema, protobuf_imports};

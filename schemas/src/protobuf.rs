@@ -21,8 +21,9 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 pub(crate) use self::link::is_built_in;
 use self::model::{Message, Model};
 use self::print::Order;
-use crate::error::excerpt;
-use crate::{Budget, Dependency, Error};
+use crate::budget::Budget;
+use crate::dependency::Dependency;
+use crate::error::{Error, excerpt};
 
 pub(crate) struct Schema {
     model: Model,

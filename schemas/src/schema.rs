@@ -5,8 +5,11 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::budget::Budget;
+use crate::dependency::Dependency;
 use crate::error::{Error, excerpt};
-use crate::{Budget, Dependency, MAX_REFERENCES, MAX_RESOLVED_BYTES, MAX_SCHEMA_BYTES, avro, json, protobuf};
+use crate::limits::{MAX_REFERENCES, MAX_RESOLVED_BYTES, MAX_SCHEMA_BYTES};
+use crate::{avro, json, protobuf};
 
 /// A `schemaType`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
+use crate::budget::Budget;
+use crate::error::Error;
 use crate::framing::{Framed, SchemaId};
 use crate::registry::definition::Stored;
 use crate::registry::subject::Subject;
 use crate::registry::{Registry, Version};
-use crate::schema::Purpose;
-use crate::{Budget, Error, Format, Schema};
+use crate::schema::{Format, Purpose, Schema};
 
 /// The most bytes of parsed schemas that are kept.
 const CACHE_BYTES: usize = 128 << 20;

@@ -6,13 +6,13 @@ use serde_json::value::RawValue;
 
 use super::request::{Selector, malformed};
 use super::{Call, Code, Operation, Result};
-use crate::error::excerpt;
+use crate::error::{Error, excerpt};
+use crate::limits::MAX_SCHEMA_BYTES;
 use crate::registry::Version;
 use crate::registry::definition::{Annotation, Definition, Fingerprints, Reference};
 use crate::registry::settings::{Config, Mode};
 use crate::registry::subject::Subject;
-use crate::schema::Purpose;
-use crate::{Error, Format, MAX_SCHEMA_BYTES, Schema};
+use crate::schema::{Format, Purpose, Schema};
 
 /// The most bytes in metadata, in a rule set, and in a configuration.
 const MAX_ANNOTATION_BYTES: usize = 64 << 10;

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::Error;
+use crate::error::Error;
 
 /// The first three digits are the HTTP status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,9 +6,9 @@ use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
 use super::{Call, Code, Operation, Result};
-use crate::Format;
 use crate::registry::Version;
 use crate::registry::record::to_json;
+use crate::schema::Format;
 
 /// The most bytes in a list.
 pub const MAX_RESPONSE_BYTES: usize = 64 << 20;

@@ -3,7 +3,8 @@
 use super::binary::{Input, Items};
 use super::fault::{Result, deeper};
 use super::{Kind, Schema, Type, TypeId};
-use crate::{Budget, Error};
+use crate::budget::Budget;
+use crate::error::Error;
 
 impl Schema {
     pub(crate) fn check(&self, payload: &[u8], budget: &mut Budget) -> std::result::Result<(), Error> {

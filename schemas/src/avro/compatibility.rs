@@ -4,8 +4,9 @@ use std::collections::HashMap;
 use std::fmt::Arguments;
 
 use super::{Field, Kind, MAX_DEPTH, Schema, Type, TypeId, split_name};
+use crate::budget::Budget;
 use crate::error::{Error, excerpt};
-use crate::{Budget, MAX_REASONS};
+use crate::limits::MAX_REASONS;
 
 /// The price of a remembered pair. It exceeds the pair's time so that the budget also bounds memory.
 const PAIR_STEPS: u64 = 500;

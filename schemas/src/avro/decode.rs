@@ -8,7 +8,9 @@ use super::fault::{Result, deeper, fault};
 use super::scalar::{self, Source};
 use super::syntax::{Json, Quoted, separator};
 use super::{Kind, Schema, Type, TypeId};
-use crate::{Budget, Error, MAX_RESOLVED_BYTES};
+use crate::budget::Budget;
+use crate::error::Error;
+use crate::limits::MAX_RESOLVED_BYTES;
 
 /// The most bytes of JSON for each byte of a payload, in addition to the size of a schema. A null takes one byte, and its
 /// field's name may be long.

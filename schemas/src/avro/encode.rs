@@ -5,7 +5,7 @@ use super::fault::{Result, deeper, fault};
 use super::scalar::{self, Source};
 use super::syntax::{Dialect, Json, Members};
 use super::{Field, Kind, Schema, Type, TypeId};
-use crate::Budget;
+use crate::budget::Budget;
 use crate::error::{Error, excerpt};
 
 impl Schema {

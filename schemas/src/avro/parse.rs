@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use super::fault::{Result, fault};
 use super::syntax::{Dialect, Json, sorted};
 use super::{Attributes, Decimal, Field, Kind, Schema, Type, TypeId, split_name};
-use crate::Dependency;
+use crate::dependency::Dependency;
 use crate::error::{Error, excerpt};
 
 /// The keys that are not properties.

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::graph::{Assertions, Graph, Id, Types};
 use super::{pattern, value};
-use crate::error::excerpt;
-use crate::{Budget, Error};
+use crate::budget::Budget;
+use crate::error::{Error, excerpt};
 
 /// For all patterns of a schema, if each fills its cache. It also bounds the time to compile them.
 const MAX_PATTERN_MEMORY: u64 = 128 << 20;

@@ -12,8 +12,9 @@ use std::ops::Deref;
 
 use super::Schema;
 use super::graph::{Id, Node, Types};
-use crate::error::excerpt;
-use crate::{Budget, Error, MAX_REASONS};
+use crate::budget::Budget;
+use crate::error::{Error, excerpt};
+use crate::limits::MAX_REASONS;
 
 /// The most claims that are proved inside each other.
 const MAX_DEPTH: usize = 300;

@@ -4,7 +4,7 @@ use regex_syntax::ParserBuilder;
 use regex_syntax::hir::{Class, Hir, HirKind, Look};
 use regex_syntax::utf8::Utf8Sequences;
 
-use crate::Budget;
+use crate::budget::Budget;
 
 const MAX_PATTERN_BYTES: usize = 16 << 10;
 const MAX_NESTING: u32 = 50;

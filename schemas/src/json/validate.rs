@@ -5,8 +5,8 @@ use serde_json::{Map, Number, Value};
 use super::Schema;
 use super::graph::{Id, Node, Types};
 use super::value::{is_multiple, order, quote};
-use crate::error::excerpt;
-use crate::{Budget, Error};
+use crate::budget::Budget;
+use crate::error::{Error, excerpt};
 
 /// The most subschemas that are applied inside each other: three for each level of the deepest record.
 const MAX_DEPTH: usize = 384;

@@ -4,7 +4,7 @@ use super::fault::{Fault, descend};
 use super::limits::MAX_WIDTH;
 use super::model::{Field, Message, Model, Shape, Type};
 use super::wire::{self, WireType};
-use crate::Budget;
+use crate::budget::Budget;
 use crate::error::excerpt;
 
 pub(super) fn check(

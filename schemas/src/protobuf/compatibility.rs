@@ -3,8 +3,9 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 
 use super::model::{Field, Message, Model, Shape, Type};
-use crate::error::excerpt;
-use crate::{Budget, Error, MAX_REASONS};
+use crate::budget::Budget;
+use crate::error::{Error, excerpt};
+use crate::limits::MAX_REASONS;
 
 pub(super) fn compare(reader: &Model, writer: &Model, budget: &mut Budget) -> Result<Vec<String>, Error> {
     let mut comparison =

@@ -14,7 +14,7 @@ use super::fault::{Fault, descend};
 use super::model::{Field, Form, Message, Model, Shape, Type};
 use super::print::camel_case;
 use super::wire::{self, Raw};
-use crate::Budget;
+use crate::budget::Budget;
 
 /// The values of the fields that are present, by number.
 type Values<'a> = BTreeMap<u32, Vec<Raw<'a>>>;

@@ -9,7 +9,7 @@ use prost_reflect::{DescriptorPool, FileDescriptor};
 use super::limits::{Limits, MAX_NAME_BYTES, at_most, require};
 use super::source::{Source, imports};
 use super::text::qualify_meta;
-use crate::Dependency;
+use crate::dependency::Dependency;
 use crate::error::{Error, excerpt};
 
 /// A schema has no file name, and clients know this one from Confluent.

@@ -19,7 +19,8 @@ use super::limits::at_most;
 use super::link::Linked;
 use super::model::scalar_name;
 use super::source::imports;
-use crate::{Error, MAX_SCHEMA_BYTES};
+use crate::error::Error;
+use crate::limits::MAX_SCHEMA_BYTES;
 
 const MAX_FIELD_NUMBER: i32 = (1 << 29) - 1;
 

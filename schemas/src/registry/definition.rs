@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::Version;
 use crate::protobuf::is_built_in;
-use crate::{Format, Schema};
+use crate::schema::{Format, Schema};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Reference {

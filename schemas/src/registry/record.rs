@@ -13,7 +13,7 @@ use super::Version;
 use super::definition::{Annotation, Definition, Reference, Stored};
 use super::settings::{Mode, Setting};
 use super::subject::Subject;
-use crate::Format;
+use crate::schema::Format;
 
 const HIGHEST_ID: &str = "__jackdaw_highest_id";
 

@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::definition::{Definition, Fingerprints};
 use super::subject::Subject;
 use super::{Registry, Version};
-use crate::error::excerpt;
-use crate::schema::Purpose;
-use crate::{Budget, Dependency, Error, MAX_REFERENCES, Schema};
+use crate::budget::Budget;
+use crate::dependency::Dependency;
+use crate::error::{Error, excerpt};
+use crate::limits::MAX_REFERENCES;
+use crate::schema::{Purpose, Schema};
 
 /// The steps of a [`Budget`] that parsing takes.
 const STEPS_PER_BYTE: u64 = 10;

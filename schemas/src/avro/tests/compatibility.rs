@@ -69,5 +69,5 @@ fn work_and_reasons_are_bounded() {
     let union = |ty| parse(&(0..300).map(|n| record(&format!("n{n}.R"), json!({"f": ty}))).collect());
     assert_eq!(union("int").incompatibilities(&union("long"), &mut Budget::new(1_000_000)), Err(Error::TooExpensive));
     let wide = record("R", (0..99).map(|n| (format!("f{n}"), "int")).collect());
-    assert_eq!(reasons(&wide, &record("R", json!({}))).len(), crate::MAX_REASONS);
+    assert_eq!(reasons(&wide, &record("R", json!({}))).len(), crate::limits::MAX_REASONS);
 }

@@ -67,7 +67,7 @@ fn comparisons_are_memoized_and_bounded() {
     let compare = |reader, writer| union(reader).incompatibilities(&union(writer), &mut Budget::new(5_000_000));
     assert_eq!(compare(0..1_001, 0..1_000), Ok(vec![]));
     assert_eq!(compare(0..1_000, 1_000..2_000), Err(Error::TooExpensive));
-    assert_eq!(compare(0..2, 2..100).unwrap().len(), crate::MAX_REASONS);
+    assert_eq!(compare(0..2, 2..100).unwrap().len(), crate::limits::MAX_REASONS);
 }
 
 #[test]

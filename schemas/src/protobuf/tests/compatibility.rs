@@ -55,7 +55,7 @@ fn a_change_is_found_at_the_end_of_a_long_chain_of_referenced_types() {
 #[test]
 fn the_number_of_reasons_is_limited() {
     let writer = parse(&numbered(100, |it| format!("message M{it} {{}}")));
-    assert_eq!(reasons(&proto3(""), &writer).len(), crate::MAX_REASONS);
+    assert_eq!(reasons(&proto3(""), &writer).len(), crate::limits::MAX_REASONS);
 }
 
 /// Types, each with a value in JSON.
