@@ -103,6 +103,7 @@ struct Told {
     discard_limits: jackdaw_storage::discard::Limits,
     deletion_hold_until_ms: i64,
     lacks_authorizer: bool,
+    registry_max_bytes: usize,
 }
 
 impl Told {
@@ -114,6 +115,7 @@ impl Told {
             discard_limits: config.discard_limits(),
             deletion_hold_until_ms: config.deletion_hold_until_ms(),
             lacks_authorizer: crate::config::authorization::check_required(&config).is_err(),
+            registry_max_bytes: crate::config::schemas::max_bytes(&config.values),
             // The text of all settings says nothing of what is made of it.
             fields: Config { values: Values::default(), ..config },
         }
@@ -206,9 +208,12 @@ fn each_topic_setting_has_an_effect_or_says_that_it_has_none() {
         config.overrides.clear();
         config
     };
-    let default = with(&BTreeMap::new());
     for def in topic().values() {
-        let own = others(def).into_iter().map(|value| BTreeMap::from([(def.name.to_owned(), value)]));
+        // The details of the schema validation apply only while that is on.
+        let switches = ["confluent.key.schema.validation", "confluent.value.schema.validation"].into_iter();
+        let base = switches.filter(|name| *name != def.name).map(|name| (name.to_owned(), "true".to_owned()));
+        let default = with(&base.clone().collect());
+        let own = others(def).into_iter().map(|value| base.clone().chain([(def.name.to_owned(), value)]).collect());
         let is_read = own.into_iter().any(|own| {
             let is_refused = crate::config::topic::validate_all("t", &own, &broker).is_err();
             with(&own) != default || is_refused && def.kind == Type::Boolean
