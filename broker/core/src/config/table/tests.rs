@@ -11,6 +11,8 @@ use crate::config::{Config, ConfigSources, TopicConfig, Values};
 
 /// What alone changes nothing, with the reason.
 const NOT_ALONE: &[&str] = &[
+    // Needs schema.registry.listener: tests/cargo/cluster/schemas.rs sets both.
+    "schema.registry.security.listener",
     // The old name of node.id, which is what is read.
     "broker.id",
     // Chooses among several listeners.
