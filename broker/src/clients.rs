@@ -4,6 +4,7 @@
 //! - `patterns`: detects misuse in the requests of one connection. `monitor` keeps it with the connection's task.
 //! - `hot_keys`: detects a hot key in sampled batches.
 //! - `findings`: the detected misuse of all clients, and the detectors that span connections.
+//! - `racks`: the bytes that clients and followers move between racks.
 //! - `telemetry`: client metrics (KIP-714).
 //!
 //! `docs/client-monitoring.md` describes what users see of this.
@@ -24,6 +25,7 @@ pub(crate) mod hot_keys;
 pub(crate) mod monitor;
 pub(crate) mod observation;
 pub(crate) mod patterns;
+pub(crate) mod racks;
 pub(crate) mod telemetry;
 
 use std::sync::Arc;
@@ -60,6 +62,8 @@ pub(crate) struct Sample {
 /// The state that all client connections share.
 pub(crate) struct Clients {
     pub(crate) telemetry: Telemetry,
+    /// `broker.rack`, which requests check without loading the configuration.
+    pub(crate) rack: Option<Box<str>>,
     clock: Arc<Clock>,
     findings: Mutex<Findings>,
     sampler: mpsc::Sender<Sample>,
@@ -72,6 +76,7 @@ impl Clients {
         let (sampler, samples) = mpsc::channel(QUEUED_SAMPLES);
         Clients {
             telemetry: Telemetry::new(config),
+            rack: config.broker_rack.as_deref().map(Box::from),
             clock,
             findings: Mutex::default(),
             sampler,

@@ -264,7 +264,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A checkpoint, an upload of group offsets or a sweep of the object store fails
+          summary: A checkpoint, a backup, an upload of group offsets or a sweep of the object store fails
           description: A restore from the bucket would have outdated data, or unused objects remain.
 
       - alert: JackdawTieredFenced
@@ -274,6 +274,33 @@ groups:
         annotations:
           summary: This cluster is fenced from the object store
           description: This cluster uploads nothing, so its disks fill up.
+
+      - alert: JackdawRestoreLossHigh
+        expr: count by (job, topic) (jackdaw_restore_loss_seconds > jackdaw_restore_loss_target_seconds + 900)
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A restore would lose more of {{ $labels.topic }} than its settings allow"
+          description: The topic is tiered or has a backup, but the bucket is more than 15 minutes behind its schedule.
+
+      - alert: JackdawDisklessFallback
+        expr: increase(jackdaw_diskless_fallback_bytes_total[3m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} replicates diskless topics directly"
+          description: No record is at risk, but the traffic between racks is that of classic topics.
+
+      - alert: JackdawDisklessDeletionFailing
+        expr: sum by (job) (increase(jackdaw_diskless_sweep_errors_total[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The objects of diskless topics are not deleted
+          description: The bucket grows with every write to these topics.
 
       - alert: JackdawCertificateExpiresSoon
         expr: jackdaw_certificate_expiry_timestamp_seconds - time() < 14 * 86400

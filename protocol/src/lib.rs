@@ -43,4 +43,6 @@ pub mod pattern;
 pub mod produce;
 pub mod records;
 pub mod splice;
+#[doc(hidden)]
+pub mod store_report;
 pub mod wire;

@@ -146,6 +146,7 @@ fn a_tiered_topic_shows_its_remote_size_and_upload_lag() {
     let options = jackdaw_test_support::Options::new().set("remote.log.storage.url", url);
     let broker = options.set("remote.log.manager.task.interval.ms", "20").start();
     run(&broker, &["topic", "create", "plain"], "");
+    run(&broker, &["produce", "plain"], "a\n");
     let tiered = ["-c", "remote.storage.enable=true", "-c", "remote.upload.max.age.ms=100"];
     run(&broker, &[&["topic", "create", "events", "-p", "1"], &tiered[..]].concat(), "");
     run(&broker, &["produce", "events"], "a\n");
@@ -156,6 +157,9 @@ fn a_tiered_topic_shows_its_remote_size_and_upload_lag() {
     assert!(value("Remote size") != "0 B" && value("Upload lag").ends_with('s'));
     assert_eq!(between(&console.page("/topics"), ">Tiered: ", "<").len(), 1);
     assert!(!console.page("/topics/plain").contains("Remote size"));
+    assert!(console.page("/topics/plain").contains("A restore would lose</dt><dd>everything<"));
+    assert!(console.page("/topics").contains("Restore loses everything"));
+    assert!(console.page("/doctor").contains("everything of "));
 }
 
 #[test]

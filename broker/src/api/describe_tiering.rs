@@ -4,11 +4,14 @@
 //! The response is built on a blocking thread. It sends no request to the object store.
 //!
 //! Other brokers send [`LOCAL_LOGS_TAG`] before tiering is disabled. It is ignored without CLUSTER_ACTION on the cluster.
+//! Our tools send [`STORE_REPORT_TAG`] for the [`report`].
+
+mod report;
 
 use std::collections::HashSet;
 
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_protocol::extensions::LOCAL_LOGS_TAG;
+use jackdaw_protocol::extensions::{LOCAL_LOGS_TAG, STORE_REPORT_TAG};
 use jackdaw_protocol::messages::describe_tiering_response::{DescribedTieredPartition, DescribedTieredTopic};
 use jackdaw_protocol::messages::{DescribeTieringRequest, DescribeTieringResponse, ResponseError, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -35,7 +38,7 @@ impl Handler for DescribeTieringRequest {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
             return Reply::Now(failed(denied.error));
         }
-        let response = ctx.offload(move |ctx| describe(ctx, &self.topics));
+        let response = ctx.offload(move |ctx| describe(ctx, &self));
         Reply::later(async move {
             match response.await {
                 Some(response) => response.unwrap_or_else(|too_large| failed(too_large.error())),
@@ -45,18 +48,32 @@ impl Handler for DescribeTieringRequest {
     }
 }
 
-fn describe(ctx: &Context<'_>, names: &[TopicName]) -> Result<DescribeTieringResponse, TooLarge> {
-    let Some(tiering) = ctx.broker.tiering.as_deref() else { return Ok(DescribeTieringResponse::default()) };
-    let (registry, now_ms) = (ctx.broker.topics.registry(), ctx.broker.clock.now_ms());
-    let (image, names) = (&registry.image, names.iter().map(|name| name.as_str()).collect::<HashSet<_>>());
+fn describe(ctx: &Context<'_>, request: &DescribeTieringRequest) -> Result<DescribeTieringResponse, TooLarge> {
+    let names: HashSet<&str> = request.topics.iter().map(|name| name.as_str()).collect();
     let is_wanted = |topic: &Topic| {
         let name: &str = topic.name();
-        topic.config.remote.enabled
-            && (names.is_empty() || names.contains(name))
+        (names.is_empty() || names.contains(name))
             && ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, name)
     };
-    let topics = image.tiered.topics().filter_map(|id| registry.topic_by_id(id)).filter(|topic| is_wanted(topic));
-    let topics = topics.map(|topic| {
+    let mut limit = ResponseLimit::new(ctx);
+    let mut response = tiers(ctx, is_wanted, &mut limit)?;
+    if request.unknown_tagged_fields.contains_key(&STORE_REPORT_TAG) {
+        let report = report::encode(ctx.broker, is_wanted, &mut limit);
+        response.unknown_tagged_fields.extend(report.map(|report| (STORE_REPORT_TAG, report)));
+    }
+    Ok(response)
+}
+
+fn tiers(
+    ctx: &Context<'_>,
+    is_wanted: impl Fn(&Topic) -> bool,
+    limit: &mut ResponseLimit,
+) -> Result<DescribeTieringResponse, TooLarge> {
+    let Some(tiering) = ctx.broker.tiering.as_deref() else { return Ok(DescribeTieringResponse::default()) };
+    let (registry, now_ms) = (ctx.broker.topics.registry(), ctx.broker.clock.now_ms());
+    let image = &registry.image;
+    let topics = image.tiered.topics().filter_map(|id| registry.topic_by_id(id));
+    let topics = topics.filter(|topic| topic.config.remote.enabled && is_wanted(topic)).map(|topic| {
         let led = topic.partitions().filter(|partition| partition.is_leader());
         DescribedTieredTopic::default()
             .with_name(TopicName(wire(topic.name())))
@@ -70,7 +87,7 @@ fn describe(ctx: &Context<'_>, names: &[TopicName]) -> Result<DescribeTieringRes
         .with_store_error(tiering.remote.store().stats().last_error.as_deref().map(wire))
         .with_checkpoint_age_ms(checkpoint_age_ms.unwrap_or(-1))
         .with_checkpoint_error(tiering.checkpoints.error().as_deref().map(wire))
-        .with_topics(ResponseLimit::new(ctx).collect(topics)?))
+        .with_topics(limit.collect(topics)?))
 }
 
 fn partition(tiering: &Tiering, image: &Image, partition: &Partition, now_ms: i64) -> DescribedTieredPartition {

@@ -29,8 +29,9 @@ use super::shared::throttle::{self, FetchQuota};
 use super::shared::topic_failures;
 use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
+use crate::clients::racks;
 use crate::net::Outgoing;
-use crate::partition::traffic::Flow;
+use crate::partition::traffic::{Cause, Flow};
 use crate::share;
 use crate::share::leader::partition::{Admission, Attachment, ShareError, Visit, Wanted};
 use crate::share::leader::session::SessionState;
@@ -371,6 +372,9 @@ impl Fetch {
                     .with_acquired_records(result.acquired.into_iter().map(range).collect())
             });
         count_traffic(&self.broker, &topics);
+        if self.broker.clients.rack.is_some() {
+            count_transfers(&self.broker, &topics);
+        }
         let topic =
             |(id, partitions)| ShareFetchableTopicResponse::default().with_topic_id(id).with_partitions(partitions);
         let endpoint = |node: Node| {
@@ -404,6 +408,17 @@ fn count_traffic(broker: &Broker, topics: &[(Uuid, Vec<PartitionData>)]) {
             if partition.error_code != 0 {
                 topic_failures::count(traffic, Flow::FailedFetchRequests, partition.error_code);
             }
+        }
+    }
+}
+
+/// Counts the records of a response by the consumer's rack.
+fn count_transfers(broker: &Broker, topics: &[(Uuid, Vec<PartitionData>)]) {
+    let (registry, locality) = (broker.topics.glance(), racks::of_connection());
+    for (id, partitions) in topics {
+        let bytes = partitions.iter().filter_map(|it| it.records.as_deref()).map(<[u8]>::len).sum();
+        if let Some(topic) = registry.topic_by_id(*id).filter(|_| bytes > 0) {
+            topic.traffic().add_transfer(locality, Cause::Consume, bytes);
         }
     }
 }

@@ -12,6 +12,7 @@ use super::patterns::{Batching, Commits, Fetches, Listings, Oversized, Position,
 use super::{Clients, Sample};
 use crate::net::connections::Vitals;
 use crate::partition::Partition;
+use crate::partition::traffic::Locality;
 
 /// A connection that closes within this time, with one record or its retry, was opened for that record.
 const SHORT_CONNECTION_MS: u64 = 10_000;
@@ -35,6 +36,8 @@ pub(crate) struct Monitor {
     fetches: Fetches,
     /// Whether the connection has sent a telemetry request.
     pub(crate) uses_telemetry: bool,
+    /// Where the connection's address is.
+    pub(super) locality: Locality,
 }
 
 /// Runs the task of a connection with its monitor.
@@ -49,7 +52,7 @@ pub(crate) fn with(observe: impl FnOnce(&mut Monitor)) {
 }
 
 impl Monitor {
-    pub(crate) fn new(connection: u64, vitals: Arc<Vitals>, clients: Arc<Clients>) -> Monitor {
+    pub(crate) fn new(connection: u64, vitals: Arc<Vitals>, clients: Arc<Clients>, locality: Locality) -> Monitor {
         Monitor {
             connection,
             vitals,
@@ -60,6 +63,7 @@ impl Monitor {
             commits: Commits::default(),
             fetches: Fetches::default(),
             uses_telemetry: false,
+            locality,
         }
     }
 

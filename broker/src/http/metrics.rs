@@ -6,6 +6,7 @@
 //! - `partitions`, `controller`, `balancer`, `quorum`: the metadata and the local replicas.
 //! - `lag` reads the groups and their lag, and `groups` renders them. `mirrors`: the state and lag of mirrors.
 //! - `tiering`: the sizes and upload lag of tiered partitions, and the requests to the object store.
+//!   `restore`: what a restore would lose. `diskless`: shared objects and the fallback.
 //! - `disks`: log directories and corruption. `node`: the cleaner, quotas, connections and certificates. `process`: CPU,
 //!   memory and descriptors.
 //!
@@ -23,6 +24,7 @@
 
 mod balancer;
 mod controller;
+mod diskless;
 mod disks;
 mod groups;
 mod lag;
@@ -33,6 +35,7 @@ mod probe;
 pub(crate) mod process;
 mod quorum;
 mod rates;
+pub(crate) mod restore;
 pub(crate) mod sampler;
 mod tiering;
 
@@ -41,7 +44,7 @@ use std::sync::Arc;
 use crate::broker::Broker;
 pub use crate::metrics::scrape::older_text;
 use crate::metrics::scrape::{Format, Scrape};
-use crate::metrics::{syncs, traffic};
+use crate::metrics::{racks, syncs, traffic};
 use disks::DirState;
 use lag::Lag;
 use rates::Rates;
@@ -73,6 +76,8 @@ pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -
     groups::collect(&mut scrape, broker, &hosted.image, readings.lag.as_deref());
     mirrors::collect(&mut scrape, broker, &hosted);
     tiering::collect(&mut scrape, broker, &hosted);
+    restore::collect(&mut scrape, broker, &hosted);
+    diskless::collect(&mut scrape, broker.tiering.as_deref());
     disks::collect(&mut scrape, broker, &readings.dirs);
     node::collect(&mut scrape, broker);
     broker.metrics.register_retention(scrape.registry());
@@ -82,6 +87,7 @@ pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -
     broker.clients.collect(&mut scrape);
     broker.schemas.collect(&broker.topics, &mut scrape);
     traffic::collect(&hosted, &mut scrape);
+    racks::collect(&hosted, broker.clients.rack.is_some(), &mut scrape);
     syncs::collect(&broker.topics, &mut scrape);
     scrape.finish()
 }

@@ -2,6 +2,7 @@
 //! outlast a partition that is reassigned.
 
 use std::ops::{AddAssign, Index};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// What is counted. As in Kafka, a request counts once for each of its partitions.
@@ -25,29 +26,78 @@ pub(crate) enum Flow {
 
 const FLOWS: usize = Flow::FailedFetchRequests as usize + 1;
 
+/// Where a client or a follower is, compared with this broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Locality {
+    SameRack,
+    OtherRack,
+    Unknown,
+}
+
+/// Why bytes were exchanged with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Produce,
+    Consume,
+    /// Records for a caught-up follower of a classic topic, and transaction markers that need no upload.
+    Replication,
+    /// Records for a follower below the high watermark.
+    CatchUp,
+    /// Records for a caught-up follower of a diskless topic.
+    DisklessFallback,
+    DisklessPointers,
+}
+
+const CAUSES: usize = Cause::DisklessPointers as usize + 1;
+/// The bytes of each cause for other racks, then those for unknown racks.
+const TRANSFERS: usize = 2 * CAUSES;
+
 /// The counters of one topic.
 #[derive(Debug, Default)]
-pub(crate) struct Traffic([AtomicU64; FLOWS]);
+pub(crate) struct Traffic {
+    flows: [AtomicU64; FLOWS],
+    /// Allocated with the first byte, so idle topics and brokers without a rack have none.
+    transfers: OnceLock<Box<[AtomicU64; TRANSFERS]>>,
+}
 
 impl Traffic {
     #[inline]
     pub(crate) fn add(&self, flow: Flow, amount: u64) {
-        self.0[flow as usize].fetch_add(amount, Ordering::Relaxed);
+        self.flows[flow as usize].fetch_add(amount, Ordering::Relaxed);
+    }
+
+    /// Counts bytes that may have left this broker's rack, or entered it.
+    pub(crate) fn add_transfer(&self, peer: Locality, cause: Cause, bytes: usize) {
+        let index = match peer {
+            Locality::SameRack => return,
+            Locality::OtherRack => cause as usize,
+            Locality::Unknown => CAUSES + cause as usize,
+        };
+        self.transfers.get_or_init(Box::default)[index].fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
     pub(crate) fn read(&self) -> TrafficTotals {
-        TrafficTotals(self.0.each_ref().map(|counter| counter.load(Ordering::Relaxed)))
+        let mut counters = self.flows.iter().chain(self.transfers.get().into_iter().flat_map(|it| it.iter()));
+        TrafficTotals(std::array::from_fn(|_| counters.next().map_or(0, |counter| counter.load(Ordering::Relaxed))))
     }
 }
 
 /// The counts of one or more topics since startup, indexed by [`Flow`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct TrafficTotals([u64; FLOWS]);
+pub(crate) struct TrafficTotals([u64; FLOWS + TRANSFERS]);
 
 impl TrafficTotals {
     /// Whether nothing was counted.
     pub(crate) fn is_empty(&self) -> bool {
-        self.0 == [0; FLOWS]
+        *self == TrafficTotals::default()
+    }
+
+    pub(crate) fn cross_rack(&self, cause: Cause) -> u64 {
+        self.0[FLOWS + cause as usize]
+    }
+
+    pub(crate) fn unknown_rack(&self, cause: Cause) -> u64 {
+        self.0[FLOWS + CAUSES + cause as usize]
     }
 }
 

@@ -16,6 +16,7 @@ use crate::api::{Authenticated, ConnectionInfo};
 use crate::authorizer;
 use crate::broker::{Broker, Serving};
 use crate::clients::monitor::{self, Monitor};
+use crate::clients::racks;
 use crate::net::bind::{Bound, plain};
 use crate::net::connections::{Comers, Most, Origin, Refused};
 use crate::net::is_at;
@@ -132,7 +133,8 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
             }
             // Nobody has said before whose the connection is.
             let _ = principal.map(|principal| info.authenticated.set(Authenticated { principal, by_token: false }));
-            let monitor = Box::new(Monitor::new(id, vitals.clone(), broker.clients.clone()).into());
+            let locality = racks::locate(&broker.config(), peer.ip());
+            let monitor = Box::new(Monitor::new(id, vitals.clone(), broker.clients.clone(), locality).into());
             monitor::scope(monitor, connection::run(stream, info, vitals, broker.clone(), deadline)).await;
         }
         broker.retained_fetches.take(id);

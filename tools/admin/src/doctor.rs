@@ -3,6 +3,7 @@
 mod balancer;
 mod consumers;
 mod discarded;
+mod diskless;
 mod facts;
 mod finding;
 mod machines;
@@ -10,6 +11,7 @@ mod mirrors;
 mod misuse;
 mod replication;
 mod safeguards;
+mod savings;
 mod storage;
 mod tiering;
 
@@ -35,12 +37,16 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("client misuse", misuse::findings, &[Source::Clients]),
     ("mirrors", mirrors::findings, &[Source::Mirrors]),
     ("discarded records", discarded::findings, &[Source::Stats]),
-    ("tiered storage", tiering::findings, &[Source::Tiering]),
+    ("tiered storage", object_store, &[Source::Tiering]),
     ("deletion hold", safeguards::deletion_hold, &[Source::Stats]),
     ("ACL enforcement", safeguards::acl_enforcement, &[Source::Stats]),
     ("racks", balancer::racks, &[Source::Configs]),
     ("balancer", balancer::findings, &[Source::Controller, Source::Balancer]),
 ];
+
+fn object_store(facts: &Facts) -> Vec<Finding> {
+    tiering::findings(facts).into_iter().chain(diskless::fallback(facts)).chain(diskless::deletion(facts)).collect()
+}
 
 /// Gathers the facts and runs all checks.
 pub async fn diagnose(client: &Client) -> Result<Diagnosis, ClientError> {
@@ -62,6 +68,9 @@ fn examine(facts: &Facts) -> Diagnosis {
         diagnosis.checks.push(finding::Check { name, outcome, unknown });
     }
     diagnosis.findings.sort_by_key(|finding| finding.severity);
+    diagnosis.advice.extend(savings::advice(facts));
+    let topics = facts.topics.values().filter(|topic| !topic.internal);
+    diagnosis.restore = topics.filter_map(|topic| Some((topic.name.clone(), facts.tiering.loss(topic)?))).collect();
     diagnosis
 }
 

@@ -18,7 +18,7 @@
 //! | `clients::list(&client)` | `Clients`: connections with their rates, and the brokers' misuse findings |
 //! | `mirrors::describe(&client, names)` | `Mirrors`: states, problems and lag; `mirrors::change::send` changes one |
 //! | `mirrors::verify::topic(&source, &client, &request)` | a `Verified` for each partition: the first difference from the source |
-//! | `tiering::describe(&client, &topic)` | `Tiering`: local and remote sizes, and upload lag |
+//! | `tiering::describe(&client, brokers, topics)` | `Tiering`: local and remote sizes, upload lag, and what a restore would lose |
 //! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
 //! | `balancer::status(&client)` | the balancer's mode, the brokers' loads, and its moves |
 //! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
@@ -44,6 +44,7 @@
 
 pub mod balancer;
 pub mod clients;
+pub mod coverage;
 pub mod disks;
 pub mod doctor;
 pub mod elections;

@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use jackdaw_client::{Client, ClientError, Topic, topic_name};
+use jackdaw_protocol::extensions::STORE_REPORT_TAG;
 use jackdaw_protocol::messages::describe_tiering_response::DescribedTieredPartition;
-use jackdaw_protocol::messages::{DescribeTieringRequest, DescribeTieringResponse};
+use jackdaw_protocol::messages::{Decodable, DescribeTieringRequest, DescribeTieringResponse};
+use jackdaw_protocol::store_report::StoreReport;
 use serde::Serialize;
 
+use crate::coverage::{Coverage, Loss};
 use crate::survey::{Cause, Survey, Unknown};
 
 /// What the brokers report.
@@ -27,6 +31,11 @@ pub struct Tiering {
     pub(crate) checkpoint_error: Option<String>,
     pub topics: BTreeMap<String, TieredTopic>,
     pub unknown: Vec<Unknown>,
+    /// By broker. An earlier release sends none.
+    #[serde(skip)]
+    pub(crate) reports: BTreeMap<i32, StoreReport>,
+    #[serde(skip)]
+    coverage: Coverage,
 }
 
 /// A topic with `remote.storage.enable=true`.
@@ -119,6 +128,19 @@ fn seconds(ms: i64) -> Option<f64> {
 }
 
 impl Tiering {
+    /// What a restore would lose of a topic. None unless a broker has reported that it has a store.
+    pub fn loss(&self, topic: &Topic) -> Option<Loss> {
+        self.has_store.then(|| self.coverage.of(topic))
+    }
+
+    /// Why followers of diskless topics may have to fetch directly.
+    pub(crate) fn fallback_cause(&self) -> Option<String> {
+        let lacking = self.without_store.first().filter(|_| self.has_store);
+        lacking.map(|broker| format!("broker {broker} lacks remote.log.storage.url")).or_else(|| {
+            self.reports.iter().find_map(|(id, it)| Some(format!("broker {id}: {}", it.diskless_error.as_deref()?)))
+        })
+    }
+
     /// Set if the cluster has a store, but no broker has reported the state of its checkpoints.
     pub(crate) fn unknown_checkpoint(&self) -> Option<Unknown> {
         let is_unknown = self.has_store && self.checkpoint_age_seconds.is_none() && self.checkpoint_error.is_none();
@@ -140,20 +162,35 @@ impl Tiering {
             topic.copy_disabled = reported.is_copy_disabled;
             topic.partitions.extend(reported.partitions.iter().map(|it| (it.index, TieredPartition::new(it))));
         }
+        if let Some(report) = response.unknown_tagged_fields.get(&STORE_REPORT_TAG) {
+            self.add_report(node, report.clone());
+        }
+    }
+
+    fn add_report(&mut self, node: i32, mut encoded: Bytes) {
+        let what = format!("the backups and the traffic between racks of broker {node}");
+        match StoreReport::decode(&mut encoded, 0) {
+            Ok(report) => {
+                self.unknown
+                    .extend(report.topics_error.as_deref().map(|it| Unknown::because(what, Cause::Limited, it)));
+                report.topics.iter().for_each(|topic| self.coverage.add(topic));
+                self.reports.insert(node, report);
+            }
+            Err(error) => self.unknown.push(Unknown::because(what, Cause::Unavailable, error.to_string())),
+        }
     }
 }
 
-/// The state of one topic, from the leaders of its partitions.
-pub async fn describe(client: &Client, topic: &Topic) -> Tiering {
-    let mut leaders: Vec<i32> = topic.partitions.values().map(|it| it.leader).filter(|leader| *leader >= 0).collect();
-    leaders.sort_unstable();
-    leaders.dedup();
-    gather(&Survey::new(client), &leaders, Some(&topic.name)).await
+/// The state of these topics, or of all if there are none, from these brokers.
+pub async fn describe(client: &Client, brokers: &[i32], topics: &[&str]) -> Tiering {
+    gather(&Survey::new(client), brokers, topics).await
 }
 
-/// The state of one topic or of all, from these brokers.
-pub(crate) async fn gather(survey: &Survey<'_>, brokers: &[i32], only: Option<&str>) -> Tiering {
-    let request = DescribeTieringRequest::default().with_topics(only.into_iter().map(topic_name).collect());
+/// [`describe`] as part of a survey.
+pub(crate) async fn gather(survey: &Survey<'_>, brokers: &[i32], topics: &[&str]) -> Tiering {
+    let request = DescribeTieringRequest::default()
+        .with_topics(topics.iter().copied().map(topic_name).collect())
+        .with_unknown_tagged_field(STORE_REPORT_TAG, Bytes::new());
     let mut tiering = Tiering::default();
     for (node, response) in survey.send_to_each(brokers, &request).await {
         match response.and_then(|it| ClientError::check("tiered storage", it.error_code, None).map(|()| it)) {

@@ -3,6 +3,7 @@
 use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, Offsets, Partition, Topic};
 use serde::Serialize;
 
+use crate::coverage::Loss;
 use crate::disks::{self, Disks};
 use crate::offsets::{self, Topics};
 use crate::survey::{Survey, Unknown};
@@ -32,6 +33,9 @@ pub struct TopicSummary {
     /// Only for a tiered topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tiered: Option<TieredSummary>,
+    /// Only in a cluster with an object store.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Loss>,
 }
 
 /// A topic and its partitions.
@@ -69,8 +73,11 @@ pub async fn list(client: &Client) -> Result<TopicList, ClientError> {
 
 /// One topic. Fails with UNKNOWN_TOPIC_OR_PARTITION if it does not exist.
 pub async fn describe(client: &Client, name: &str) -> Result<TopicDetail, ClientError> {
-    let (survey, topic, mut brokers) = (Survey::new(client), client.topic(name).await?, client.nodes().await?);
+    let (survey, topic, all) = (Survey::new(client), client.topic(name).await?, client.nodes().await?);
+    let mut brokers = all.clone();
     brokers.retain(|node| topic.partitions.values().any(|partition| partition.replicas.contains(node)));
+    // Any broker knows whether the cluster has a store.
+    brokers.extend(all.first().filter(|_| brokers.is_empty()));
     let topics = Topics::from([(topic.name.clone(), topic.clone())]);
     let logs = Logs::describe(&survey, &topics, &brokers, Some(&topic)).await;
     let partitions = logs.partitions(&topic);
@@ -88,20 +95,21 @@ struct Logs {
 impl Logs {
     async fn describe(survey: &Survey<'_>, topics: &Topics, brokers: &[i32], only: Option<&Topic>) -> Logs {
         let lookups = offsets::everywhere(topics, &[EARLIEST, LATEST]);
+        let name = only.map(|topic| topic.name.as_str());
         let (listed, disks, tiering) = tokio::join!(
             offsets::list(survey, topics, &lookups),
             disks::describe(survey, brokers, only),
-            tiering::gather(survey, brokers, only.map(|topic| topic.name.as_str()))
+            tiering::gather(survey, brokers, name.as_slice())
         );
-        // Without a tiered topic, nothing is missing.
-        tiering.unknown.iter().filter(|_| !tiering.topics.is_empty()).for_each(|unknown| survey.note(unknown.clone()));
+        // Without a store, nothing is missing.
+        tiering.unknown.iter().filter(|_| tiering.has_store).for_each(|unknown| survey.note(unknown.clone()));
         survey.failed_many("the offsets of some partitions", &listed.errors);
         Logs { starts: listed.offsets(EARLIEST), ends: listed.offsets(LATEST), disks, tiering }
     }
 
     fn summary(&self, topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
         let tiered = self.tiering.topics.get(&topic.name).map(|tiered| tiered.summary(partitions.len()));
-        TopicSummary { tiered, ..summary(topic, partitions) }
+        TopicSummary { tiered, restore: self.tiering.loss(topic), ..summary(topic, partitions) }
     }
 
     fn partitions(&self, topic: &Topic) -> Vec<PartitionState> {
@@ -136,6 +144,7 @@ fn summary(topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
         records: partitions.iter().try_fold(0_i64, |sum, it| Some(sum.saturating_add(records(it)?))),
         bytes: partitions.iter().try_fold(0_u64, |sum, it| Some(sum.saturating_add(it.bytes?))),
         tiered: None,
+        restore: None,
     }
 }
 

@@ -44,7 +44,8 @@ async fn execute(args: DoctorArgs) -> Result<(), CliError> {
 }
 
 fn print(diagnosis: &Diagnosis) -> Result<(), CliError> {
-    diagnosis.findings.iter().try_for_each(print_finding)?;
+    diagnosis.findings.iter().chain(&diagnosis.advice).try_for_each(print_finding)?;
+    diagnosis.losses().iter().try_for_each(|loss| output::field("restore: would lose ", loss))?;
     for check in &diagnosis.checks {
         let Some(first) = check.unknown.first() else { continue };
         let more = match check.unknown.len() - 1 {

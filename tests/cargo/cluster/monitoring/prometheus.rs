@@ -172,6 +172,27 @@ fn each_fault_of_tiered_storage_fires_its_alert_and_a_brief_one_none() {
     assert_rules_yield(&series, firing, &expected);
 }
 
+#[test]
+fn overdue_backups_and_lasting_faults_of_diskless_topics_fire_their_alerts() {
+    let series = [
+        ("late", "restore_loss_seconds", "4500+60x15"),
+        ("late", "restore_loss_target_seconds", "3600+0x15"),
+        ("on time", "restore_loss_seconds", "3000+60x15"),
+        ("on time", "restore_loss_target_seconds", "3600+0x15"),
+        ("uncovered", "restore_loss_seconds", &["Inf"; 16].join(" ")),
+        ("lasting", "diskless_fallback_bytes_total", "0+1000x15"),
+        ("lasting", "diskless_sweep_errors_total", "0+1x15"),
+        ("brief", "diskless_fallback_bytes_total", "0+0x3 50+0x9 90 90"),
+        ("brief", "diskless_sweep_errors_total", "0+0x12 1 1 1"),
+    ]
+    .map(|(job, name, values)| serde_json::json!({ "series": format!("jackdaw_{name}{{job={job:?}}}"), "values": values }));
+    let expected =
+        [("late", "RestoreLossHigh"), ("lasting", "DisklessFallback"), ("lasting", "DisklessDeletionFailing")]
+            .map(|(job, alert)| format!(r#"{{alertname="Jackdaw{alert}",job="{job}"}}"#))
+            .map(|labels| serde_json::json!({ "labels": labels, "value": 1 }));
+    assert_rules_yield(&series, r#"count by (alertname, job) (ALERTS{alertstate="firing"})"#, &expected);
+}
+
 /// Evaluates the alert rules over series with a value for every minute, and checks the query's result after 15 minutes.
 fn assert_rules_yield(series: &[Value], query: &str, expected: &[Value]) {
     let test = serde_json::json!({

@@ -1,6 +1,7 @@
 //! Gathers the facts that the checks examine.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, escape, human};
@@ -47,6 +48,8 @@ const RECENT_MS: i64 = 10 * 60_000;
 const HOUR_MS: i64 = 60 * 60_000;
 /// The growth of smaller logs is not looked up.
 const MIN_GROWING_BYTES: u64 = 1 << 20;
+/// How long the direct replication of diskless topics is measured after a failure of the store.
+const FALLBACK_SECONDS: u64 = 2;
 
 /// A group of facts that may be incomplete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,6 +79,8 @@ pub(super) struct Facts {
     pub(super) misuse: Vec<Misused>,
     pub(super) mirrors: Vec<Mirror>,
     pub(super) tiering: Tiering,
+    /// The bytes per second that diskless topics replicate directly. Measured only if a broker reports a cause.
+    pub(super) fallback_rate: u64,
     pub(super) balancer: Option<jackdaw_balancer::status::Status>,
     pub(super) unknown: Vec<(Source, Unknown)>,
 }
@@ -182,10 +187,13 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
 
     let is_active = |node: &&Node| node.broker == Some("active");
     let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();
-    facts.tiering = tiering::gather(&survey, &active, None).await;
+    facts.tiering = tiering::gather(&survey, &active, &[]).await;
     let mut unknown = std::mem::take(&mut facts.tiering.unknown);
     unknown.extend(facts.tiering.unknown_checkpoint());
     facts.add_unknown(Source::Tiering, unknown);
+    if facts.tiering.fallback_cause().is_some() {
+        facts.fallback_rate = fallback_rate(&survey, &facts.tiering).await;
+    }
 
     facts.growth = growth(&survey, &facts).await;
     facts.add_unknown(Source::Growth, survey.take_unknown());
@@ -216,6 +224,18 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
         }
     }
     Ok(facts)
+}
+
+async fn fallback_rate(survey: &Survey<'_>, earlier: &Tiering) -> u64 {
+    let senders = earlier.reports.iter().filter(|(_, report)| report.fallback_bytes > 0);
+    let senders: Vec<i32> = senders.map(|(broker, _)| *broker).collect();
+    if senders.is_empty() {
+        return 0;
+    }
+    tokio::time::sleep(Duration::from_secs(FALLBACK_SECONDS)).await;
+    let later = tiering::gather(survey, &senders, &[]).await.reports;
+    let sent = later.iter().map(|(id, it)| it.fallback_bytes.saturating_sub(earlier.reports[id].fallback_bytes));
+    sent.map(nodes::count).fold(0, u64::saturating_add) / FALLBACK_SECONDS
 }
 
 /// Commits are read before log start offsets, so a group that commits and then deletes its input, as Kafka Streams

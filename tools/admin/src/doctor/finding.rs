@@ -1,7 +1,11 @@
 //! The results of the checks.
 
+use std::collections::BTreeMap;
+
+use jackdaw_client::pattern;
 use serde::Serialize;
 
+use crate::coverage::Loss;
 use crate::survey::Unknown;
 
 /// The result of all checks.
@@ -10,6 +14,25 @@ pub struct Diagnosis {
     /// The critical ones first.
     pub findings: Vec<Finding>,
     pub checks: Vec<Check>,
+    /// Possible improvements. They fail no check.
+    pub advice: Vec<Finding>,
+    /// What a restore would lose of each topic but the internal ones. Empty without an object store.
+    pub restore: BTreeMap<String, Loss>,
+}
+
+impl Diagnosis {
+    /// A phrase for each kind of loss, the worst first, that continues "a restore would lose".
+    pub fn losses(&self) -> Vec<String> {
+        let mut topics: Vec<(Loss, &str)> = self.restore.iter().map(|(name, loss)| (*loss, name.as_str())).collect();
+        topics.sort_by_key(|(loss, _)| std::cmp::Reverse(*loss));
+        let kinds = topics.chunk_by(|one, other| std::mem::discriminant(&one.0) == std::mem::discriminant(&other.0));
+        let phrase = |topics: &[(Loss, &str)]| {
+            let (worst, names) = (topics[0].0, topics.iter().map(|(_, name)| *name).collect::<Vec<_>>());
+            let bound = if topics.iter().all(|(loss, _)| *loss == worst) { "" } else { "up to " };
+            format!("{bound}{worst} of {}", pattern::some(&names))
+        };
+        kinds.map(phrase).collect()
+    }
 }
 
 /// Something that needs attention.
@@ -35,6 +58,8 @@ pub enum Severity {
     /// Clients are affected, or soon will be.
     Critical,
     Warning,
+    /// Only in [`Diagnosis::advice`].
+    Advice,
 }
 
 impl Severity {
@@ -42,6 +67,7 @@ impl Severity {
         match self {
             Severity::Critical => "critical",
             Severity::Warning => "warning",
+            Severity::Advice => "advice",
         }
     }
 }

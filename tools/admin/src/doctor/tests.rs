@@ -1,7 +1,8 @@
 use std::collections::BTreeMap;
 
-use jackdaw_client::{Partition, Topic};
+use jackdaw_client::{Partition, Topic, text};
 use jackdaw_protocol::misuse::Misuse;
+use jackdaw_protocol::store_report::{LOSES_EVERYTHING, PartitionLoss, StoreReport, TopicReport};
 
 use super::facts::sustained_rate;
 use super::*;
@@ -93,6 +94,18 @@ fn tiered(facts: &mut Facts) -> &mut TieredPartition {
     topic.partitions.entry(0).or_default()
 }
 
+fn report(facts: &mut Facts) -> &mut StoreReport {
+    facts.tiering.has_store = true;
+    facts.tiering.reports.entry(0).or_default()
+}
+
+/// Reports this loss for the topic's first partition.
+fn losing(facts: &mut Facts, loss_ms: i64) -> &mut TopicReport {
+    let partitions = vec![PartitionLoss::default().with_loss_ms(loss_ms)];
+    report(facts).topics = vec![TopicReport::default().with_name(text(TOPIC)).with_partitions(partitions)];
+    &mut report(facts).topics[0]
+}
+
 fn kinds(facts: &Facts) -> Vec<String> {
     examine(facts).findings.into_iter().map(|finding| finding.kind).collect()
 }
@@ -169,6 +182,9 @@ fn each_fault_has_one_finding_whose_command_parses() {
             (partition.upload_lag_seconds, partition.upload_error) = (Some(1000.0), Some("denied".to_owned()));
             facts.tiering.checkpoint_error = Some("denied".to_owned());
         }),
+        ("backup-overdue", |facts| losing(facts, 2 * DAY).backup_target_ms = DAY),
+        ("diskless-fallback", |facts| (facts.fallback_rate, report(facts).diskless_error) = (1, Some(text("denied")))),
+        ("diskless-deletion-failing", |facts| report(facts).sweep_error = Some(text("denied"))),
         ("tiering-checkpoint-failing", |facts| facts.tiering.checkpoint_error = Some("denied".to_owned())),
         ("tiering-store-failing", |facts| facts.tiering.store_errors = [(1, "denied".to_owned())].into()),
     ];
@@ -185,6 +201,25 @@ fn each_fault_has_one_finding_whose_command_parses() {
                 .unwrap_or_else(|error| panic!("{command}: {error}"));
         }
     }
+}
+
+#[test]
+fn expected_losses_and_a_fallback_that_has_ended_are_no_findings() {
+    for (loss_ms, target_ms) in [(LOSES_EVERYTHING, -1), (DAY, -1), (DAY, DAY), (LOSES_EVERYTHING, DAY)] {
+        let mut facts = healthy();
+        losing(&mut facts, loss_ms).backup_target_ms = target_ms;
+        report(&mut facts).diskless_error = Some(text("timeout"));
+        assert!(kinds(&facts).is_empty(), "{loss_ms} {target_ms}");
+    }
+}
+
+#[test]
+fn the_loss_is_unknown_with_an_earlier_release_and_not_shown_without_a_store() {
+    let mut facts = healthy();
+    assert!(examine(&facts).losses().is_empty());
+    facts.tiering.has_store = true;
+    assert_eq!(examine(&facts).losses(), ["an unknown part of -orders"]);
+    assert!(kinds(&facts).is_empty());
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! The check for an object store that is fenced, unreachable, or behind the logs.
 
+use std::collections::BTreeMap;
+
 use jackdaw_client::{escape, human, pattern};
+use jackdaw_protocol::store_report::{LOSES_EVERYTHING, TopicReport};
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
@@ -12,10 +15,11 @@ const MAX_LAG_SECONDS: f64 = 900.0;
 const MAX_FAILING_SECONDS: f64 = 60.0;
 const DISK_FILLS: &str = "Segments that are not uploaded are never deleted, so the disks fill up. A restore from the \
                           bucket would lack their records.";
-const CHECK_STORE: &str = "Check the object store, the network, and the credentials and permissions of the nodes.";
+pub(super) const CHECK_STORE: &str =
+    "Check the object store, the network, and the credentials and permissions of the nodes.";
 const REPLACE_LOG: &str =
     "Make another replica the leader, or repair the file as damage-report.txt in the log directory describes.";
-const SHOW_LOG: &str = "sudo journalctl -u jackdaw -p warning -n 50";
+pub(super) const SHOW_LOG: &str = "sudo journalctl -u jackdaw -p warning -n 50";
 
 pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     let tiering = &facts.tiering;
@@ -23,7 +27,10 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     let found = fenced(tiering).or_else(|| without_store(tiering)).or_else(|| failing(tiering));
     match found {
         Some(finding) => vec![finding],
-        None => [lagging(tiering), checkpoint(tiering).or_else(|| store(tiering))].into_iter().flatten().collect(),
+        None => [lagging(tiering), backups(tiering), checkpoint(tiering).or_else(|| store(tiering))]
+            .into_iter()
+            .flatten()
+            .collect(),
     }
 }
 
@@ -91,8 +98,28 @@ fn lagging(tiering: &Tiering) -> Option<Finding> {
     Some(finding)
 }
 
+/// Only for topics with `remote.backup.enable`: to leave a topic uncovered is a valid choice.
+fn backups(tiering: &Tiering) -> Option<Finding> {
+    let overdue_ms = |topic: &TopicReport| {
+        // A first backup may take long. If it fails, `checkpoint` reports that.
+        let loss_ms = topic.partitions.iter().map(|it| it.loss_ms).filter(|ms| *ms != LOSES_EVERYTHING).max()?;
+        (loss_ms.saturating_sub(topic.backup_target_ms) as f64 > MAX_LAG_SECONDS * 1000.0).then_some(loss_ms)
+    };
+    let topics = tiering.reports.values().flat_map(|report| &report.topics).filter(|it| it.backup_target_ms >= 0);
+    let overdue: BTreeMap<_, _> = topics.filter_map(|topic| Some((topic.name.as_str(), overdue_ms(topic)?))).collect();
+    let ((name, loss_ms), names) = (overdue.first_key_value()?, overdue.keys().copied().collect::<Vec<_>>());
+    let summary = format!("backups of {} are overdue", pattern::some(&names));
+    let finding = Finding::new(Severity::Warning, "backup-overdue", summary)
+        .with_evidence(format!("the bucket lacks the last {} of {name}", human::duration(*loss_ms)))
+        .with_consequence("A restore from the bucket would lose more than remote.backup.interval.ms allows.")
+        .with_fix(format!("{CHECK_STORE} An open transaction and the copy quota also delay a backup."))
+        .with_command(describe(name));
+    Some(finding)
+}
+
 fn checkpoint(tiering: &Tiering) -> Option<Finding> {
-    let summary = "a check of the owner, a checkpoint, an upload of group offsets or a sweep of the object store fails";
+    let summary =
+        "a check of the owner, a checkpoint, a backup, an upload of group offsets or a sweep of the object store fails";
     let finding = Finding::new(Severity::Warning, "tiering-checkpoint-failing", summary)
         .with_evidence(tiering.checkpoint_error.as_ref()?)
         .with_consequence(

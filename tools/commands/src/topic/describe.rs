@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jackdaw_admin::coverage::Loss;
 use jackdaw_admin::liveness;
 use jackdaw_admin::mirrors::{self, Membership};
-use jackdaw_admin::tiering::{self, TieredPartition, TieredSummary, TieredTopic};
+use jackdaw_admin::tiering::{self, TieredPartition, TieredSummary, TieredTopic, Tiering};
 use jackdaw_admin::topics::id_text;
 use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, Partition, READ_UNCOMMITTED, Topic, code_name, pattern};
 use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
@@ -22,6 +23,8 @@ struct DescribedTopic {
     mirror: Option<Membership>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tiered: Option<TieredSummary>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restore: Option<Loss>,
     configs: BTreeMap<String, Option<String>>,
     partitions: Vec<DescribedPartition>,
 }
@@ -47,7 +50,7 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
     let topics = topics(client, names, &mut tally).await?;
     let partitions = || topics.iter().flat_map(|topic| topic.partitions.values());
     let leaders: BTreeSet<i32> = partitions().map(|partition| partition.leader).filter(|leader| *leader >= 0).collect();
-    let silent = liveness::silent(client, &Vec::from_iter(leaders)).await;
+    let silent = liveness::silent(client, &Vec::from_iter(leaders.clone())).await;
     for (id, error) in &silent {
         tally.failed(&format!("broker {id} is not responding, so its partitions are shown without offsets: {error}"));
     }
@@ -58,9 +61,16 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
     }
     // Apache Kafka has no mirrors, and a principal that may describe a topic may not be allowed to describe them.
     let mut mirrored = mirrors::memberships(client).await.unwrap_or_default();
+    let mut brokers: Vec<i32> = leaders.into_iter().filter(|id| !silent.contains_key(id)).collect();
+    if brokers.is_empty() && !topics.is_empty() {
+        // Any broker knows whether the cluster has a store.
+        brokers.extend(client.nodes().await.into_iter().flatten().find(|id| !silent.contains_key(id)));
+    }
+    let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+    let tiering = tiering::describe(client, &brokers, &names).await;
     let mut described = Vec::new();
     for topic in topics {
-        match describe_one(client, topic, &silent).await {
+        match describe_one(client, topic, &silent, &tiering).await {
             Ok(topic) => described.push(DescribedTopic { mirror: mirrored.remove(&topic.name), ..topic }),
             Err(error) => tally.failed(&error),
         }
@@ -101,9 +111,10 @@ async fn describe_one(
     client: &Client,
     mut topic: Topic,
     silent: &BTreeMap<i32, ClientError>,
+    tiering: &Tiering,
 ) -> Result<DescribedTopic, ClientError> {
     let configs = changed_configs(client, &topic.name).await?;
-    let all = topic.partitions.clone();
+    let (all, restore) = (topic.partitions.clone(), tiering.loss(&topic));
     topic.partitions.retain(|_, partition| partition.leader >= 0 && !silent.contains_key(&partition.leader));
     let (starts, ends) = offsets(client, &topic).await;
     let mut logs = log_facts::describe(client, &topic).await;
@@ -111,7 +122,7 @@ async fn describe_one(
     if configs.get("remote.storage.enable").and_then(Option::as_deref).is_some_and(|it| it.eq_ignore_ascii_case("true"))
     {
         // What Apache Kafka, a silent leader or a missing permission leaves unknown is shown as such.
-        tiered = Some(tiering::describe(client, &topic).await.topics.remove(&topic.name).unwrap_or_default());
+        tiered = Some(tiering.topics.get(&topic.name).cloned().unwrap_or_default());
     }
     let partition = |(&index, found): (&i32, &Partition)| DescribedPartition {
         partition: index,
@@ -131,6 +142,7 @@ async fn describe_one(
         internal: topic.internal,
         mirror: None,
         tiered: tiered.map(|it| it.summary(all.len())),
+        restore,
         configs,
         partitions,
     })
@@ -163,6 +175,7 @@ fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {
         topic.configs.iter().map(|(key, value)| format!("{key}={}", value.as_deref().unwrap_or("null"))).collect();
     output::field("configs  ", if configs.is_empty() { "all default".to_owned() } else { configs.join(" ") })?;
     topic.tiered.iter().try_for_each(tiers::print_summary)?;
+    topic.restore.iter().try_for_each(|loss| output::line(&format!("restore  would lose {loss}")))?;
     let compaction = LogDescription::sum(topic.partitions.iter().map(|partition| &partition.log)).verdict();
     // A tiered topic cannot be compacted.
     if let Some(verdict) = compaction.filter(|_| topic.tiered.is_none()) {

@@ -1,0 +1,60 @@
+//! The [`StoreReport`]: what a restore would lose, the failures of diskless topics, and what more of them would save.
+
+use std::sync::atomic::Ordering;
+
+use bytes::{Bytes, BytesMut};
+use jackdaw_broker_core::config::schemas;
+use jackdaw_broker_core::metadata::names::is_internal;
+use jackdaw_protocol::messages::Encodable;
+use jackdaw_protocol::store_report::{StoreReport, TopicReport};
+
+use crate::api::shared::group::wire;
+use crate::api::shared::response_budget::ResponseLimit;
+use crate::broker::Broker;
+use crate::http::metrics::restore;
+use crate::partition::traffic::{Cause, Flow};
+use crate::topics::Topic;
+
+/// How the failures of `diskless::sweeper` begin.
+const SWEEP_FAILURE: &str = "cannot delete";
+
+/// The encoded report. If its topics exceed `limit`, it has none and the reason, so the rest of the response stays usable.
+pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit: &mut ResponseLimit) -> Option<Bytes> {
+    let interval_ms = broker.config().get("diskless.upload.interval.ms")?.trim().parse().ok()?;
+    let mut report = StoreReport::default()
+        .with_uptime_ms(broker.clients.now_ms().cast_signed())
+        .with_upload_interval_ms(interval_ms);
+    if let Some(tiering) = &broker.tiering {
+        let stats = &tiering.diskless.stats;
+        report.uploaded_objects = stats.uploaded_objects.load(Ordering::Relaxed).cast_signed();
+        report.fallback_bytes = stats.fallback_bytes.load(Ordering::Relaxed).cast_signed();
+        report.diskless_error = stats.error(broker.clock.monotonic()).as_deref().map(wire);
+        report.sweep_error = report.diskless_error.clone().filter(|error| error.starts_with(SWEEP_FAILURE));
+    }
+    if broker.tiering.is_some() || broker.clients.rack.is_some() {
+        let registry = broker.topics.registry();
+        let topics = registry.topics().filter(|topic| is_wanted(topic)).map(|topic| describe(broker, topic));
+        match limit.collect(topics.filter(|topic| !topic.partitions.is_empty() || topic.bytes_in > 0)) {
+            Ok(topics) => report.topics = topics,
+            Err(too_large) => report.topics_error = Some(wire(&too_large.message())),
+        }
+    }
+    let mut encoded = BytesMut::new();
+    report.encode(&mut encoded, 0).ok()?;
+    Some(encoded.freeze())
+}
+
+fn describe(broker: &Broker, topic: &Topic) -> TopicReport {
+    let (config, traffic) = (&topic.config, topic.traffic().read());
+    let may_become_diskless = !config.is_diskless()
+        && !is_internal(topic.name())
+        && !schemas::is_managed(&topic.image.configs)
+        && broker.topics.image().mirrors.read_only(topic.id()).is_none();
+    let avoidable_bytes = if may_become_diskless { traffic.cross_rack(Cause::Replication) } else { 0 };
+    TopicReport::default()
+        .with_name(wire(topic.name()))
+        .with_partitions(restore::known_losses(broker, topic))
+        .with_backup_target_ms(restore::target_ms(broker, topic).filter(|_| !config.remote.enabled).unwrap_or(-1))
+        .with_bytes_in(traffic[Flow::BytesIn].cast_signed())
+        .with_avoidable_bytes(avoidable_bytes.cast_signed())
+}

@@ -1,0 +1,49 @@
+//! What a broker reports about its use of the object store, beyond tiered partitions: the value of
+//! [`STORE_REPORT_TAG`](crate::extensions::STORE_REPORT_TAG). Internal to Jackdaw. New fields must be tagged.
+
+use crate::codec::StrBytes;
+
+/// In [`PartitionLoss`]: the bucket has every committed record.
+pub const LOSES_NOTHING: i64 = 0;
+/// In [`PartitionLoss`]: a restore would create an empty partition, or none.
+pub const LOSES_EVERYTHING: i64 = i64::MAX;
+
+crate::structs! {
+    versions 0..=0, flexible 0;
+    pub struct StoreReport {
+        /// Why `topics` is empty although the broker has topics to report.
+        topics_error: Option<StrBytes> = None,
+        /// The requested topics that the principal may describe.
+        topics: Vec<TopicReport>,
+        /// The period that all counts cover.
+        uptime_ms: i64,
+        /// `diskless.upload.interval.ms`
+        upload_interval_ms: i64,
+        /// The shared objects that this broker has written.
+        uploaded_objects: i64,
+        /// The records of diskless topics that it has sent directly to caught-up followers.
+        fallback_bytes: i64,
+        /// Why a request for a shared object failed within the last minute.
+        diskless_error: Option<StrBytes> = None,
+        /// Why shared objects are not deleted.
+        sweep_error: Option<StrBytes> = None,
+    }
+    pub struct TopicReport {
+        name: StrBytes,
+        /// The led partitions whose loss is known.
+        partitions: Vec<PartitionLoss>,
+        /// The loss that the settings of its backup allow; -1 without a backup.
+        backup_target_ms: i64 = -1,
+        /// Why the last backup of a partition failed.
+        backup_error: Option<StrBytes> = None,
+        /// Bytes appended as the leader.
+        bytes_in: i64,
+        /// Bytes sent to followers in other racks that `diskless.enable` would avoid.
+        avoidable_bytes: i64,
+    }
+    pub struct PartitionLoss {
+        index: i32,
+        /// The age of the oldest record that a restore would lose, [`LOSES_NOTHING`] or [`LOSES_EVERYTHING`].
+        loss_ms: i64,
+    }
+}
