@@ -174,6 +174,14 @@ impl Cleaner {
         }
     }
 
+    /// The offset from which an upload needs the tombstones and markers; none if there is no store. With one, a backup may begin
+    /// during any round, and relies on the same rules as a follower.
+    fn backup_limit(&self, log: &Log) -> Option<i64> {
+        let topics = self.topics.as_ref().filter(|_| self.config.load().remote.url.is_some())?;
+        let partition = topics.partition(log.topic(), log.partition());
+        Some(partition.and_then(|partition| partition.tier().copying_from()).unwrap_or(i64::MAX))
+    }
+
     /// Takes the place of a worker, if there is one left.
     fn begin_worker(&self) -> bool {
         // All workers may be stuck in directories that hang, and none enters one.
@@ -256,11 +264,14 @@ impl Cleaner {
         let (topic, partition) = (log.topic(), log.partition());
         let begun = self.clock.monotonic();
         let (mut hooks, now_ms) = (Throttle(self), self.clock.now_ms());
-        let result = match self.removal_limits(log) {
-            Some(limits) => {
-                log.compact_replica(dirty, &|offset, ms| limits.allow(offset, ms), memory, &mut hooks, now_ms)
+        let result = match (self.removal_limits(log), self.backup_limit(log)) {
+            (None, None) => log.compact(dirty, memory, &mut hooks, now_ms),
+            (replicas, backup) => {
+                let may_remove = |offset, ms| {
+                    backup.is_none_or(|limit| offset < limit) && replicas.is_none_or(|limits| limits.allow(offset, ms))
+                };
+                log.compact_replica(dirty, &may_remove, memory, &mut hooks, now_ms)
             }
-            None => log.compact(dirty, memory, &mut hooks, now_ms),
         };
         match result {
             Ok(done) => {

@@ -2,17 +2,22 @@
 //!
 //! - Layer 1, with partitions. `reads`: reads of the records that only the object store has. `head_check` (pure): compares a
 //!   log with its head. `state`: what each partition keeps. `replica`: brings its log in line with its head.
+//!   `backup`: compares a log with its backup.
 //! - Layer 2, in the handle. `progress`: the pending uploads. `checkpoints`: the state of checkpoints and of the sweeper.
+//!   `timeline`: when records were appended.
 //! - Layer 4, with the whole broker. `tasks`: uploads, retention and the upkeep of logs and the bucket. `heads`: proposes
 //!   changes of heads to the active controller. `disabling`: compares the replicas before tiering is disabled.
+//!   `coverage`: what a restore would lose.
 //!
 //! The older records of a tiered partition are immutable objects in a store, and the quorum decides which of them
 //! count. For each partition the metadata holds one *head* (`broker/core/src/metadata/tiered.rs`): a generation, the
 //! log start offset, the tiered end, and the id of a manifest that lists the objects. Without `remote.log.storage.url`,
 //! neither this handle nor any task, thread or cache of tiered storage exists.
 
+mod backup;
 mod catch_up;
 pub(crate) mod checkpoints;
+pub(crate) mod coverage;
 pub(crate) mod disabling;
 pub(crate) mod head_check;
 pub(crate) mod heads;
@@ -21,6 +26,7 @@ pub(crate) mod reads;
 mod replica;
 pub(crate) mod state;
 pub(crate) mod tasks;
+mod timeline;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -33,8 +39,10 @@ use jackdaw_tiered::copy_marker::CopyMarker;
 use jackdaw_tiered::{Error, PartitionId, Remote, Store, StoreConfig, View};
 use uuid::Uuid;
 
+use crate::diskless::Diskless;
 use checkpoints::CheckpointStatus;
 use progress::Progress;
+use timeline::Timelines;
 
 /// The object store with its cache, and what this broker has done with it.
 pub(crate) struct Tiering {
@@ -42,7 +50,9 @@ pub(crate) struct Tiering {
     pub(crate) remote: Remote,
     pub(crate) progress: Progress,
     pub(crate) checkpoints: CheckpointStatus,
+    pub(crate) timelines: Timelines,
     pub(crate) copy_marker: CopyMarker,
+    pub(crate) diskless: Diskless,
     /// The bytes of the batches in committed uploads.
     pub(crate) uploaded_bytes: AtomicU64,
     /// The segment objects in committed uploads.
@@ -64,7 +74,9 @@ impl Tiering {
                 .with_upload_memory(config.remote.upload_buffer_bytes),
             progress: Progress::default(),
             checkpoints: CheckpointStatus::default(),
+            timelines: Timelines::default(),
             copy_marker: CopyMarker::of(quorum_dir),
+            diskless: Diskless::new(store, cluster_id),
             uploaded_bytes: AtomicU64::default(),
             uploaded_objects: AtomicU64::default(),
             upload_errors: AtomicU64::default(),

@@ -14,7 +14,7 @@
 //! - `producers`, `epochs`, `checkpoint`, `closed`: pure. Sequence windows and transactions; leader epochs; checkpoint files;
 //!   the index that replaces them at a startup after a clean shutdown.
 //! - `local_start`: pure. The file that separates the local start offset (`log/local`) from the log start offset.
-//!   `tiering`, `log/upload`, `log/tiered` and `dir/uploads` are the rest of what tiered storage needs.
+//!   `tiering`, `log/upload`, `log/tiered` and `dir/uploads` are the rest of what tiered storage needs; backups read `log/excerpt`.
 //! - `journal`: one sync for small appends to many logs. `log/journaled` and `dir/journal` decide which appends use it.
 //! - `recovery`: validates and repairs a partition directory. The only other repair is that of a segment's indexes when they
 //!   are read. `walk`: reads batches with `pread`.
@@ -187,6 +187,8 @@ pub use index::AbortedTxn;
 pub use journal::fuzzing;
 #[doc(hidden)]
 pub use log::PausedLog;
+#[doc(hidden)]
+pub use log::excerpt::Excerpt;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
 pub use retention::total::{History, Span};

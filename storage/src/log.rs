@@ -13,6 +13,7 @@ mod copy_id;
 mod corruption;
 mod directory;
 mod discard;
+pub(crate) mod excerpt;
 mod fence;
 mod flush;
 mod follow;

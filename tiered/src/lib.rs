@@ -7,7 +7,8 @@
 //! - `cache`: the blocks of records and the decoded metadata in memory; shared downloads.
 //! - `remote`: [`Remote`], the remote part of all partitions: uploads, reads, read-ahead, lookups by time, verification.
 //! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the objects that a restore reads, and garbage collection.
-//! - `schemas`: copies of the Schema Registry's state.
+//! - `schemas`: copies of the Schema Registry's state. `backup_times`: how current each broker's backups are.
+//! - `diskless`: the shared objects of diskless topics.
 //! - `stamps`, `probe`: the renewals of a claim, and the check of a cluster before it gets the bucket.
 //! - `copy_marker`: recognizes a backup of a node's directory.
 //! - [`mock`]: an S3 server in memory with scripted faults, for tests and chaos runs.
@@ -38,10 +39,14 @@
 
 #![warn(missing_docs)]
 
+#[doc(hidden)]
+pub mod backup_times;
 mod cache;
 pub mod checkpoint;
 #[doc(hidden)]
 pub mod copy_marker;
+#[doc(hidden)]
+pub mod diskless;
 mod error;
 #[doc(hidden)]
 pub mod fuzzing;

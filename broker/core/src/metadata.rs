@@ -25,6 +25,8 @@
 
 pub mod access;
 #[doc(hidden)]
+pub mod backups;
+#[doc(hidden)]
 pub mod balancer;
 pub(crate) mod brokers;
 pub mod catalog;

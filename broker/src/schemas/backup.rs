@@ -53,6 +53,7 @@ async fn upload(
     }
     let copy = spawn::background(move || snapshot.registry.to_backup()).await?;
     id.put(store, &copy).await?;
+    tiering.timelines.set_copied(&partition, leader_epoch, id.end_offset);
     *uploaded = Some((id, broker.clock.monotonic()));
     let pause = POLL * (copy.len() / BYTES_PER_SECOND) as u32;
     drop(copy);

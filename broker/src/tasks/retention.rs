@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::budget::LogThrottle;
+use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::limits;
 use jackdaw_storage::{Dropped, Hold, Log, Outlook, Reason, Retained, StorageError};
 use parking_lot::Mutex;
@@ -141,13 +142,14 @@ impl Round<'_> {
     fn look(&self, candidates: &[(Arc<Log>, Result<Outlook, StorageError>)]) -> Vec<(Arc<Partition>, Outlook)> {
         let mut found = Vec::new();
         let registry = self.broker.topics.registry();
-        let is_held = self.now_ms < self.broker.config().deletion_hold_until_ms();
+        let held_until_ms = self.broker.config().deletion_hold_until_ms();
         for (log, outlook) in candidates {
             let hosted = registry.topic(log.topic()).and_then(|topic| topic.partition(log.partition()).ok());
             let Some(partition) = hosted.filter(|hosted| Arc::ptr_eq(&hosted.log(), log)) else { continue };
             match outlook {
                 Ok(_) if log.tiering().is_some() => self.enforce_local(partition),
-                Ok(_) if is_held => {}
+                Ok(_) if self.now_ms < held_until_ms => {}
+                Ok(_) if held_until_ms == HOLD_NOT_STARTED && partition.tier().has_backup() => {}
                 Ok(outlook) => found.push((partition.clone(), *outlook)),
                 Err(error) => self.failed(partition, error),
             }

@@ -23,11 +23,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::config::MirrorMode;
+use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::image::PartitionImage;
-use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_broker_core::metadata::tiered::{Head, Tiered};
 use jackdaw_storage::{AppendError, Log, PausedLog, Tiering};
 
 use crate::partition::{Partition, View};
+use crate::tiering::backup::BackupState;
 use crate::tiering::catch_up::Downloaded;
 use crate::tiering::head_check::{HeadCheck, check_head, missed_disabling};
 use crate::tiering::state::TierState;
@@ -47,16 +50,30 @@ pub(crate) enum TierStep {
     EndTransactions { epoch: i32, head: Head },
     /// Apply the committed log start offset, before this broker leads in `epoch`.
     DeleteBefore { epoch: i32, offset: i64 },
+    /// Download a part of the backup (`tiering/tasks/download.rs`), before this broker leads in `epoch`.
+    DownloadBackup { epoch: i32 },
     /// Take the deferred leadership.
     Lead,
 }
 
 /// The next step of a replica that is to lead in `epoch`; `None` if it may lead.
-fn step_before_leading(log: &Log, paused: &PausedLog<'_>, head: &Head, epoch: i32) -> Option<TierStep> {
+fn step_before_leading(
+    partition: &Partition,
+    log: &Log,
+    paused: &PausedLog<'_>,
+    head: &Head,
+    backup: &BackupState,
+    epoch: i32,
+) -> Option<TierStep> {
+    if head.is_empty() && backup.needs_download(log, paused, epoch) {
+        return Some(TierStep::DownloadBackup { epoch });
+    }
+    // The next offsets of a mirror belong to its source, which has the markers.
+    let writes_markers = !head.is_empty() && partition.with_config(|config| config.mirror != MirrorMode::Following);
     match check_head(head, log.log_end_offset(), |offset| paused.epoch_at(offset)) {
         HeadCheck::RestartAt(offset) => Some(TierStep::RestartAt { epoch, offset }),
         HeadCheck::RestartAtTieredEnd => Some(TierStep::RestartAtTieredEnd { epoch, head: head.clone() }),
-        HeadCheck::Matches if !head.is_empty() && paused.has_open_transaction_before(head.end) => {
+        HeadCheck::Matches if writes_markers && paused.has_open_transaction_before(head.end) => {
             Some(TierStep::EndTransactions { epoch, head: head.clone() })
         }
         HeadCheck::Matches if log.log_start_offset() < head.log_start => {
@@ -81,6 +98,16 @@ impl Partition {
 }
 
 impl TieredReplica<'_> {
+    /// [`TieredReplica::set_head`], for the partition's backup too.
+    pub(crate) fn set_heads(&self, view: &View, tiered: &Tiered) {
+        let (id, index, tier) = (self.partition.topic_id(), self.partition.index(), self.partition.tier());
+        let backup = backups::of(tiered, id, index);
+        if backup.is_some() || tier.exists() {
+            tier.with_backup(|state| state.head = backup.cloned());
+        }
+        self.set_head(view, tiered.head(id, index));
+    }
+
     /// Applies the head and the topic's settings of tiering. To be called after either changes, and before
     /// [`Partition::update_role`] with the same metadata.
     pub(crate) fn set_head(&self, view: &View, head: Option<&Head>) {
@@ -138,13 +165,17 @@ impl TieredReplica<'_> {
     pub(crate) fn defers_leadership(&self, view: &View, image: &PartitionImage, paused: &PausedLog<'_>) -> bool {
         let Some(tier) = self.partition.tier().get() else { return false };
         let (log, head) = (self.partition.log(), self.partition.tier().head().unwrap_or_default());
+        let backup = tier.lock().backup.clone();
         // A corrupt log cannot restart, and the controller elects another replica.
-        if log.quarantine().is_none() && step_before_leading(&log, paused, &head, image.leader_epoch).is_some() {
+        if log.quarantine().is_none()
+            && step_before_leading(self.partition, &log, paused, &head, &backup, image.leader_epoch).is_some()
+        {
             self.schedule_steps(view, |state| state.deferred = Some(image.clone()));
             return true;
         }
         tier.lock().deferred = None;
-        log.raise_high_watermark(head.next_offset());
+        let backed_up = tier.lock().backup.begin_leading(paused);
+        log.raise_high_watermark(head.next_offset().max(backed_up));
         false
     }
 
@@ -187,7 +218,10 @@ impl TieredReplica<'_> {
         }
         if let Some(image) = state.deferred.filter(|image| self.partition.follows_in(image.leader_epoch)) {
             let paused = log.pause(Duration::MAX)?;
-            return Some(step_before_leading(&log, &paused, &head, image.leader_epoch).unwrap_or(TierStep::Lead));
+            return Some(
+                step_before_leading(self.partition, &log, &paused, &head, &state.backup, image.leader_epoch)
+                    .unwrap_or(TierStep::Lead),
+            );
         }
         // With an older head than the leader's, the follower fetches again and gets the same error.
         let log_end = log.log_end_offset();
@@ -243,6 +277,8 @@ impl TieredReplica<'_> {
                 if self.partition.follows_in(*epoch) =>
             {
                 log.restart_at_tiered(*epoch, head.log_start, boundary)?;
+                // A mirror reports only synced offsets as copied, and its source may have no further record.
+                log.flush()?;
                 report_restart(self.partition, end, head);
             }
             // The leader has counted what a follower fetched meanwhile as replicated.

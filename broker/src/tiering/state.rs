@@ -1,10 +1,12 @@
-//! What a partition keeps once it has been tiered.
+//! What a partition keeps once it has been tiered or backed up.
 
 use std::sync::OnceLock;
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::tiered::Head;
 use parking_lot::Mutex;
+
+use super::backup::BackupState;
 
 /// The [`TierState`] of one partition, allocated once the partition is or was tiered.
 #[derive(Default)]
@@ -31,6 +33,27 @@ impl LazyTierState {
         self.get()?.lock().untiered_since.map(|(_, since_ms)| since_ms)
     }
 
+    /// Records the log start offset of a mirror's source, below which retention drops the objects.
+    pub(crate) fn set_source_start(&self, offset: i64) {
+        if let Some(state) = self.get() {
+            state.lock().source_start = offset;
+        }
+    }
+
+    /// Whether the partition has a backup, as of the last published metadata.
+    pub(crate) fn has_backup(&self) -> bool {
+        self.get().is_some_and(|state| state.lock().backup.head.is_some())
+    }
+
+    /// The offset from which the log is being copied to its backup. Compaction keeps the tombstones and markers from there on.
+    pub(crate) fn copying_from(&self) -> Option<i64> {
+        self.get()?.lock().backup.copying_from
+    }
+
+    pub(super) fn with_backup<T>(&self, change: impl FnOnce(&mut BackupState) -> T) -> T {
+        change(&mut self.get_or_init().lock().backup)
+    }
+
     pub(super) fn get(&self) -> Option<&Mutex<TierState>> {
         self.0.get().map(Box::as_ref)
     }
@@ -44,6 +67,7 @@ impl LazyTierState {
 #[derive(Clone, Default)]
 pub(super) struct TierState {
     pub(super) head: Option<Head>,
+    pub(super) backup: BackupState,
     /// The metadata in which this broker is the leader, until it takes that role.
     pub(super) deferred: Option<PartitionImage>,
     /// The leader epoch in which the leader responded OFFSET_MOVED_TO_TIERED_STORAGE, and the offset from which to
@@ -55,6 +79,8 @@ pub(super) struct TierState {
     pub(super) blocks_uploads: bool,
     /// The first offset that is not tiered, if the log has it, and when it was appended.
     pub(super) untiered_since: Option<(i64, i64)>,
+    /// See [`LazyTierState::set_source_start`].
+    pub(super) source_start: i64,
     /// A task is running the steps, or will be.
     pub(super) has_task: bool,
     /// Something changed since that task last chose a step.

@@ -93,9 +93,7 @@ impl Hosting {
                     if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
                         partition.update_config(topic.config.clone());
                     }
-                    partition
-                        .tiered_replica()
-                        .set_head(&self.view, update.registry.image.tiered.head(topic.id(), index as i32));
+                    partition.tiered_replica().set_heads(&self.view, &update.registry.image.tiered);
                     self.update_role(partition, &topic.image.partitions[index]);
                     partition.sync_soon();
                     topic.creating.remove(&index);

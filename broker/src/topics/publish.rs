@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::config::{MirrorMode, TopicConfig};
+use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
 use jackdaw_broker_core::metadata::mirrors::{MirrorState, Mirrors};
@@ -72,9 +73,10 @@ impl Hosting {
         // Deletions first: they reserve the names that recreated topics need.
         topics.iter().filter(|id| image.topic_by_id(**id).is_none()).for_each(|id| update.remove(*id));
         // Before the roles: a new leader compares its log with the head.
-        for (id, index, head) in image.tiered.changed_since(&before.tiered) {
+        for (id, index, _) in image.tiered.changed_since(&before.tiered) {
+            let index = backups::partition_of(index);
             if let Some(open) = update.registry.topic_by_id(id).and_then(|topic| topic.partition(index).ok()) {
-                open.tiered_replica().set_head(&self.view, Some(head));
+                open.tiered_replica().set_heads(&self.view, &image.tiered);
             }
         }
         let mut opener = Opener {
@@ -180,9 +182,7 @@ impl Opener<'_, '_> {
         if same_config.is_none() {
             for partition in topic.partitions() {
                 partition.update_config(topic.config.clone());
-                partition
-                    .tiered_replica()
-                    .set_head(&self.update.hosting.view, self.tiered.head(image.id, partition.index()));
+                partition.tiered_replica().set_heads(&self.update.hosting.view, self.tiered);
             }
         }
         let settles_all = same_config.is_none() || self.brokers_changed;

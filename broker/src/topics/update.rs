@@ -79,7 +79,7 @@ impl<'a> Update<'a> {
         let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
         let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
         let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
-        open.tiered_replica().set_head(&hosting.view, self.registry.image.tiered.head(topic.id(), index as i32));
+        open.tiered_replica().set_heads(&hosting.view, &self.registry.image.tiered);
         hosting.update_role(&open, &topic.image.partitions[index]);
         if is_new {
             open.sync_soon();

@@ -165,7 +165,7 @@ fn uploadable(segments: &[Arc<Segment>], last_stable_offset: i64) -> &[Arc<Segme
 }
 
 /// The position of the first batch that ends at or above `offset`, or the size of the segment.
-fn position_of(segment: &Segment, file: &DataFile, offset: i64) -> Result<u64, StorageError> {
+pub(super) fn position_of(segment: &Segment, file: &DataFile, offset: i64) -> Result<u64, StorageError> {
     if offset <= segment.base() {
         return Ok(0);
     }

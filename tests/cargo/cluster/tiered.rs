@@ -1,5 +1,6 @@
 //! Tiered storage: the older records of a topic are stored in a bucket.
 
+mod backups;
 mod copies;
 mod format;
 mod ownership;
@@ -9,6 +10,6 @@ mod restore;
 mod restore_checks;
 mod schemas;
 mod seaweedfs;
-mod support;
+pub(crate) mod support;
 mod sweeper;
 mod uploads;

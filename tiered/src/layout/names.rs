@@ -1,4 +1,5 @@
-//! The keys of a partition's objects: `topics/TOPIC-ID/PARTITION/OWNER-EPOCH-GENERATION-NONCE.KIND`.
+//! The keys of a partition's objects: `topics/TOPIC-ID/PARTITION/OWNER-EPOCH-GENERATION-NONCE.KIND`. Those of its backup
+//! are in `PARTITION-backup`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,6 +12,7 @@ use crate::error::Error;
 
 /// The directory that holds the objects of all topics.
 pub const TOPICS_DIR: &str = "topics";
+const BACKUP_SUFFIX: &str = "-backup";
 
 /// The directory that holds the objects of one topic.
 pub fn topic_dir(topic_id: Uuid) -> String {
@@ -22,14 +24,26 @@ pub fn topic_dir(topic_id: Uuid) -> String {
 pub struct PartitionId {
     /// The id of its topic.
     pub topic_id: Uuid,
-    /// Its index in the topic.
+    /// Its index in the topic. The bitwise complement of that stands for the partition's backup.
     pub partition: i32,
 }
 
 impl PartitionId {
+    /// Whether this is the backup of a partition. Internal.
+    #[doc(hidden)]
+    pub fn is_backup(&self) -> bool {
+        self.partition < 0
+    }
+
+    /// The partition's index in its topic, for a backup too. Internal.
+    #[doc(hidden)]
+    pub fn index(&self) -> i32 {
+        self.partition.max(!self.partition)
+    }
+
     /// The directory that holds the partition's objects.
     pub fn dir(&self) -> String {
-        format!("{}/{}", topic_dir(self.topic_id), self.partition)
+        format!("{}/{}{}", topic_dir(self.topic_id), self.index(), if self.is_backup() { BACKUP_SUFFIX } else { "" })
     }
 
     /// The key of one of the partition's objects.
@@ -127,7 +141,11 @@ impl FromStr for ObjectId {
 /// The inverse of [`PartitionId::key`]. Returns `None` for every key that Jackdaw would not have written.
 pub fn parse_key(key: &str) -> Option<(PartitionId, Kind, ObjectId)> {
     let mut parts = key.split('/').skip(1);
-    let partition = PartitionId { topic_id: parts.next()?.parse().ok()?, partition: parts.next()?.parse().ok()? };
+    let (topic_id, dir) = (parts.next()?.parse().ok()?, parts.next()?);
+    let partition = match dir.strip_suffix(BACKUP_SUFFIX) {
+        Some(index) => PartitionId { topic_id, partition: !index.parse::<i32>().ok()? },
+        None => PartitionId { topic_id, partition: dir.parse().ok()? },
+    };
     let (id, extension) = parts.next()?.split_once('.')?;
     let kind = [Kind::Segment, Kind::Manifest, Kind::Page].into_iter().find(|kind| kind.extension() == extension)?;
     let id = id.parse().ok()?;

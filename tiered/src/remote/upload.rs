@@ -84,7 +84,7 @@ impl Remote {
     }
 
     /// Writes the manifest `id`: the entries of `previous` and then `added`, without those wholly below `start_offset`.
-    /// Rejects a gap or an overlap at or above `start_offset`.
+    /// Rejects a gap or an overlap at or above `start_offset`. In a backup, `added` may replace the last entries of the tail.
     pub async fn publish(
         &self,
         partition: PartitionId,
@@ -96,11 +96,14 @@ impl Remote {
         // The previous manifest shows that a directory is mounted. It comes first, because a returning mount hides the others.
         let mut needed: Vec<_> = previous.into_iter().chain([id]).map(|id| partition.key(Kind::Manifest, id)).collect();
         needed.extend(added.iter().map(|segment| partition.key(Kind::Segment, segment.id)));
-        let previous = match previous {
+        let mut previous = match previous {
             Some(previous) if previous == id => return Err(Error::Invalid(format!("manifest {id} exists already"))),
             Some(previous) => self.manifest(partition, previous).await?,
             None => Arc::default(),
         };
+        if let Some(first) = added.first().filter(|_| partition.is_backup()) {
+            Arc::make_mut(&mut previous).tail.retain(|segment| segment.base_offset < first.base_offset);
+        }
         let mut manifest = previous.advance(start_offset, added)?;
         if let Some(first) = manifest.pages.first_mut().filter(|page| page.base_offset < start_offset) {
             let live = self.page(partition, first, start_offset).await?;

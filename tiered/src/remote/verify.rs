@@ -13,12 +13,12 @@ const CONCURRENT_PARTITIONS: usize = 16;
 
 impl Remote {
     /// The partitions whose manifest or oldest object is missing, which are the first that another owner deletes. With
-    /// `may_rebuild`, a partition needs no manifest if it has its oldest and newest objects. Internal.
+    /// `may_rebuild`, a tiered partition needs no manifest if it has its oldest and newest objects. Internal.
     #[doc(hidden)]
     pub async fn swept(&self, views: Vec<View>, may_rebuild: bool) -> Result<Vec<PartitionId>> {
         let check = |view: View| async move {
             match self.verify_oldest(view).await {
-                Err(Error::NotFound { .. }) if may_rebuild => {
+                Err(Error::NotFound { .. }) if may_rebuild && !view.partition.is_backup() => {
                     self.has_both_ends(view).await.map(|has| (!has).then_some(view.partition))
                 }
                 Err(Error::NotFound { .. }) => Ok(Some(view.partition)),

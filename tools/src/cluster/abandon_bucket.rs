@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use jackdaw_broker_core::metadata::backups;
 use jackdaw_client::{human, pattern};
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
 use jackdaw_tiered::checkpoint::CheckpointId;
@@ -48,7 +49,7 @@ pub(super) struct AbandonBucketArgs {
     confirmation: Confirmation,
 }
 
-/// A topic with tiered records in the previous owner's newest checkpoint.
+/// A topic with tiered records or backups in the previous owner's newest checkpoint.
 #[derive(Serialize)]
 struct Topic {
     topic: String,
@@ -120,14 +121,15 @@ async fn check_new_owner(store: &Store, token: Uuid) -> Result<(), CliError> {
     }
     Err(failed(format!(
         "the bucket no longer has objects that the fenced cluster lists for {}, so nothing was changed: use `jackdaw cluster \
-         restore` instead, or first delete those topics in the fenced cluster or disable their tiering",
+         restore` instead, or first delete those topics in the fenced cluster or disable their tiering or backups",
         names(&topics.lost)
     )))
 }
 
 async fn tiered_topics(store: &Store) -> Result<Vec<Topic>, CliError> {
     let image = source::checkpoint(store, None).await?.image;
-    let offsets = |id| image.tiered.heads_of(id).map(|(_, head)| head.next_offset() - head.log_start).sum::<i64>();
+    let heads = |id| image.tiered.heads_of(id).chain(backups::of_topic(&image.tiered, id));
+    let offsets = |id| heads(id).map(|(_, head)| head.next_offset() - head.log_start).sum::<i64>();
     let topics = image.topics().map(|topic| Topic { topic: topic.name.to_string(), offsets: offsets(topic.id) });
     Ok(topics.filter(|topic| topic.offsets > 0).collect())
 }

@@ -1,11 +1,13 @@
 //! `jackdaw cluster restore`: creates the first data directory of a cluster from the bucket of tiered storage.
 //!
 //! `source` and `schemas` read the bucket, `objects` checks the tiered records, and `contents` combines them.
+//! `rewind` lowers the group offsets to the time of the backups.
 //! `target` writes the directory, and `summary` is what the command prints. `confirm` is the last step.
 
 pub(super) mod confirm;
 mod contents;
 mod objects;
+mod rewind;
 mod schemas;
 pub(crate) mod source;
 mod summary;
@@ -34,8 +36,8 @@ const CACHE_BYTES: usize = 32 << 20;
 
 /// Restore a cluster from the bucket of tiered storage, after all of its disks are lost
 ///
-/// Restores topics with their ids, configs and tiered records, ACLs, SCRAM users, quotas, schemas and group offsets. No records are
-/// downloaded. Records that had not been uploaded are lost, and topics that are not tiered are empty.
+/// Restores topics with their ids, configs, tiered records and backups, ACLs, SCRAM users, quotas, schemas and group offsets. The
+/// brokers download the backups. Records that had not been uploaded are lost, and topics without tiering or a backup are empty.
 ///
 /// 1. Stop the nodes of the old cluster, if any still run. The restore fences them: they stop uploading.
 /// 2. Run this command on one node that is both a broker and a controller, with an empty data directory.
@@ -65,6 +67,9 @@ pub(super) struct RestoreArgs {
     /// Restore even if objects are missing or corrupt; each partition ends at its last intact object
     #[arg(long)]
     accept_data_loss: bool,
+    /// Keep the group offsets that were committed after the backups; stream processors then skip input
+    #[arg(long)]
+    latest_group_offsets: bool,
     /// Restore a cluster that had ACLs or an authorizer for nodes without one, which allow all requests
     #[arg(long)]
     without_authorizer: bool,
@@ -90,7 +95,7 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     let bucket = open_store(&config)?;
     let (cluster_id, store) = source::open_cluster(&bucket, args.cluster_id.as_deref()).await?;
     let remote = Remote::new(store.clone(), CACHE_BYTES);
-    let mut preview = Contents::read(&remote, args.checkpoint, &config, None).await?;
+    let mut preview = Contents::read(&remote, args.checkpoint, args.latest_group_offsets, &config, None).await?;
     let rejected = objection(&preview, args, &config);
     preview.notes.extend(rejected.clone().filter(|_| is_dry_run));
     let latest = owner::latest(&store).await.map_err(failed)?;
@@ -123,8 +128,9 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
             "{error}. The old cluster is already fenced: restore again, or delete {cluster_id}/owners/{number:010}"
         ))
     };
-    let mut contents =
-        Contents::read(&remote, args.checkpoint, &config, Some(&preview)).await.map_err(after_takeover)?;
+    let mut contents = Contents::read(&remote, args.checkpoint, args.latest_group_offsets, &config, Some(&preview))
+        .await
+        .map_err(after_takeover)?;
     let announced = preview.missing_offsets_partitions();
     let has_other_losses = (contents.losses().next().is_some() && !contents.losses().eq(preview.losses()))
         || (contents.schema_loss().is_some() && preview.schema_loss().is_none())

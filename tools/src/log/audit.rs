@@ -50,7 +50,7 @@ async fn audit(bucket: &Store, cluster_id: Option<&str>, depth: Depth) -> Result
         partitions.retain(|it| !doubtful.contains(&it.id));
         partitions.extend(check(&remote, &newest, depth, |id| doubtful.contains(&id)).await);
     }
-    partitions.sort_by(|one, other| (&one.topic, one.id.partition).cmp(&(&other.topic, other.id.partition)));
+    partitions.sort_by(|one, other| (&one.topic, one.id.index()).cmp(&(&other.topic, other.id.index())));
     let referenced: HashSet<&String> = partitions.iter().filter_map(|it| it.keys.as_ref()).flatten().collect();
     let is_unread = |id: PartitionId| partitions.iter().any(|it| it.keys.is_none() && it.id == id);
     unreferenced.retain(|it| !referenced.contains(&it.key) && !parse_key(&it.key).is_some_and(|key| is_unread(key.0)));
@@ -66,7 +66,10 @@ async fn check(
     let mut checks = Vec::new();
     for (topic_id, partition, head) in checkpoint.image.tiered.heads() {
         let id = PartitionId { topic_id, partition };
-        let Some(topic) = checkpoint.image.topic_by_id(topic_id).filter(|_| is_wanted(id)) else { continue };
+        let is_deleted_backup = id.is_backup() && head.end == 0;
+        let Some(topic) = checkpoint.image.topic_by_id(topic_id).filter(|_| is_wanted(id) && !is_deleted_backup) else {
+            continue;
+        };
         let mut found = RemotePartition {
             id,
             topic: topic.name.to_string(),

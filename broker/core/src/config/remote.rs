@@ -20,6 +20,10 @@ pub const DELETION_HOLD: &str = "log.deletion.hold.until.ms";
 /// The value of [`DELETION_HOLD`] from a restore until the active controller sets the time. Internal.
 #[doc(hidden)]
 pub const HOLD_NOT_STARTED: i64 = -1;
+/// The topic setting that enables backups. Internal.
+#[doc(hidden)]
+pub const BACKUP: &str = "remote.backup.enable";
+pub(crate) const BACKUP_DEFAULT: &str = "log.remote.backup.enable";
 
 const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
 const SCHEMES: [&str; 4] = ["s3://", "gs://", "az://", "file:///"];
@@ -194,6 +198,16 @@ impl TopicRemote {
         }
         Ok(())
     }
+}
+
+/// Checks a topic that has [`BACKUP`]`=true` among its own settings.
+pub(super) fn check_backup(topic: &str, has_url: bool) -> Result<(), ConfigError> {
+    let problem = match (has_url, names::is_internal(topic)) {
+        (false, _) => format!("needs an object store: set {URL} on every node"),
+        (true, true) => "is not allowed for an internal topic. Group offsets are uploaded without it".to_owned(),
+        (true, false) => return Ok(()),
+    };
+    Err(ConfigError::new(BACKUP, Some("true"), format!("Topic {topic}: {BACKUP}=true {problem}.")))
 }
 
 /// The setting that contradicts the others, with the message.

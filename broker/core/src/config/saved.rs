@@ -92,6 +92,17 @@ pub fn differences(brokers: &[SavedSettings], config: &Config) -> Vec<Difference
 /// The retention that a tiered topic inherited from `brokers`, as topic configs. Where they differ, the value that keeps
 /// the most records applies. If none is known, only `cluster_configs` limit the retention.
 pub fn inherited_retention(brokers: &[SavedSettings], cluster_configs: &Settings) -> Settings {
+    inherited(brokers, cluster_configs, false)
+}
+
+/// The same for a topic with a backup, which may have inherited compaction and the backup itself.
+pub fn inherited_by_backups(brokers: &[SavedSettings], cluster_configs: &Settings) -> Settings {
+    let mut settings = inherited(brokers, cluster_configs, true);
+    settings.insert(super::remote::BACKUP.to_owned(), true.to_string());
+    settings
+}
+
+fn inherited(brokers: &[SavedSettings], cluster_configs: &Settings, may_compact: bool) -> Settings {
     let unlimited = [("log.retention.ms".to_owned(), "-1".to_owned())].into();
     let unknown = [SavedSettings { fixed: unlimited, ..SavedSettings::default() }];
     let brokers = if brokers.is_empty() { &unknown[..] } else { brokers };
@@ -99,7 +110,12 @@ pub fn inherited_retention(brokers: &[SavedSettings], cluster_configs: &Settings
     let highest = |limit: fn(&TopicConfig) -> i64| {
         defaults.iter().map(limit).max_by_key(|limit| (*limit < 0, *limit)).unwrap_or(-1).max(-1).to_string()
     };
-    let policy = if defaults.iter().all(|config| config.delete) { "delete" } else { "" };
+    let policy = match (may_compact && defaults.iter().all(|it| it.compact), defaults.iter().all(|it| it.delete)) {
+        (true, true) => "compact,delete",
+        (true, false) => "compact",
+        (false, true) => "delete",
+        (false, false) => "",
+    };
     Settings::from([
         ("cleanup.policy".to_owned(), policy.to_owned()),
         ("retention.bytes".to_owned(), highest(|config| config.retention_bytes)),

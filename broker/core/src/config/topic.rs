@@ -7,8 +7,9 @@ use jackdaw_storage::{LogConfig, TimestampType};
 
 use super::broker::Config;
 use super::definition;
+use super::diskless;
 use super::error::ConfigError;
-use super::remote::TopicRemote;
+use super::remote::{BACKUP, TopicRemote, check_backup};
 use super::schemas::{self, SchemaPolicy};
 use super::size_rule;
 use super::table;
@@ -95,7 +96,14 @@ pub struct TopicConfig {
     pub producer_id_expiration_ms: i64,
     /// From the metadata. Retention applies only to a writable topic: a mirror's log start offset follows the source's.
     pub mirror: MirrorMode,
+    /// `remote.backup.enable`. Internal.
+    #[doc(hidden)]
+    pub backup: bool,
+    /// `remote.backup.interval.ms`. Internal.
+    #[doc(hidden)]
+    pub backup_interval_ms: i64,
     schema_policy: Option<SchemaPolicy>,
+    diskless: bool,
     shared_log: Derived,
 }
 
@@ -127,6 +135,13 @@ impl TopicConfig {
     #[inline]
     pub fn schema_policy(&self) -> Option<SchemaPolicy> {
         self.schema_policy
+    }
+
+    /// Whether `diskless.enable` applies. It does not to the Schema Registry's topic, or to that of a mirror, whose leader may
+    /// truncate its log. Internal.
+    #[doc(hidden)]
+    pub fn is_diskless(&self) -> bool {
+        self.diskless && self.mirror == MirrorMode::Writable && self.schema_policy != Some(SchemaPolicy::Managed)
     }
 
     /// [`TopicConfig::log`], once for all partitions of the topic.
@@ -227,7 +242,10 @@ impl TopicConfig {
             check_compressed_records: broker.flag(table::CHECK_COMPRESSED_RECORDS),
             producer_id_expiration_ms: broker.long("producer.id.expiration.ms"),
             mirror: MirrorMode::Writable,
+            backup: flag(BACKUP),
+            backup_interval_ms: long("remote.backup.interval.ms"),
             schema_policy: SchemaPolicy::read(overrides),
+            diskless: flag(diskless::ENABLE) && diskless::has_store(broker),
             shared_log: Derived::default(),
         }
     }
@@ -301,6 +319,7 @@ pub fn validate_all(topic: &str, overrides: &BTreeMap<String, String>, broker: &
         validate(name, value)?;
     }
     schemas::check_topic(topic, overrides, overrides)?;
+    diskless::check_topic(topic, overrides, &broker.values)?;
     let config = TopicConfig::resolve(overrides, broker);
     let (least, most) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
     if least > most {
@@ -313,6 +332,9 @@ pub fn validate_all(topic: &str, overrides: &BTreeMap<String, String>, broker: &
     let policy = effective("cleanup.policy", overrides, &broker.values).unwrap_or_default();
     let compact = definition::list(&policy).contains(&"compact");
     config.remote.check(topic, compact, [config.retention_ms, config.retention_bytes], broker.remote.url.is_some())?;
+    if config.backup && overrides.contains_key(BACKUP) {
+        check_backup(topic, broker.remote.url.is_some())?;
+    }
     size_rule::check_topic(topic, config.max_message_bytes, broker)
 }
 

@@ -8,6 +8,7 @@ use super::recovery::{LEADER_EPOCH_MARGIN, PRODUCER_ID_MARGIN};
 use crate::config::{schemas, table};
 use crate::group::records::{OffsetValue, Record as GroupRecord};
 use crate::metadata::access::AccessChange;
+use crate::metadata::backups;
 use crate::metadata::image::{Configs, Image, PartitionImage, TopicImage};
 use crate::metadata::mirrors::MirrorState;
 use crate::metadata::names::{self, CONSUMER_OFFSETS};
@@ -37,14 +38,21 @@ impl<'a> Restore<'a> {
         restored.into_iter()
     }
 
-    /// The head of a partition of a tiered topic.
-    fn head(&self, topic: &TopicImage, partition: i32) -> Option<&'a Head> {
-        self.image.tiered.head(topic.id, partition).filter(|_| tiered::is_enabled(&topic.configs))
+    /// The head of a partition of a tiered topic. If it still has a backup, that reaches further, and is tiered again.
+    fn head(&self, topic: &TopicImage, partition: i32) -> Option<Head> {
+        let head = self.image.tiered.head(topic.id, partition).filter(|_| tiered::is_enabled(&topic.configs))?;
+        let Head { generation, log_start, .. } = *head;
+        Some(match backups::of(&self.image.tiered, topic.id, partition) {
+            Some(_) => Head { generation: generation + 1, log_start, end: log_start, ..Head::default() },
+            None => head.clone(),
+        })
     }
 
     /// The log start offset and the end offset of a partition after the restore.
     pub fn offsets(&self, topic: &TopicImage, partition: i32) -> (i64, i64) {
-        self.head(topic, partition).map_or((0, 0), |head| (head.log_start, head.next_offset()))
+        let (start, end) = self.head(topic, partition).map_or((0, 0), |head| (head.log_start, head.next_offset()));
+        let backup = backups::of(&self.image.tiered, topic.id, partition);
+        backup.map_or((start, end), |backup| (start.max(backup.log_start), backup.end))
     }
 
     /// The brokers that have replicas after the restore.
@@ -116,7 +124,10 @@ impl<'a> Restore<'a> {
             };
             records.push(Record::PartitionChanged { id, partition, state });
             if let Some(head) = self.head(topic, partition) {
-                records.push(Record::TieredHeadChanged { id, partition, head: head.clone() });
+                records.push(Record::TieredHeadChanged { id, partition, head });
+            }
+            if let Some(head) = backups::of(&self.image.tiered, id, partition).cloned() {
+                records.push(Record::TieredHeadChanged { id, partition: backups::head_index(partition), head });
             }
         }
     }

@@ -1,7 +1,8 @@
 //! Decides which uploads and log start offsets of tiered partitions count. Pure.
 //!
 //! An upload counts only if the partition's current leader built it on the current head and it begins where that head ends.
-//! So objects have no gaps and no overlaps, and a deposed leader can leave only garbage.
+//! So objects have no gaps and no overlaps, and a deposed leader can leave only garbage. An upload for a backup may replace
+//! objects, but never lowers the end.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use uuid::Uuid;
 
 use crate::config::ConfigError;
 use crate::config::remote::{DELETE_ON_DISABLE, ENABLE};
+use crate::metadata::backups;
 use crate::metadata::image::{Configs, Image, TopicImage};
 use crate::metadata::record::Record;
 use crate::metadata::tiered::{Head, is_enabled};
@@ -22,7 +24,7 @@ const MAX_MANIFEST_ID_LEN: usize = 128;
 pub struct Advance {
     /// The topic's id.
     pub topic: Uuid,
-    /// The partition's index.
+    /// The partition's index, or the negative index of its backup.
     pub partition: i32,
     /// The epoch in which the broker leads the partition.
     pub leader_epoch: i32,
@@ -71,7 +73,7 @@ pub enum Rejection {
     /// The topic was deleted, or has no such partition.
     #[error("the partition does not exist")]
     UnknownPartition,
-    /// `remote.storage.enable` is false.
+    /// `remote.storage.enable` is false, or a mirror may truncate the partition.
     #[error("the topic is not tiered")]
     NotTiered,
     /// Another broker leads the partition, or this one in another epoch.
@@ -99,7 +101,10 @@ pub fn decide(image: &Image, broker: i32, advances: &[Advance]) -> (Vec<Record>,
         check_leader(image, broker, advance)?;
         let key = (advance.topic, advance.partition);
         let before = changed.get(&key).or(image.tiered.head(key.0, key.1)).unwrap_or(&none);
-        let after = advanced(before, &advance.change)?;
+        let after = match &advance.change {
+            Change::Upload(upload) if advance.partition < 0 => with_backup(before, upload)?,
+            change => advanced(before, change)?,
+        };
         if after != *before {
             changed.insert(key, after);
         }
@@ -112,7 +117,8 @@ pub fn decide(image: &Image, broker: i32, advances: &[Advance]) -> (Vec<Record>,
 
 fn check_leader(image: &Image, broker: i32, advance: &Advance) -> Result<(), Rejection> {
     let topic = image.topic_by_id(advance.topic).ok_or(Rejection::UnknownPartition)?;
-    let partition = usize::try_from(advance.partition).ok().and_then(|index| topic.partitions.get(index));
+    let partition =
+        usize::try_from(backups::partition_of(advance.partition)).ok().and_then(|index| topic.partitions.get(index));
     let partition = partition.ok_or(Rejection::UnknownPartition)?;
     if partition.leader != broker || partition.leader_epoch != advance.leader_epoch {
         return Err(Rejection::NotLeader);
@@ -120,7 +126,9 @@ fn check_leader(image: &Image, broker: i32, advance: &Advance) -> Result<(), Rej
     if image.tiered.owner.fenced {
         return Err(Rejection::Fenced);
     }
-    if is_enabled(&topic.configs) { Ok(()) } else { Err(Rejection::NotTiered) }
+    let is_wanted =
+        if advance.partition < 0 { backups::are_accepted(image, topic) } else { is_enabled(&topic.configs) };
+    if is_wanted && !image.mirrors.may_rewind(topic.id, advance.partition) { Ok(()) } else { Err(Rejection::NotTiered) }
 }
 
 /// The head after a change by the partition's leader.
@@ -144,6 +152,15 @@ pub fn advanced(head: &Head, change: &Change) -> Result<Head, Rejection> {
             Ok(Head { log_start: offset, bytes, ..head.clone() })
         }
     }
+}
+
+/// The upload describes the whole backup, from its log start offset on.
+fn with_backup(head: &Head, upload: &Upload) -> Result<Head, Rejection> {
+    if upload.generation == head.generation {
+        return with_upload(head, upload);
+    }
+    let replaced = with_upload(&Head { manifest: None, end: head.log_start, ..*head }, upload)?;
+    if replaced.end < head.end { Err(Rejection::NotContiguous) } else { Ok(replaced) }
 }
 
 fn with_upload(head: &Head, upload: &Upload) -> Result<Head, Rejection> {
@@ -176,23 +193,17 @@ fn with_upload(head: &Head, upload: &Upload) -> Result<Head, Rejection> {
 /// Checks that the settings of an existing topic may become `after`.
 ///
 /// # Errors
-/// Tiering would be disabled without consent to the deletion, or enabled on a mirror topic that is not stopped.
-pub fn check_settings(image: &Image, topic: &TopicImage, after: &Configs) -> Result<(), ConfigError> {
-    let name = &topic.name;
+/// Tiering would be disabled without consent to the deletion.
+pub fn check_settings(_image: &Image, topic: &TopicImage, after: &Configs) -> Result<(), ConfigError> {
     let deletes = after.get(DELETE_ON_DISABLE).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    let message = match (is_enabled(after), image.mirrors.read_only(topic.id)) {
-        (false, _) if is_enabled(&topic.configs) && !deletes => format!(
-            "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data \
-             and turn to read only, please set `{ENABLE}=true,remote.log.copy.disable=true`. If you want to disable \
-             remote storage and delete all remote data, please set `{ENABLE}=false,{DELETE_ON_DISABLE}=true`."
-        ),
-        (true, Some(mirrored)) => format!(
-            "Topic {name} is a read-only copy in mirror {0}, and a mirror topic cannot be tiered. Set {ENABLE}=true \
-             after `jackdaw mirror promote {0}`.",
-            mirrored.mirror
-        ),
-        _ => return Ok(()),
-    };
+    if is_enabled(after) || !is_enabled(&topic.configs) || deletes {
+        return Ok(());
+    }
+    let message = format!(
+        "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data and \
+         turn to read only, please set `{ENABLE}=true,remote.log.copy.disable=true`. If you want to disable remote \
+         storage and delete all remote data, please set `{ENABLE}=false,{DELETE_ON_DISABLE}=true`."
+    );
     Err(ConfigError::new(ENABLE, after.get(ENABLE).map(String::as_str), message))
 }
 

@@ -9,6 +9,7 @@ use imbl::OrdSet;
 use uuid::Uuid;
 
 use super::NotChanged;
+use super::backups;
 use super::image::{Configs, Image, NamedConfigs, PartitionImage, TopicImage};
 use super::names::{self, InvalidName};
 use super::placement::{self, PlacementError, State};
@@ -241,7 +242,10 @@ impl Catalog {
             })?,
             Record::TopicRemoved { id } => self.remove_topic(*id)?,
             Record::TopicConfigsChanged { id, configs } => self.replace_topic_configs(*id, configs)?,
-            Record::BrokerConfigsChanged { broker: None, configs } => self.configure_brokers(configs)?,
+            Record::BrokerConfigsChanged { broker: None, configs } => {
+                self.configure_brokers(configs)?;
+                backups::remove_ended(&mut self.image, None);
+            }
             Record::BrokerConfigsChanged { broker: Some(broker), configs } => {
                 let all = Arc::make_mut(&mut self.image.broker_configs);
                 match configs.is_empty() {
@@ -286,14 +290,13 @@ impl Catalog {
                 self.image.topic_by_id(*id).ok_or(ApplyError::UnknownTopic(*id))?;
                 super::rewinds::record(&mut self.image, *id, topic.as_ref());
                 self.image.mirrors.set_topic(*id, topic.clone());
+                backups::remove_ended(&mut self.image, Some(*id));
             }
-            Record::TieredHeadChanged { id, partition, head } => {
-                self.partition_index(*id, *partition)?;
-                self.image.tiered.set_head(*id, *partition, head.clone());
-            }
+            Record::TieredHeadChanged { id, partition, head } => self.set_head(*id, *partition, head)?,
             Record::TieredOwnerChanged { owner } => self.image.tiered.owner = *owner,
         }
-        self.image.generation = self.image.generation.max(super::record_versions::generation(record));
+        let generation = super::record_versions::of_command(&self.image, std::slice::from_ref(record));
+        self.image.generation = self.image.generation.max(generation);
         self.image.version += 1;
         Ok(())
     }
@@ -304,11 +307,20 @@ impl Catalog {
         index.ok_or(ApplyError::UnknownPartition { id, partition })
     }
 
+    fn set_head(&mut self, id: Uuid, index: i32, head: &tiered::Head) -> Result<(), ApplyError> {
+        let partition = backups::partition_of(index);
+        self.partition_index(id, partition)?;
+        self.image.tiered.set_head(id, index, head.clone());
+        backups::remove_if_tiered(&mut self.image.tiered, id, partition);
+        Ok(())
+    }
+
     fn replace_topic_configs(&mut self, id: Uuid, configs: &Configs) -> Result<(), ApplyError> {
         let was_tiered = self.image.topic_by_id(id).is_some_and(|topic| tiered::is_enabled(&topic.configs));
         self.configure_topic(id, configs)?;
         let topic = self.image.topic_by_id(id).cloned().ok_or(ApplyError::UnknownTopic(id))?;
         self.image.tiered.configure(&topic, was_tiered);
+        backups::remove_ended(&mut self.image, Some(id));
         Ok(())
     }
 

@@ -6,15 +6,18 @@ use std::collections::BTreeMap;
 use super::image::Image;
 use super::mirrors::MirrorState;
 use super::record::Record;
-use super::tiered;
+use super::{backups, tiered};
+use crate::config::remote::BACKUP;
 
 /// The generation of this release, which nodes report to the active controller. Generation 1 reads access rules and subscriptions to
 /// client metrics. Generation 2 has no new metadata record, and supports the features of consumer, share and Streams groups.
 /// Generation 3 reads mirrors, and generation 4 tiered storage. Generation 5 has no new metadata record, and reports its
-/// logs for elections.
-pub const READS: u16 = 5;
+/// logs for elections. Generation 6 reads backups, and tiers the topics of mirrors.
+pub const READS: u16 = 6;
 /// A node of an earlier generation lowers no group offsets after a mirror's rewind, and its snapshots omit the truncations.
 const KEEPS_REWINDS: u16 = 5;
+/// A leader of an earlier generation would rewind a mirror below its tiered records.
+const TIERS_MIRRORS: u16 = 6;
 
 /// A node could not read the change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,11 +30,37 @@ pub struct Unread {
     pub node: i32,
 }
 
+/// The generation that a command needs. `image` is the metadata before or after it.
+pub(super) fn of_command(image: &Image, records: &[Record]) -> u16 {
+    let is_tiered = |id| image.topic_by_id(id).is_some_and(|topic| tiered::is_enabled(&topic.configs));
+    let mut created_tiered = None;
+    let tiers_mirror = records.iter().any(|record| match record {
+        Record::TopicCreated { id, configs, .. } => {
+            created_tiered = tiered::is_enabled(configs).then_some(*id);
+            false
+        }
+        Record::TopicConfigsChanged { id, configs } => {
+            tiered::is_enabled(configs) && image.mirrors.read_only(*id).is_some()
+        }
+        Record::MirrorTopicChanged { id, topic: Some(topic) } => {
+            !topic.state.is_final() && (created_tiered == Some(*id) || is_tiered(*id))
+        }
+        _ => false,
+    });
+    records.iter().map(generation).fold(if tiers_mirror { TIERS_MIRRORS } else { 0 }, u16::max)
+}
+
 /// The generation that a record came with.
-pub(super) fn generation(record: &Record) -> u16 {
+fn generation(record: &Record) -> u16 {
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
         Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
+        Record::TieredHeadChanged { partition: ..0, .. } => backups::GENERATION,
+        Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
+            if backups::flag(configs, BACKUP) == Some(true) =>
+        {
+            backups::GENERATION
+        }
         Record::TieredHeadChanged { .. } | Record::TieredOwnerChanged { .. } => 4,
         // An earlier release would delete segments of a tiered topic that are not uploaded.
         Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
@@ -68,7 +97,7 @@ pub fn check(
     if records.iter().any(|record| begins_rewind(image, record)) {
         return check_rewind(image, own, voters());
     }
-    let needed = records.iter().map(generation).max().unwrap_or_default();
+    let needed = of_command(image, records);
     if needed == 0 || needed <= of(image) {
         return Ok(());
     }

@@ -25,7 +25,7 @@ use super::write_times::WriteTimes;
 
 /// The highest version that is read. A snapshot has the generation of the newest kind of record that was ever applied, so that an
 /// earlier release rejects it. Generations 2 and 5 added none.
-const VERSION: u16 = 4;
+const VERSION: u16 = 6;
 
 #[derive(Serialize, Deserialize)]
 struct Stored<Topics> {

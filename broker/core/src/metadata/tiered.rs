@@ -3,6 +3,7 @@
 //! The objects of a partition are listed by a manifest in the store, so the metadata grows with the number of partitions and
 //! not with their history. `controller::tiered` decides the changes.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
@@ -96,14 +97,18 @@ impl Tiered {
         self.heads.get(&(topic, partition))
     }
 
-    /// All heads, with their topic ids and partition indexes.
+    /// All heads, with their topic ids and partition indexes. Those of backups have negative indexes.
     pub fn heads(&self) -> impl Iterator<Item = (Uuid, i32, &Head)> {
         self.heads.iter().map(|((topic, partition), head)| (*topic, *partition, head))
     }
 
     /// The heads of one topic, with their partition indexes.
     pub fn heads_of(&self, topic: Uuid) -> impl Iterator<Item = (i32, &Head)> {
-        self.heads.range((topic, 0)..=(topic, i32::MAX)).map(|((_, partition), head)| (*partition, head))
+        self.heads_in(topic, 0..=i32::MAX)
+    }
+
+    pub(super) fn heads_in(&self, topic: Uuid, indexes: RangeInclusive<i32>) -> impl Iterator<Item = (i32, &Head)> {
+        self.heads.range((topic, *indexes.start())..=(topic, *indexes.end())).map(|((_, index), head)| (*index, head))
     }
 
     /// The heads that are new or different since `before`. For an earlier version of this state, the cost is that of the changes.
@@ -114,7 +119,7 @@ impl Tiered {
         })
     }
 
-    /// The existing topics that are or were tiered.
+    /// The existing topics that are or were tiered or backed up.
     pub fn topics(&self) -> impl Iterator<Item = Uuid> {
         self.topics.iter().copied()
     }
@@ -131,6 +136,10 @@ impl Tiered {
             self.topics.insert(topic.id);
         } else if was_enabled {
             for (partition, _) in (0..).zip(&topic.partitions) {
+                if self.head(topic.id, partition).is_some_and(|head| !head.is_empty()) {
+                    // Leaders have followed the tiered records, so their logs may no longer continue the backup.
+                    super::backups::remove(self, topic.id, partition);
+                }
                 let generation = self.head(topic.id, partition).map_or(0, |head| head.generation) + 1;
                 self.set_head(topic.id, partition, Head { generation, ..Head::default() });
             }
@@ -141,7 +150,7 @@ impl Tiered {
         if self.topics.remove(&topic).is_none() {
             return;
         }
-        let partitions: Vec<i32> = self.heads_of(topic).map(|(partition, _)| partition).collect();
+        let partitions: Vec<i32> = self.heads_in(topic, i32::MIN..=i32::MAX).map(|(partition, _)| partition).collect();
         for partition in partitions {
             self.heads.remove(&(topic, partition));
         }
@@ -161,7 +170,8 @@ struct StoredId(#[serde(with = "uuid_text")] Uuid);
 
 impl From<Tiered> for Stored {
     fn from(tiered: Tiered) -> Stored {
-        let heads = |id| tiered.heads_of(id).map(|(partition, head)| (partition, head.clone())).collect();
+        let heads =
+            |id| tiered.heads_in(id, i32::MIN..=i32::MAX).map(|(partition, head)| (partition, head.clone())).collect();
         Stored { owner: tiered.owner, topics: tiered.topics().map(|id| (StoredId(id), heads(id))).collect() }
     }
 }

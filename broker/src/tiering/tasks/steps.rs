@@ -68,6 +68,10 @@ impl Steps {
     }
 
     async fn run_one(&self, partition: &Arc<Partition>, step: TierStep) -> Result<(), String> {
+        if let TierStep::DownloadBackup { epoch } = step {
+            let _permit = self.downloads.acquire().await;
+            return super::download::step(&self.broker, partition, epoch).await;
+        }
         let needs = match &step {
             TierStep::RestartAtTieredEnd { head, .. } | TierStep::EndTransactions { head, .. } => {
                 Some((head, head.end))

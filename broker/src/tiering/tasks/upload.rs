@@ -1,4 +1,4 @@
-//! Uploads the rolled segments of the tiered partitions that this broker leads.
+//! Uploads the rolled segments of the tiered partitions that this broker leads. `backups` shares its limits.
 //!
 //! Every `remote.log.manager.task.interval.ms`, `storage` names the logs with something to upload; idle ones cost no IO.
 //! Each of those partitions gets a task (`partition`) that runs until it has caught up. Their commits share requests to the
@@ -19,8 +19,9 @@
 //!   delete no objects.
 //! - Retention counts only committed objects and the local bytes after them. It deletes records that are not uploaded
 //!   only with `remote.log.copy.disable`.
-//! - Local retention never waits for the store. Compacted, internal and mirror topics are not tiered.
+//! - Local retention never waits for the store. Compacted and internal topics are not tiered.
 
+mod backups;
 mod partition;
 
 use std::sync::Arc;
@@ -49,6 +50,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
     let shared = Arc::new(Shared { broker: broker.clone(), tiering, slots, quota, commits, log });
     let mut tasks = JoinSet::new();
     tasks.spawn(spawn::boxed(commit_all(broker.clone(), proposed)));
+    tasks.spawn(spawn::boxed(backups::run(shared.clone())));
     let mut slots = 0;
     loop {
         let wanted = broker.config().remote.copier_threads.min(Semaphore::MAX_PERMITS);

@@ -18,7 +18,7 @@ use crate::files::bytes;
 /// The bucket to check, and how to reach it.
 #[derive(Debug, Args)]
 pub struct RemoteArgs {
-    /// Check the tiered records at this remote.log.storage.url
+    /// Check the tiered records and backups at this remote.log.storage.url
     #[arg(long, value_name = "URL")]
     pub(crate) remote: Option<String>,
     /// The cluster to check, if the bucket has several
@@ -49,7 +49,7 @@ impl LocalLogs {
 
     /// The local size, and the number of local offsets after the remote ones.
     fn compare(&self, remote: &RemotePartition) -> Option<(u64, i64)> {
-        let (bytes, end) = self.0.get(&(remote.id.topic_id, remote.id.partition))?;
+        let (bytes, end) = self.0.get(&(remote.id.topic_id, remote.id.index()))?;
         Some((*bytes, end.saturating_sub(remote.end_offset).max(0)))
     }
 }
@@ -66,7 +66,7 @@ pub(super) fn count(partitions: &[RemotePartition]) -> (usize, usize) {
 
 pub(super) fn print(url: &str, audit: &Audit, local: &LocalLogs, format: Format) -> io::Result<()> {
     for partition in &audit.partitions {
-        let name = format!("{}-{}", partition.topic, partition.id.partition);
+        let name = format!("{}-{}", partition.topic, partition.id.index());
         for problem in &partition.problems {
             let (kind, label) =
                 if bucket::is_damage(problem) { ("damage", "DAMAGED") } else { ("unread", "CANNOT READ") };
@@ -92,10 +92,10 @@ fn print_json(url: &str, audit: &Audit, local: &LocalLogs) -> io::Result<()> {
     for partition in &audit.partitions {
         let (local_bytes, not_uploaded) = local.compare(partition).unzip();
         output::write_json_line(&json!({
-            "type": "remote_partition", "topic": partition.topic, "partition": partition.id.partition,
+            "type": "remote_partition", "topic": partition.topic, "partition": partition.id.index(),
             "segments": partition.segments, "bytes": partition.bytes, "first_offset": partition.start_offset,
             "end_offset": partition.end_offset, "local_bytes": local_bytes, "offsets_not_uploaded": not_uploaded,
-            "damages": count(std::slice::from_ref(partition)).0,
+            "backup": partition.id.is_backup(), "damages": count(std::slice::from_ref(partition)).0,
         }))?;
     }
     let (damages, unread) = count(&audit.partitions);

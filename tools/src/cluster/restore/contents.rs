@@ -6,16 +6,17 @@ use jackdaw_broker_core::config::{Config, authorization};
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::checkpoint::encode_offsets;
-use jackdaw_broker_core::metadata::image::Configs;
+use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::tiered;
+use jackdaw_broker_core::metadata::{backups, tiered};
 use jackdaw_client::{human, pattern};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::Remote;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId};
 
 use super::objects::{self, Loss, Objects};
+use super::rewind::rewind;
 use super::schemas::Schemas;
 use super::source::{self, ATTEMPTS, Checkpoint, GroupOffsets, failed};
 
@@ -37,6 +38,7 @@ impl Contents {
     pub(super) async fn read(
         remote: &Remote,
         wanted: Option<CheckpointId>,
+        keeps_latest_offsets: bool,
         config: &Config,
         checked: Option<&Contents>,
     ) -> Result<Contents, CliError> {
@@ -54,13 +56,21 @@ impl Contents {
             incomplete,
         };
         contents.note_unknown(brokers.len());
-        let mut records = contents.pin_retention(&brokers);
+        let defaults = contents.checkpoint.image.cluster_configs.clone();
+        let mut records =
+            contents.pin(&saved::inherited_retention(&brokers, &defaults), |_, it| tiered::is_enabled(&it.configs));
+        records.extend(contents.pin(&saved::inherited_by_backups(&brokers, &defaults), |image, topic| {
+            !tiered::is_enabled(&topic.configs) && backups::exist(&image.tiered, topic.id)
+        }));
         records.extend(contents.incomplete.iter().map(|objects| objects.record(None)));
         if let Some(schemas) = &contents.schemas {
             records.extend(schemas.topic_records(&contents.checkpoint.image));
             contents.notes.push(schemas.note());
         }
         contents.apply(&records)?;
+        if !keeps_latest_offsets {
+            contents.notes.extend(rewind(store, &contents.checkpoint, &mut contents.offsets).await.map_err(failed)?);
+        }
         let restore = Restore { image: &contents.checkpoint.image, node: config.node_id, brokers: &[] };
         let now_ms = human::now_ms();
         for records in contents.offsets.values_mut() {
@@ -123,12 +133,11 @@ impl Contents {
         Ok(())
     }
 
-    /// The records that turn the retention that tiered topics inherited into their own configs.
-    fn pin_retention(&mut self, brokers: &[SavedSettings]) -> Vec<Record> {
+    /// The records that turn the settings that the selected topics inherited into their own configs.
+    fn pin(&mut self, inherited: &Configs, is_selected: fn(&Image, &TopicImage) -> bool) -> Vec<Record> {
         let image = &self.checkpoint.image;
-        let inherited = saved::inherited_retention(brokers, &image.cluster_configs);
         let (mut records, mut names) = (Vec::new(), Vec::<&str>::new());
-        for topic in image.topics().filter(|topic| tiered::is_enabled(&topic.configs)) {
+        for topic in image.topics().filter(|topic| is_selected(image, topic)) {
             let mut configs = inherited.clone();
             configs.extend(topic.configs.clone());
             if configs != topic.configs {

@@ -34,12 +34,17 @@ pub(super) struct Objects {
     /// The head in the checkpoint.
     head: Head,
     /// From the first to the last intact object. Missing ones in between stay listed, because they may still arrive.
+    /// A backup is downloaded at once, so it keeps only its largest run of intact objects.
     kept: Vec<SegmentRef>,
     /// Why the head's manifest cannot be read, until an earlier one replaces it.
     unlisted: Option<Error>,
-    /// Whether the list comes from the trailers of the objects.
+    /// Whether the list comes from the trailers of the objects, or from an earlier manifest.
     is_rebuilt: bool,
     pub(super) losses: Vec<Loss>,
+}
+
+fn size(objects: &[SegmentRef]) -> u64 {
+    objects.iter().map(|object| object.bytes).sum()
 }
 
 fn is_lost(error: &Error) -> bool {
@@ -117,7 +122,9 @@ impl Objects {
         let view = view(id.topic_id, id.partition, &listing).ok_or_else(unknown)?;
         let mut segments = remote.segments(view).await;
         if segments.as_ref().is_err_and(is_lost) && self.unlisted.is_none() {
-            segments = remote.rebuild_segments(view, listing.end).await.transpose().unwrap_or(segments);
+            // The objects that a backup has replaced fit too, but may have deleted keys.
+            let is_exact = |all: &Vec<SegmentRef>| !id.is_backup() || size(all) == listing.bytes;
+            segments = remote.rebuild_segments(view, listing.end).await?.filter(is_exact).map_or(segments, Ok);
             self.is_rebuilt = segments.is_ok();
         }
         let mut segments = match segments {
@@ -127,7 +134,8 @@ impl Objects {
             }
             result => result?,
         };
-        if let Some(error) = self.unlisted.take() {
+        self.is_rebuilt |= self.unlisted.is_some();
+        if let Some(error) = self.unlisted.take().filter(|_| listing.end < self.head.end) {
             self.lose(listing.end..self.head.end, error.to_string());
         }
         while let Some(last) = segments.last() {
@@ -147,18 +155,30 @@ impl Objects {
             match verified {
                 Ok(()) => self.kept.push(segment),
                 Err(error) if !is_lost(&error) => return Err(error),
-                Err(error) if self.kept.is_empty() => self.lose(offsets, error.to_string()),
+                Err(error) if self.kept.is_empty() || id.is_backup() => self.lose(offsets, error.to_string()),
                 Err(error) => {
                     self.lose(offsets, format!("{error}; consumers stop there until it returns or they seek past it"));
                     self.kept.push(segment);
                 }
             }
         }
+        self.keep_largest_run();
         Ok(())
     }
 
+    fn keep_largest_run(&mut self) {
+        let intact = std::mem::take(&mut self.kept);
+        let mut runs: Vec<_> = intact.chunk_by(|one, next| one.end_offset == next.base_offset).collect();
+        runs.sort_by_key(|run| size(run));
+        self.kept = runs.pop().unwrap_or_default().to_vec();
+        for run in runs {
+            let reason = "a lost object separates them from the larger part of the backup";
+            self.lose(run[0].base_offset..run[run.len() - 1].end_offset, reason.to_owned());
+        }
+    }
+
     fn lose(&mut self, offsets: Range<i64>, reason: String) {
-        let (topic, partition) = (self.topic.clone(), self.id.partition);
+        let (topic, partition) = (self.topic.clone(), self.id.index());
         let start_offset = offsets.start.max(self.head.log_start);
         self.losses.push(Loss { topic, partition, start_offset, end_offset: offsets.end, reason });
     }
@@ -171,7 +191,7 @@ impl Objects {
             log_start,
             end: self.kept.last().map_or(log_start, |last| last.end_offset),
             last_epoch: -1,
-            bytes: self.kept.iter().map(|segment| segment.bytes).sum(),
+            bytes: size(&self.kept),
             manifest: manifest.map(|id| id.to_string().into()),
             uploaded_ms: self.head.uploaded_ms,
         };

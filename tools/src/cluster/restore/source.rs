@@ -182,6 +182,11 @@ pub(super) async fn group_offsets(
     }
 }
 
+pub(super) async fn offsets_copy(store: &Store, id: OffsetsId) -> Result<Vec<Record>, Error> {
+    let records = checkpoint::decode_offsets(&id.get(store).await?);
+    records.map_err(|error| Error::Invalid(format!("cannot parse {}: {error}", id.key())))
+}
+
 /// Merges the ordered `copies` of one partition, from the last one before `as_of_ms` on. The first value of an offset applies.
 async fn partition_offsets(
     store: &Store,
@@ -191,9 +196,7 @@ async fn partition_offsets(
     let first = copies.iter().rposition(|(_, time_ms)| *time_ms < as_of_ms).unwrap_or(0);
     let (mut keys, mut merged) = (HashSet::new(), Vec::new());
     for (id, _) in &copies[first..] {
-        let records = checkpoint::decode_offsets(&id.get(store).await?);
-        let records = records.map_err(|error| Error::Invalid(format!("cannot parse {}: {error}", id.key())))?;
-        merged.extend(records.into_iter().filter(|record| keys.insert(record.key())));
+        merged.extend(offsets_copy(store, *id).await?.into_iter().filter(|record| keys.insert(record.key())));
     }
     Ok((copies[0].0.partition, merged))
 }

@@ -7,7 +7,7 @@ use jackdaw_broker_core::config::schemas;
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::image::TopicImage;
-use jackdaw_broker_core::metadata::tiered;
+use jackdaw_broker_core::metadata::{backups, tiered};
 use jackdaw_commands::cluster::id_list;
 use jackdaw_terminal::output::{self, CliError};
 use serde::Serialize;
@@ -52,6 +52,8 @@ struct Available {
 struct Topic {
     topic: String,
     tiered: bool,
+    /// What each full set of replicas downloads or copies; none if the topic has no backup.
+    backup_bytes: Option<u64>,
     #[serde(skip)]
     has_schemas: bool,
     partitions: Vec<Partition>,
@@ -87,6 +89,9 @@ impl Topic {
         Topic {
             topic: topic.name.to_string(),
             tiered: tiered::is_enabled(&topic.configs),
+            backup_bytes: backups::of_topic(&restore.image.tiered, topic.id)
+                .map(|(_, head)| head.bytes)
+                .reduce(u64::saturating_add),
             has_schemas: schemas::is_managed(&topic.configs),
             partitions,
         }
@@ -94,7 +99,7 @@ impl Topic {
 
     fn row(&self) -> Vec<String> {
         let offsets: i64 = self.partitions.iter().map(|it| it.end_offset - it.log_start_offset).sum();
-        let offsets = if self.tiered {
+        let offsets = if self.tiered || self.backup_bytes.is_some() {
             offsets.to_string()
         } else if self.has_schemas {
             "the schemas".to_owned()

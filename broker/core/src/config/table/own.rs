@@ -26,6 +26,25 @@ pub const METRICS_LISTENER: &str = "metrics.listener";
 
 pub(super) const TOPIC_DEFS: &[Def] = &[
     row(
+        "remote.backup.enable",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Jackdaw only. Whether a topic that is not tiered has a backup in the object store, for `jackdaw cluster \
+         restore`. Setting it to false deletes the backup.",
+    ),
+    row(
+        "remote.backup.interval.ms",
+        Long,
+        Some("300000"),
+        Check::Range(1, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. How often the new records of a partition are added to its backup.",
+    ),
+    row(
         "remote.upload.max.age.ms",
         Long,
         Some("3600000"),

@@ -386,6 +386,25 @@ pub(super) const DEFS: &[Def] = &[
         "Jackdaw only. How long an object stays in the store after it has expired, was replaced or was deleted.",
     ),
     row(
+        "log.remote.backup.enable",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Jackdaw only. Default of the topic setting remote.backup.enable. Existing backups continue unless it is set \
+         to false dynamically for all brokers, which deletes them.",
+    ),
+    row(
+        "log.remote.backup.interval.ms",
+        Long,
+        Some("300000"),
+        Check::Range(1, MAX_LONG),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. Default of the topic setting remote.backup.interval.ms.",
+    ),
+    row(
         "log.remote.upload.max.age.ms",
         Long,
         Some("3600000"),
@@ -393,5 +412,15 @@ pub(super) const DEFS: &[Def] = &[
         Medium,
         ClusterWide,
         "Jackdaw only. Default of the topic setting remote.upload.max.age.ms.",
+    ),
+    row(
+        "mirror.remote.storage.enable",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Low,
+        ClusterWide,
+        "Jackdaw only. Mirrors create their topics with remote.storage.enable=true, except those that are compacted or \
+         whose settings the source denies. The active controller's value applies.",
     ),
 ];

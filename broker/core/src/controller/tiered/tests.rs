@@ -120,7 +120,7 @@ fn disabling_empties_the_heads_and_rejects_uploads_in_flight() {
 }
 
 #[test]
-fn disabling_needs_consent_and_a_mirror_topic_cannot_be_tiered() {
+fn disabling_needs_consent_and_a_mirror_topic_can_be_tiered() {
     let (mut cluster, id) = tiered();
     let check = |cluster: &Cluster, name: &str| {
         let after = Configs::from([(name.to_owned(), "true".to_owned())]);
@@ -130,7 +130,7 @@ fn disabling_needs_consent_and_a_mirror_topic_cannot_be_tiered() {
     assert_eq!(check(&cluster, DELETE_ON_DISABLE), Ok(()));
     let topic = Some(MirrorTopic { mirror: "m".to_owned(), ..MirrorTopic::default() });
     cluster.apply(&Record::MirrorTopicChanged { id, topic });
-    assert!(check(&cluster, ENABLE).unwrap_err().contains("jackdaw mirror promote m"));
+    assert_eq!((check(&cluster, ENABLE), cluster.image().generation), (Ok(()), 6));
 }
 
 #[test]
@@ -155,4 +155,32 @@ fn a_topic_is_tiered_only_when_every_node_can_read_heads() {
     let created =
         Record::TopicCreated { name: "t".into(), id: Uuid::from_u128(9), assignments: vec![vec![1]], configs };
     assert_eq!(record_versions::check(cluster.image(), &[created], 1, BTreeMap::new), Err(Unread { node: 2 }));
+}
+
+/// Proposes a change of the backup of partition 0, and returns its end.
+fn back_up(cluster: &mut Cluster, change: Change) -> Result<Option<i64>, Rejection> {
+    let topic = cluster.image().topic("t").unwrap().id;
+    let advance = Advance { topic, partition: backups::head_index(0), leader_epoch: 0, change };
+    let (records, results) = decide(cluster.image(), 1, &[advance]);
+    records.iter().for_each(|record| cluster.apply(record));
+    results[0].map(|()| backups::of(&cluster.image().tiered, topic, 0).map(|head| head.end))
+}
+
+#[test]
+fn a_backup_is_replaced_only_by_the_next_generation_with_no_lower_end() {
+    let mut cluster = Cluster::of(2);
+    cluster.topic("t", &[&[1, 2]]);
+    for change in [upload(1, 0, 10), upload(1, 0, 10), upload(2, 5, 10)] {
+        assert_eq!(back_up(&mut cluster, change), Ok(Some(10)));
+    }
+    assert_eq!(back_up(&mut cluster, upload(2, 5, 20)), Err(Rejection::StaleGeneration));
+    assert_eq!(back_up(&mut cluster, upload(3, 5, 9)), Err(Rejection::NotContiguous));
+    assert_eq!(back_up(&mut cluster, upload(3, 4, 20)), Err(Rejection::NotContiguous));
+    let stored = snapshot::decode(&snapshot::encode(cluster.image())).unwrap();
+    assert_eq!((&stored.tiered, record_versions::of(&stored)), (&cluster.image().tiered, backups::GENERATION));
+
+    cluster.configure("t", "remote.backup.enable", "false");
+    assert_eq!(back_up(&mut cluster, upload(4, 0, 20)), Err(Rejection::NotTiered));
+    cluster.configure("t", "remote.backup.enable", "true");
+    assert_eq!(back_up(&mut cluster, upload(3, 5, 20)), Err(Rejection::StaleGeneration));
 }

@@ -31,7 +31,7 @@ pub(super) async fn explain(broker: &Broker, tiering: &Tiering, owner: Owner, re
     if let Some(topic) = outdated_topic(broker, tiering).await {
         return format!(
             "{reason}. This cluster cannot take over the bucket, which no longer has objects that it lists for topic {topic}, \
-             unless you delete that topic or disable its tiering"
+             unless you delete that topic or disable its tiering or backup"
         );
     }
     format!(

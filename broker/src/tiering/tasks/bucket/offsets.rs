@@ -52,6 +52,9 @@ async fn upload(broker: &Arc<Broker>, tiering: &Tiering, uploaded: &mut HashMap<
             }
             id.put(store, &offsets).await.map_err(|error| error.to_string())?;
             uploaded.insert(partition, id);
+            if let Some(led) = broker.topics.partition_by_id(topic_id, partition) {
+                tiering.timelines.set_copied(&led, id.leader_epoch, id.end_offset);
+            }
         }
     }
     Ok(())

@@ -109,7 +109,7 @@ async fn round(broker: &Arc<Broker>, tiering: &Tiering, previous: Option<&Scan>)
 fn committed(image: &Image, id: PartitionId) -> Committed {
     let Some(topic) = image.topic_by_id(id.topic_id) else { return Committed::Deleted };
     // A partition that this version lacks may be added later, and then starts in epoch 0.
-    let partition = usize::try_from(id.partition).ok().and_then(|index| topic.partitions.get(index));
+    let partition = usize::try_from(id.index()).ok().and_then(|index| topic.partitions.get(index));
     let leader_epoch = partition.map_or(0, |partition| partition.leader_epoch);
     let head = image.tiered.head(id.topic_id, id.partition).cloned().unwrap_or_default();
     let view = view(id.topic_id, id.partition, &head);

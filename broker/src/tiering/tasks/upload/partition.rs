@@ -27,10 +27,10 @@ use crate::tiering::{Tiering, view};
 const STEP_OBJECTS: usize = 32;
 const STEP_BYTES: u64 = 64 << 20;
 /// The pause after a failure doubles from this up to `remote.log.manager.task.interval.ms`.
-const FIRST_BACKOFF: Duration = Duration::from_millis(200);
+pub(super) const FIRST_BACKOFF: Duration = Duration::from_millis(200);
 /// The limit of that pause, however long the interval is.
-const MAX_BACKOFF: Duration = FIRST_BACKOFF.saturating_mul(1024);
-const QUOTA_POLL: Duration = Duration::from_millis(50);
+pub(super) const MAX_BACKOFF: Duration = FIRST_BACKOFF.saturating_mul(1024);
+pub(super) const QUOTA_POLL: Duration = Duration::from_millis(50);
 
 /// What the uploaders of all partitions share.
 pub(super) struct Shared {
@@ -41,6 +41,20 @@ pub(super) struct Shared {
     pub(super) quota: Throttle,
     pub(super) commits: mpsc::Sender<(Advance, oneshot::Sender<Result<(), NotCommitted>>)>,
     pub(super) log: LogThrottle,
+}
+
+impl Shared {
+    pub(super) fn has_quota(&self) -> bool {
+        let rate = self.broker.config().remote.copy_max_bytes_per_second;
+        rate.is_none_or(|rate| self.quota.is_open(rate as f64, self.broker.clock.monotonic()))
+    }
+
+    /// As in Kafka, a whole object is charged at once.
+    pub(super) fn charge(&self, bytes: u64) {
+        if self.broker.config().remote.copy_max_bytes_per_second.is_some() {
+            self.quota.spend(bytes as usize);
+        }
+    }
 }
 
 /// Why a step failed.
@@ -129,13 +143,15 @@ impl PartitionUploader {
 
     fn led(&self) -> Option<Arc<Partition>> {
         let partition = self.shared.broker.topics.partition_by_id(self.id.topic_id, self.id.partition)?;
-        (partition.is_leader() && partition.with_config(|config| config.remote.uploads())).then_some(partition)
+        let may_rewind = self.shared.broker.topics.image().mirrors.may_rewind(self.id.topic_id, self.id.partition);
+        (partition.is_leader() && !may_rewind && partition.with_config(|config| config.remote.uploads()))
+            .then_some(partition)
     }
 
     /// Advances the head once. Returns false if there was nothing to upload.
     async fn step(&self, partition: Arc<Partition>) -> Result<bool, Failure> {
         let slot = self.shared.slots.acquire().await;
-        while !self.has_quota() && self.led().is_some() {
+        while !self.shared.has_quota() && self.led().is_some() {
             tokio::time::sleep(QUOTA_POLL).await;
         }
         // The epoch is read first: the controller rejects the step if the log may have changed hands since.
@@ -203,12 +219,6 @@ impl PartitionUploader {
         Ok(Base { partition, leader_epoch, owner, head })
     }
 
-    fn has_quota(&self) -> bool {
-        let broker = &self.shared.broker;
-        let rate = broker.config().remote.copy_max_bytes_per_second;
-        rate.is_none_or(|rate| self.shared.quota.is_open(rate as f64, broker.clock.monotonic()))
-    }
-
     /// Uploads consecutive segments. Those before a failure are kept; the next step begins with the one that failed.
     async fn upload_segments(&self, base: &Base, mut from: i64) -> Result<Vec<SegmentRef>, Failure> {
         let (mut added, mut bytes) = (Vec::new(), 0);
@@ -225,7 +235,7 @@ impl PartitionUploader {
                 }
                 Ok(None) => return Ok(added),
             }
-            if added.len() >= STEP_OBJECTS || bytes >= STEP_BYTES || !self.has_quota() {
+            if added.len() >= STEP_OBJECTS || bytes >= STEP_BYTES || !self.shared.has_quota() {
                 return Ok(added);
             }
         }
@@ -256,10 +266,7 @@ impl PartitionUploader {
                 progress.pending_since_ms = progress.pending_since_ms.max(upload.written_ms);
             });
         }
-        // As in Kafka, a whole segment is charged at once.
-        if self.shared.broker.config().remote.copy_max_bytes_per_second.is_some() {
-            self.shared.quota.spend(upload.size as usize);
-        }
+        self.shared.charge(upload.size);
         let segment = NewSegment {
             base_offset: from,
             end_offset: upload.end.offset,

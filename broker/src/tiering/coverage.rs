@@ -1,0 +1,155 @@
+//! What a restore would lose now of each led partition. It never understates: a record counts as safe only once a checkpoint
+//! in the bucket lists it, and times are those of the broker's clock.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::config::schemas;
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::tiered::{Head, Tiered};
+use jackdaw_broker_core::metadata::{backups, stamps};
+use jackdaw_tiered::checkpoint::CheckpointId;
+
+use super::Tiering;
+use crate::broker::Broker;
+use crate::partition::Partition;
+use crate::topics::Topic;
+
+/// The most versions of the heads that wait for a checkpoint.
+const MAX_PENDING: usize = 32;
+const POLLS_PER_CHECKPOINT: u64 = 6;
+const MIN_POLL_MS: u64 = 50;
+
+/// The records of a partition that a restore would lose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Loss {
+    Everything,
+    /// At most those that were appended since this time, in milliseconds since the epoch.
+    Since(i64),
+    Nothing,
+    Unknown,
+}
+
+/// How the records of a topic reach the bucket.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cover {
+    Tiering,
+    Backup,
+    /// Group offsets and schemas.
+    Copies,
+}
+
+impl Cover {
+    pub(super) fn of(image: &Image, topic: &Topic) -> Option<Cover> {
+        if image.mirrors.read_only(topic.id()).is_some() {
+            None
+        } else if topic.config.remote.enabled {
+            Some(Cover::Tiering)
+        } else if &**topic.name() == CONSUMER_OFFSETS || schemas::is_managed(&topic.image.configs) {
+            Some(Cover::Copies)
+        } else {
+            let is_wanted = topic.config.backup || backups::exist(&image.tiered, topic.id());
+            (is_wanted && backups::are_accepted(image, &topic.image)).then_some(Cover::Backup)
+        }
+    }
+}
+
+/// What a restore would lose now of a partition that this broker leads. Reads only memory.
+pub(crate) fn loss(broker: &Broker, partition: &Partition) -> Loss {
+    let (registry, log) = (broker.topics.registry(), partition.log());
+    let heads = &registry.image.tiered;
+    let cover = registry.topic_by_id(partition.topic_id()).and_then(|topic| Cover::of(&registry.image, topic));
+    let (Some(tiering), Some(cover), false) = (broker.tiering.as_deref(), cover, heads.owner.fenced) else {
+        return Loss::Everything;
+    };
+    let (start, end) = (log.log_start_offset(), log.log_end_offset());
+    if end <= start {
+        return Loss::Nothing;
+    }
+    let Some((safe_end, complete_ms)) = restorable(tiering, heads, partition, cover) else { return Loss::Unknown };
+    if end <= safe_end {
+        return Loss::Nothing;
+    }
+    match tiering.timelines.with(partition, |timeline| timeline.before(safe_end.max(start))).max(complete_ms) {
+        Some(since_ms) => Loss::Since(since_ms),
+        None if safe_end <= start => Loss::Everything,
+        None => Loss::Unknown,
+    }
+}
+
+/// The offset up to which a restore would find the log, if that is known, and the time up to which its backup is complete.
+fn restorable(tiering: &Tiering, heads: &Tiered, partition: &Partition, cover: Cover) -> Option<(i64, Option<i64>)> {
+    let (id, index) = (partition.topic_id(), partition.index());
+    let checkpointed = tiering.timelines.checkpointed.lock().clone().filter(|it| it.owner == heads.owner)?;
+    if cover == Cover::Copies {
+        return Some((tiering.timelines.with(partition, |timeline| timeline.copied_end)?, None));
+    }
+    // The next checkpoint may be in the bucket already, without the heads that were emptied since.
+    let end_in = |heads: &Tiered| {
+        let ends = [index, backups::head_index(index)].map(|index| heads.head(id, index).map_or(0, Head::next_offset));
+        ends[0].max(ends[1])
+    };
+    let (end, backup) = (end_in(&checkpointed).min(end_in(heads)), backups::of(&checkpointed, id, index));
+    if backup.is_some_and(|head| partition.tier().with_backup(|state| state.is_diverged(head))) {
+        return None;
+    }
+    Some((end, backup.filter(|head| head.end <= end && head.uploaded_ms > 0).map(|head| head.uploaded_ms)))
+}
+
+/// Samples the end offsets of the covered partitions that this broker leads, and returns the hosted ones of topics with backups.
+/// `previous` has the metadata and the time of the last call.
+pub(super) fn sample(
+    broker: &Broker,
+    tiering: &Tiering,
+    previous: &mut Option<(Arc<Image>, i64)>,
+) -> Vec<Arc<Partition>> {
+    let (now_ms, registry) = (broker.clock.now_ms(), broker.topics.registry());
+    let (image, mut backed_up) = (&registry.image, Vec::new());
+    for topic in registry.topics() {
+        let Some(cover) = Cover::of(image, topic) else { continue };
+        let created = previous.as_ref().filter(|(before, _)| before.topic_by_id(topic.id()).is_none());
+        for partition in topic.partitions().filter(|partition| partition.is_leader()) {
+            let safe_end = restorable(tiering, &image.tiered, partition, cover).map_or(0, |(end, _)| end);
+            tiering.timelines.with(partition, |timeline| {
+                if let Some((_, before_ms)) = created.filter(|_| timeline.leader_epoch == 0) {
+                    timeline.add(0, *before_ms);
+                }
+                timeline.add(partition.log().log_end_offset(), now_ms);
+                timeline.forget_before(safe_end);
+            });
+        }
+        if cover == Cover::Backup || backups::exist(&image.tiered, topic.id()) {
+            backed_up.extend(topic.partitions().cloned());
+        }
+    }
+    tiering.timelines.retain(|id, index| broker.topics.partition_by_id(id, index).is_some_and(|it| it.is_leader()));
+    // Before its registration, a broker may still be learning of old topics.
+    *previous = (broker.lifecycle.epoch() >= 0).then(|| (image.clone(), now_ms));
+    backed_up
+}
+
+/// Learns which heads are in a checkpoint. It sends requests only while some are not.
+pub(super) async fn watch_checkpoints(broker: &Broker, tiering: &Tiering) {
+    let (mut pending, mut latest) = (VecDeque::<(u64, Tiered)>::new(), None::<Tiered>);
+    loop {
+        let pause_ms = (broker.config().remote.checkpoint_interval_ms / POLLS_PER_CHECKPOINT).max(MIN_POLL_MS);
+        broker.pause(Duration::from_millis(pause_ms)).await;
+        let image = broker.topics.image();
+        let (heads, owner) = (&image.tiered, image.tiered.owner);
+        if latest.as_ref().is_none_or(|it| it.owner != owner || heads.changed_since(it).next().is_some()) {
+            pending.truncate(MAX_PENDING - 1);
+            pending.push_back((stamps::content_version(&image), latest.insert(heads.clone()).clone()));
+        }
+        if pending.is_empty() || !tiering.checkpoints.is_confirmed(owner) {
+            continue;
+        }
+        // The store reports its own errors, and the loss grows meanwhile.
+        let Ok(listed) = CheckpointId::list(tiering.remote.store()).await else { continue };
+        let Some((newest, _)) = listed.last().filter(|(id, _)| id.owner == owner.number) else { continue };
+        if let Some((_, heads)) = pending.drain(..pending.partition_point(|it| it.0 <= newest.version)).next_back() {
+            *tiering.timelines.checkpointed.lock() = Some(heads);
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Keeps the backups of the led partitions current. A backup is a copy of the log in the objects of tiered storage, with a head
+//! of its own (`broker/core/src/metadata/backups.rs`). Only a new leader reads it (`tiering/tasks/download.rs`).
+//!
+//! A partition that has changed gets a task (`update`) once in each `remote.backup.interval.ms`. The intervals are aligned to the
+//! clock, so busy partitions end at nearly the same time on all brokers. `plan` decides which objects an update replaces.
+//!
+//! # Invariants
+//!
+//! - A backup ends at or below the last stable offset, and its end never falls.
+//! - It is continued only at or above the log's removal offset, and otherwise replaced. So it has the tombstone or marker for each
+//!   record that needs one, and compaction does not wait for the next upload.
+//! - A round of compaction that begins during an update removes no tombstone or marker that the update reads. An earlier round
+//!   removes only those whose records were gone before it began.
+//! - It reaches as far as compaction can have reached when its objects were read. So no key lacks the record that superseded it.
+
+mod plan;
+mod update;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_broker_core::metadata::{backups, stamps};
+use jackdaw_tiered::Error;
+use jackdaw_tiered::backup_times::BackupTimes;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use super::commit_all;
+use super::partition::Shared;
+use crate::partition::Partition;
+use crate::spawn;
+use crate::tiering::coverage::{self, Cover};
+use crate::tiering::heads::MAX_PARTITIONS;
+use crate::tiering::tasks::bucket::renewal;
+use update::Updater;
+
+const MAX_TICK_MS: u64 = 1000;
+
+/// Runs until its task is dropped.
+pub(super) async fn run(shared: Arc<Shared>) {
+    if shared.broker.cluster.roles().broker {
+        tokio::join!(
+            schedule(&shared),
+            upload_times(&shared),
+            coverage::watch_checkpoints(&shared.broker, &shared.tiering)
+        );
+    }
+}
+
+async fn schedule(shared: &Arc<Shared>) {
+    let Shared { broker, tiering, .. } = &**shared;
+    // During an upgrade, a request with a backup fails as a whole, so tiered partitions do not share it.
+    let (commits, proposed) = mpsc::channel(MAX_PARTITIONS);
+    let (mut tasks, mut previous) = (JoinSet::new(), None);
+    tasks.spawn(spawn::boxed(commit_all(broker.clone(), proposed)));
+    loop {
+        let (due, failure) = broker.blocking(|| {
+            let mut hosted = coverage::sample(broker, tiering, &mut previous);
+            let (failure, now_ms) = (hosted.iter().find_map(|partition| failure(partition)), broker.clock.now_ms());
+            hosted.retain(|partition| is_due(partition, now_ms));
+            (hosted, failure)
+        });
+        tiering.checkpoints.record("transfer a backup", failure.map_or(Ok(()), Err));
+        for partition in due {
+            tasks.spawn(spawn::boxed(Updater::new(shared.clone(), commits.clone(), partition).run()));
+        }
+        broker.pause(Duration::from_millis(broker.config().remote.task_interval_ms.min(MAX_TICK_MS))).await;
+        while tasks.try_join_next().is_some() {}
+    }
+}
+
+/// The error of an update or a download that is still being retried.
+fn failure(partition: &Partition) -> Option<String> {
+    let epoch = partition.leader_epoch();
+    let error = partition
+        .tier()
+        .with_backup(|it| it.error.clone().filter(|_| it.has_task || it.download_in(epoch).is_some()))?;
+    Some(format!("{}-{}: {error}", partition.topic(), partition.index()))
+}
+
+fn is_due(partition: &Partition, now_ms: i64) -> bool {
+    let (config, log) = (partition.topic_config(), partition.log());
+    // A new leader's last stable offset may be below records that its predecessor has compacted.
+    if config.remote.enabled || !partition.is_leader() || partition.check_high_watermark().is_err() {
+        return false;
+    }
+    partition.tier().with_backup(|state| {
+        let interval = |time_ms: i64| time_ms / config.backup_interval_ms.max(1);
+        if state.has_task || state.started_ms.map(interval) == Some(interval(now_ms)) {
+            return false;
+        }
+        let head = state.head.clone().unwrap_or_default();
+        log.last_stable_offset() > head.end
+            || log.log_start_offset() > head.log_start
+            || plan::is_oversized(head.bytes, log.size_bytes())
+            || (head.end > 0 && state.is_diverged(&head))
+    })
+}
+
+async fn upload_times(shared: &Shared) {
+    let mut times = None;
+    loop {
+        shared.broker.pause(Duration::from_millis(shared.broker.config().remote.checkpoint_interval_ms)).await;
+        let result = upload_time(shared, &mut times).await.map_err(|error| error.to_string());
+        shared.tiering.checkpoints.record("upload the time of the backups", result);
+    }
+}
+
+async fn upload_time(shared: &Shared, times: &mut Option<(Owner, BackupTimes)>) -> Result<(), Error> {
+    let Shared { broker, tiering, .. } = shared;
+    let (now_ms, registry, store) = (broker.clock.now_ms(), broker.topics.registry(), tiering.remote.store());
+    let (image, owner) = (&registry.image, registry.image.tiered.owner);
+    if !tiering.checkpoints.is_confirmed(owner) || !image.tiered.topics().any(|id| backups::exist(&image.tiered, id)) {
+        return Ok(());
+    }
+    let time_ms = broker.blocking(|| {
+        let topics = registry.topics().filter(|topic| Cover::of(image, topic) == Some(Cover::Backup));
+        let led = topics.flat_map(|topic| topic.partitions()).filter(|partition| partition.is_leader());
+        led.filter_map(|partition| incomplete_since(shared, image, partition)).fold(now_ms, i64::min)
+    });
+    // A restore would take the times of a copy of the cluster for the owner's.
+    if renewal::is_behind(broker, store, owner).await? {
+        return Ok(());
+    }
+    let known = match times.take().filter(|(of, _)| *of == owner) {
+        Some(known) => known,
+        None => (owner, BackupTimes::get(store, owner.number, broker.node_id()).await?),
+    };
+    times.insert(known).1.put(store, stamps::content_version(image), time_ms).await
+}
+
+/// Since when the backup in `image` lacks records, or 0 if that is unknown; none if it has all.
+fn incomplete_since(shared: &Shared, image: &Image, partition: &Partition) -> Option<i64> {
+    let head = backups::of(&image.tiered, partition.topic_id(), partition.index()).cloned().unwrap_or_default();
+    let sampled = || shared.tiering.timelines.with(partition, |timeline| timeline.before(head.end));
+    (head.end < partition.log().log_end_offset()).then(|| sampled().unwrap_or(0).max(head.uploaded_ms))
+}

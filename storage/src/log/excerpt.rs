@@ -1,0 +1,82 @@
+//! Reads a range of offsets for a backup: across segments, and from the active one too.
+
+use std::collections::VecDeque;
+use std::io;
+use std::ops::Range;
+
+use super::Log;
+use super::upload::position_of;
+use crate::disk::DataFile;
+use crate::error::ReadError;
+use crate::index::AbortedTxn;
+
+/// An excerpt takes no further segment at either limit.
+const MAX_FILES: usize = 16;
+const MAX_BYTES: u64 = 64 << 20;
+
+/// The batches of consecutive offsets. [`io::Read`] returns them, unchecked, even if their segments are replaced meanwhile.
+#[doc(hidden)]
+#[derive(Default)]
+pub struct Excerpt {
+    /// The offset after those that it covers.
+    pub end_offset: i64,
+    /// The bytes of the batches.
+    pub size: u64,
+    /// Every aborted transaction that overlaps the batches, wherever its marker is.
+    pub aborted: Vec<AbortedTxn>,
+    /// If compaction has removed a record from it, the record that superseded it is below this offset.
+    pub compactable_end: i64,
+    files: VecDeque<(DataFile, Range<u64>)>,
+}
+
+impl Log {
+    /// The first part of `offsets`, which must end between batches, at or below the last stable offset. Blocks. Internal.
+    #[doc(hidden)]
+    pub fn excerpt(&self, offsets: Range<i64>) -> Result<Excerpt, ReadError> {
+        self.check_here()?;
+        let cuts = self.cuts();
+        let excerpt = self.with_segments(|segments| {
+            let mut excerpt = Excerpt { end_offset: offsets.end, ..Excerpt::default() };
+            let first = segments.partition_point(|segment| segment.end().offset <= offsets.start);
+            for segment in segments[first..].iter().take_while(|segment| segment.base() < offsets.end) {
+                if excerpt.files.len() >= MAX_FILES || excerpt.size >= MAX_BYTES {
+                    excerpt.end_offset = segment.base();
+                    break;
+                }
+                let (file, end) = (segment.open_read()?, segment.end());
+                let from = position_of(segment, &file, offsets.start)?;
+                let until =
+                    if end.offset <= offsets.end { end.size.into() } else { position_of(segment, &file, offsets.end)? };
+                if from < until {
+                    excerpt.size += until - from;
+                    excerpt.files.push_back((file, from..until));
+                }
+            }
+            excerpt.aborted = self.aborted_transactions(offsets.start, excerpt.end_offset)?;
+            excerpt.compactable_end = segments.last().map_or(0, |active| active.base()).min(self.last_stable_offset());
+            Ok(excerpt)
+        })?;
+        // Last, because the local start offset rises before segments leave the list.
+        let local_start = self.local_start_offset();
+        if offsets.start < local_start {
+            return Err(self.not_readable(offsets.start, local_start, self.log_end_offset()));
+        }
+        if self.cuts() != cuts {
+            return Err(self.truncated_error().into());
+        }
+        Ok(excerpt)
+    }
+}
+
+impl io::Read for Excerpt {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Some((file, range)) = self.files.front_mut() else { return Ok(0) };
+        let wanted = (range.end - range.start).min(buffer.len() as u64) as usize;
+        let read = file.read_at(&mut buffer[..wanted], range.start).map_err(io::Error::other)?;
+        range.start += read as u64;
+        if range.is_empty() {
+            self.files.pop_front();
+        }
+        Ok(read)
+    }
+}

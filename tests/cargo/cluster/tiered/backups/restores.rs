@@ -1,0 +1,155 @@
+//! What a restore does with lost defaults, lost objects, a topic that is being tiered, and group offsets.
+
+use std::path::Path;
+use std::process::Command;
+
+use jackdaw_test_support::broker::binary;
+use jackdaw_test_support::commands;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::*;
+use crate::tiered::restore::{committed, jackdaw, restore};
+use crate::tiered::support::{EARLIEST, assert_history, fill, listed, wait_tiered};
+
+/// A topic `orders` with a backup that has an object for each of these end offsets.
+fn orders(bucket: &Bucket, ends: &[i64]) -> Broker {
+    let broker = options(bucket).start();
+    let client = &mut broker.client();
+    requests::create_topic_with(client, "orders", 1, &[("retention.ms", "-1")]);
+    for end in ends {
+        let from = wait_served(client, "orders");
+        fill(client, "orders", 0, from..*end);
+        requests::alter_topic(client, "orders", &[(ENABLE, "true"), (INTERVAL, "1")]);
+        wait_backed_up(bucket, client, "orders");
+        requests::alter_topic(client, "orders", &[(INTERVAL, PAUSED)]);
+    }
+    broker
+}
+
+#[test]
+fn a_static_default_that_is_lost_ends_no_backup() {
+    let (bucket, mut table) = (Bucket::new(), Table::default());
+    let compacting = || options(&bucket).set("log.cleanup.policy", "compact");
+    let mut old = compacting().set("log.remote.backup.enable", true).start();
+    let client = &mut old.client();
+    requests::create_topic(client, TABLE, 1);
+    requests::create_topic_with(client, "trimmed", 1, &[("cleanup.policy", "delete"), ("retention.ms", "-1")]);
+    requests::coordinator(client, "readers");
+    assert_eq!(requests::commit(client, "readers", TABLE, 0, ""), 0);
+    table.put(client, "first");
+    fill(client, "trimmed", 0, 0..3);
+    requests::delete_records(client, "trimmed", 0, 3);
+    wait_backed_up(&bucket, client, TABLE);
+    wait_restorable(&bucket, "the trim", |it| it["topics"][1]["partitions"][0]["log_start_offset"] == 3);
+    let internal = requests::topic_id(client, "__consumer_offsets").topic_id.to_string();
+    assert!(!bucket.cluster_dir().join("topics").join(internal).exists());
+    old.stop();
+    old.start_again_with(compacting());
+    wait_served(&mut old.client(), TABLE);
+    table.put(&mut old.client(), "second");
+    wait_backed_up(&bucket, &mut old.client(), TABLE);
+    old.kill();
+
+    for owner in 1..=2 {
+        let (new, _dir) = restored(&bucket, options(&bucket), TABLE);
+        table.check(&mut new.client());
+        assert_eq!(
+            (wait_served(&mut new.client(), "trimmed"), listed(&mut new.client(), "trimmed", 0, EARLIEST).offset),
+            (3, 3)
+        );
+        assert!(jackdaw(&new, &["topic", "describe", TABLE]).contains("cleanup.policy=compact"));
+        wait_restorable(&bucket, "the new owner", |it| it["owner"] == owner);
+    }
+}
+
+#[test]
+fn a_lost_object_fails_the_checks_and_an_accepted_loss_keeps_the_largest_run() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    orders(&bucket, &[3, 6, 12]).kill();
+    let verify = || commands::run(Command::new(binary()).args(["log", "verify", "--remote", &bucket.url()]), "");
+    verify().expect(0);
+    std::fs::remove_file(&objects(&bucket, "segment")[1]).unwrap();
+    assert!(verify().expect(1).out.contains("DAMAGED: orders-0"));
+    let output = restore(&bucket, dir.path(), &["--yes"]).expect(1).out;
+    assert!(output.contains("orders-0 loses offsets 0 to 2") && output.contains("offsets 3 to 5"), "{output}");
+    restore(&bucket, dir.path(), &["--yes", "--accept-data-loss", "--brokers", "1"]).expect(0);
+    let new = options(&bucket).data_dir(dir.path()).start();
+    assert_eq!(wait_served(&mut new.client(), "orders"), 12);
+    assert_history(&mut new.client(), "orders", 0, 6..12);
+}
+
+#[test]
+fn a_download_resumes_after_a_crash_and_ends_when_the_backup_is_disabled() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    orders(&bucket, &[3, 6, 9]).kill();
+    objects(&bucket, "manifest").into_iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
+    restore(&bucket, dir.path(), &["--yes"]).expect(0);
+    let objects = objects(&bucket, "segment");
+    let second = std::fs::read(&objects[1]).unwrap();
+    objects[1..].iter().for_each(|object| std::fs::remove_file(object).unwrap());
+    let mut new = options(&bucket).data_dir(dir.path()).start();
+    wait_error(&mut new.client(), "offline until its backup is downloaded");
+    new.kill();
+    std::fs::write(&objects[1], second).unwrap();
+    new.start_again();
+    let client = &mut new.client();
+    wait_error(client, objects[2].file_name().unwrap().to_str().unwrap());
+    assert_ne!(listed(client, "orders", 0, EARLIEST).error_code, 0);
+    requests::alter_topic(client, "orders", &[(ENABLE, "false")]);
+    assert_eq!(wait_served(client, "orders"), 6);
+    assert_history(client, "orders", 0, 0..6);
+}
+
+#[test]
+fn a_topic_keeps_its_backup_until_the_tiered_records_reach_as_far() {
+    let bucket = Bucket::new();
+    let mut old = options(&bucket).start();
+    let client = &mut old.client();
+    requests::create_topic_with(
+        client,
+        "orders",
+        1,
+        &[(ENABLE, "true"), ("retention.ms", "-1"), ("internal.segment.bytes", "2048")],
+    );
+    fill(client, "orders", 0, 0..25);
+    wait_backed_up(&bucket, client, "orders");
+    requests::alter_topic(client, "orders", &[("remote.storage.enable", "true")]);
+    assert!(wait_tiered(client, "orders", 0, 15) < 25);
+    requests::create_topic(client, "witness", 1);
+    wait_restorable(&bucket, "the tiered records", |it| end_offset(it, "witness").is_some());
+    old.kill();
+    let (new, _dir) = restored(&bucket, options(&bucket), "orders");
+    assert_history(&mut new.client(), "orders", 0, 0..25);
+    fill(&mut new.client(), "orders", 0, 25..40);
+    wait_restorable(&bucket, "no backup", |it| {
+        it["topics"][0]["backup_bytes"].is_null() && end_offset(it, "orders") > Some(25)
+    });
+}
+
+#[test]
+fn group_offsets_are_no_newer_than_the_backups() {
+    let bucket = Bucket::new();
+    let mut old = orders(&bucket, &[10]);
+    let (client, mut table) = (&mut old.client(), Table::default());
+    let offset = |summary: &Value| summary["groups"][0]["offsets"][0]["offset"].as_i64();
+    requests::create_topic_with(client, TABLE, 1, COMPACTED);
+    requests::coordinator(client, "counter");
+    table.put(client, "count");
+    assert_eq!(requests::commit(client, "counter", "orders", 4, ""), 0);
+    wait_backed_up(&bucket, client, TABLE);
+    wait_restorable(&bucket, "the offset", |it| offset(it) == Some(4) && !it["notes"].to_string().contains("counter"));
+
+    // The open transaction keeps the next state out of the backup.
+    table.write(client, "count", Some("lost"), Some(7));
+    assert_eq!(requests::commit(client, "counter", "orders", 9, ""), 0);
+    until("the later offset", || {
+        let latest = restore(&bucket, Path::new("unused"), &["--dry-run", "--json", "--latest-group-offsets"]);
+        offset(&serde_json::from_str(&latest.out).ok()?).filter(|offset| *offset == 9)
+    });
+    old.kill();
+    assert!(restore(&bucket, Path::new("unused"), &["--dry-run"]).out.contains("the later commits of counter"));
+    let (new, _dir) = restored(&bucket, options(&bucket), TABLE);
+    assert_eq!(committed(&mut new.client(), "counter")[0].1, 4);
+    table.check(&mut new.client());
+}
