@@ -169,6 +169,13 @@ impl MockS3 {
         self.state.lock().bucket.keys().filter_map(|key| key.strip_prefix(PREFIX)).map(str::to_owned).collect()
     }
 
+    /// All objects at one instant, with their keys.
+    #[doc(hidden)]
+    pub fn objects(&self) -> Vec<(String, Bytes)> {
+        let bucket = &self.state.lock().bucket;
+        bucket.keys().filter_map(|key| Some((key.strip_prefix(PREFIX)?.to_owned(), bucket.object(key)?))).collect()
+    }
+
     /// The number of requests of kind `op` that the server has received.
     pub fn requests(&self, op: Op) -> u64 {
         self.state.lock().requests[op as usize]

@@ -2,7 +2,7 @@
 //!
 //! Reading order:
 //!
-//! 1. `session`: one run, from startup to the verdict.
+//! 1. `session`: one run, from startup to the verdict. `store_checks` has what an object store adds to it.
 //! 2. `random_config`: the cluster size, settings and load that the seed selects.
 //! 3. `environment`: the broker processes, their network and their disks.
 //! 4. `workloads`: the clients, and the history that they record.
@@ -11,9 +11,9 @@
 //!
 //! `operator` is the run of `--operator`, which has its own clusters and checker.
 //!
-//! With `--tiered`, the store is a mock in the harness, which each node reaches on its own 127.0.0.1. The final check
-//! of the bucket is that of `log verify --remote` (`tools/src/log/audit.rs`): it judges by the newest checkpoint, as a
-//! restore does.
+//! With `--tiered`, `--diskless` or `--backup`, the store is a mock in the harness, which each node reaches on its own
+//! 127.0.0.1. The final check of the bucket is that of `log verify --remote` (`tools/src/log/audit.rs`): it judges by
+//! the newest checkpoint, as a restore does.
 
 mod admin;
 mod environment;
@@ -22,6 +22,7 @@ mod operator;
 mod random_config;
 mod report;
 mod session;
+mod store_checks;
 mod workloads;
 
 use std::path::PathBuf;

@@ -2,7 +2,7 @@
 //!
 //! - `setup` detects what the machine supports and creates the environment; `node` runs the broker processes.
 //! - `links` holds the state of each network link. `namespaces`, `switch` and `packet` apply it to packets, and `proxy` on loopback.
-//! - `volume` is a node's disk; `store` is the object store of a tiered run; `system` runs external commands.
+//! - `volume` is a node's disk; `store` is the object store; `system` runs external commands.
 
 pub(super) mod links;
 pub(super) mod namespaces;

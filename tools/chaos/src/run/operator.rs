@@ -5,16 +5,18 @@
 //! 1. Pure: `step` is the vocabulary, `plan` draws a sequence from a seed, `ledger` judges, and `shrink` shortens.
 //! 2. The edge: `shell` runs commands, `cluster` runs nodes, and `clients` and `groups` produce and consume.
 //! 3. `trial` is the state of one sequence with its checks, and `actions` performs the steps.
+//! 4. `rehearsal` uses the edge to restore the bucket of a run with faults.
 //!
 //! Every sequence is valid, so that any step can be removed: a step that does not apply does nothing, and a command may
 //! reject a request. Only a `strict` sequence requires its commands to succeed.
 
 mod actions;
-mod clients;
+pub(super) mod clients;
 mod cluster;
 mod groups;
-mod ledger;
+pub(super) mod ledger;
 mod plan;
+pub(super) mod rehearsal;
 mod shell;
 mod shrink;
 mod step;

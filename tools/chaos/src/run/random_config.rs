@@ -119,6 +119,12 @@ pub(super) struct Fixed {
     /// Tier the topics to a mock object store, inject its faults too, and check the bucket; the seed never selects this
     #[arg(long, conflicts_with = "kafka")]
     tiered: bool,
+    /// Switch diskless.enable of the topics both ways under load, with the store and the faults of --tiered
+    #[arg(long, conflicts_with = "kafka")]
+    diskless: bool,
+    /// Back up the untiered topics, with the store and the faults of --tiered, and check restores of a compacted topic
+    #[arg(long, conflicts_with = "kafka")]
+    backup: bool,
 }
 
 fn node_count(text: &str) -> Result<usize, String> {
@@ -150,6 +156,8 @@ pub(super) struct Drawn {
     pub(super) consumer_members: u32,
     pub(super) share_members: u32,
     pub(super) tiered: bool,
+    pub(super) diskless: bool,
+    pub(super) backup: bool,
 }
 
 impl Fixed {
@@ -176,6 +184,8 @@ impl Fixed {
             consumer_members: fixed_or(self.consumer_members, random.random_range(2..=4)),
             share_members: fixed_or(self.share_members, random.random_range(2..=4)),
             tiered: self.tiered,
+            diskless: self.diskless,
+            backup: self.backup,
         }
     }
 }
@@ -198,10 +208,12 @@ impl Drawn {
             "--nodes {nodes} --partitions {partitions} --min-isr {min_isr} --codec {} --record-size {record_size} --keys {keys} \
              --in-flight {in_flight} --members {members} --segment-size {segment_size} --session {session} \
              --transactional {transactional} --copiers {copiers} --retention {retention} --weak-acks {weak_acks} \
-             --assignor {} --consumer-members {consumer_members} --share-members {share_members}{}",
+             --assignor {} --consumer-members {consumer_members} --share-members {share_members}{}{}{}",
             codec.name(),
             assignor.name(),
-            if self.tiered { " --tiered" } else { "" }
+            if self.tiered { " --tiered" } else { "" },
+            if self.diskless { " --diskless" } else { "" },
+            if self.backup { " --backup" } else { "" }
         )
     }
 
@@ -210,11 +222,26 @@ impl Drawn {
         let session = self.session;
         let beat = session / 4;
         let lag = session + session / 2;
-        vec![
+        let mut settings = vec![
             format!("broker.session.timeout.ms={session}"),
             format!("broker.heartbeat.interval.ms={beat}"),
             format!("replica.lag.time.max.ms={lag}"),
-        ]
+        ];
+        if self.diskless {
+            // Each producer has one batch in flight, so the default interval would lower the load.
+            settings.push("diskless.upload.interval.ms=50".to_owned());
+        }
+        if self.backup {
+            let backup =
+                ["log.remote.backup.enable=true", "log.remote.backup.interval.ms=2000", "log.cleaner.backoff.ms=1000"];
+            settings.extend(backup.map(str::to_owned));
+        }
+        settings
+    }
+
+    /// Whether the run has an object store.
+    pub(super) fn has_store(&self) -> bool {
+        self.tiered || self.diskless || self.backup
     }
 
     /// Whether what transactions write is copied.

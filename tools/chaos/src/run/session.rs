@@ -21,13 +21,14 @@ use super::faults::schedule::{Kind, Schedule};
 use super::faults::sequence::Course;
 use super::report::bucket;
 use super::report::verdict::{self, Ended};
+use super::store_checks::StoreChecks;
 use super::workloads::broker_assigned;
 use super::workloads::clients::Workload;
 use super::workloads::group_settings::BrokerAssigned;
 use super::workloads::history::Recorder;
 use super::workloads::load::{Key, Load, key_name};
 use super::workloads::transactional_producer::TRANSACTION;
-use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka, replayer, share_group};
+use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka, share_group};
 use super::{RunArgs, RunError};
 
 const TOPIC: &str = "chaos";
@@ -100,7 +101,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means, audit: AuditBucket) -> Re
     let mut workload = Workload::start(&load, &recorder, python.as_deref())?;
     let latest = compacted_topic::start(&mut nemesis.admin, &load.bootstrap, seed).await?;
     let places = offset_checks::start(&mut nemesis.admin, &load).await?;
-    let replayer = args.drawn.tiered.then(|| replayer::start(&load));
+    let store_checks = StoreChecks::start(&mut nemesis, &load, args.duration).await?;
     tokio::time::sleep(WARM_UP).await;
     let schedule = Schedule::new(seed, &kinds, args.drawn.nodes, args.overlap);
     let faults = Course::new(&mut nemesis, &recorder, &bar).run(schedule, args.duration).await?;
@@ -109,13 +110,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means, audit: AuditBucket) -> Re
     nemesis.heal()?;
     workload.stop_producers(LAST_OPERATIONS).await;
     let (latest, places) = (latest.stop().await, places.stop().await);
-    let replayed = match replayer {
-        Some(replayer) => {
-            bucket::delete_topic(&mut nemesis.admin).await?;
-            replayer.stop().await.ok_or_else(|| RunError::Broken("the replayer failed".to_owned()))?
-        }
-        None => replayer::Replayed::default(),
-    };
+    let store_checks = store_checks.stop(&mut nemesis).await?;
     let is_spared = args.without.contains(&Kind::PowerCutAll);
     ended
         .faults
@@ -123,24 +118,12 @@ pub(super) async fn run(args: &RunArgs, means: &Means, audit: AuditBucket) -> Re
     ended.complaints = compacted_topic::judge(&load.bootstrap, latest).await;
     offset_checks::judge(&load, places, &mut ended.complaints, &mut ended.left_out).await;
     let read = finish(&mut nemesis, &mut workload, &load, &recorder, is_spared, &mut ended).await?;
-    ended.complaints.append(&mut replayed.judge(&read));
-    if let Some(config) = nemesis.store.as_ref().map(|store| store.s3.config()) {
-        bar.set_message("checking the bucket");
-        ended.left_out.extend(bucket::not_exercised(&mut nemesis.admin, &load.keys).await);
-        let ends = tiered_ends(&load, &ended);
-        ended.bucket = Some(bucket::check(audit, &config, &ends, &mut ended.complaints).await);
-    }
+    bar.set_message("checking the bucket");
+    store_checks.judge(audit, &mut nemesis, &load, &read, &mut ended).await;
     bar.set_message("stopping nodes and comparing replicas");
     stop_nodes(&mut nemesis, &mut ended)?;
     bar.finish_and_clear();
     verdict::judge(args, seed, &out, &nemesis, &recorder, ended)
-}
-
-/// The high watermarks of the partitions that a tiered run tiers.
-fn tiered_ends(load: &Load, ended: &Ended) -> Vec<(String, i64)> {
-    let side = [offset_checks::RECENT, offset_checks::MIXED].map(|topic| key_name(topic, 0));
-    let is_tiered = |name: &String| side.contains(name) || load.all_keys().any(|key| key.name == *name);
-    ended.ends.iter().filter(|(name, ..)| is_tiered(name)).map(|(name, end, _)| (name.clone(), *end)).collect()
 }
 
 fn keys_of((topic, partitions): (&str, i32)) -> Vec<Key> {
@@ -178,7 +161,7 @@ async fn prepare(
     configs.extend(given.map(|(key, value)| (key.to_owned(), value.to_owned())));
     let configs: Vec<(String, String)> = configs.into_iter().collect();
     nemesis.admin.create(TOPIC, args.drawn.partitions, 3, &configs, Duration::from_secs(60)).await?;
-    if args.drawn.tiered {
+    if args.drawn.has_store() {
         bucket::create_topic(&mut nemesis.admin, &drawn).await?;
     }
     // The first question about a group makes the internal topic; the same is so with transactional ids.

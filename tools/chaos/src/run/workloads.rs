@@ -5,8 +5,8 @@
 //! - Groups that the broker assigns: `consumer_group` (KIP-848) and `share_group`, which `broker_assigned` prepares
 //!   with `group_settings`.
 //! - Transactional clients: `transactional_writer` and `copier`, both built on `transactional_producer`.
-//! - `side_topics` are checked without the history: `compacted_topic` and `offset_checks`.
-//! - `replayer` rereads the tiered topics.
+//! - `side_topics` are checked without the history: `compacted_topic`, `offset_checks` and `table`.
+//! - `replayer` rereads the tiered topics, and `diskless` switches `diskless.enable`.
 
 pub(super) mod broker_assigned;
 pub(super) mod client;
@@ -15,6 +15,7 @@ pub(super) mod compacted_topic;
 pub(super) mod consumer;
 pub(super) mod consumer_group;
 pub(super) mod copier;
+pub(super) mod diskless;
 pub(super) mod group_member;
 pub(super) mod group_settings;
 pub(super) mod history;
@@ -26,5 +27,6 @@ pub(super) mod rdkafka;
 pub(super) mod replayer;
 pub(super) mod share_group;
 pub(super) mod side_topics;
+pub(super) mod table;
 pub(super) mod transactional_producer;
 pub(super) mod transactional_writer;

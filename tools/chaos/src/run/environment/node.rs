@@ -45,6 +45,8 @@ pub(crate) struct Plan {
     /// On loopback: the first of the ports, 200 of them; 0 in namespaces.
     pub(crate) first_port: u16,
     pub(crate) pids: Pids,
+    /// Whether each node has a metrics listener.
+    pub(crate) has_metrics: bool,
 }
 
 /// One node.
@@ -79,6 +81,11 @@ impl Plan {
     /// Where other controllers reach it.
     pub(crate) fn controller_address(&self, id: usize) -> String {
         if self.in_namespaces() { format!("{}:9093", namespaces::address(id)) } else { loopback(self.proxied(id)[1].0) }
+    }
+
+    pub(crate) fn metrics_address(&self, id: usize) -> String {
+        let port = self.proxied(id)[0].0 + 40;
+        if self.in_namespaces() { format!("{}:9404", namespaces::address(id)) } else { loopback(port) }
     }
 
     /// Where it listens: the same, or behind its proxies.
@@ -128,6 +135,7 @@ impl Plan {
             "log.retention.check.interval.ms=1000".to_owned(),
             format!("metadata.log.max.record.bytes.between.snapshots={snapshot_bytes}"),
         ];
+        lines.extend(self.has_metrics.then(|| format!("metrics.listener={}", self.metrics_address(id))));
         lines.extend(self.settings.iter().cloned());
         lines.join("\n") + "\n"
     }
@@ -407,6 +415,7 @@ impl Plan {
             faketime: None,
             first_port: 10_000,
             pids: Pids::default(),
+            has_metrics: false,
         }
     }
 }

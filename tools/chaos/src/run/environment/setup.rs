@@ -90,9 +90,9 @@ impl Means {
         }
         let journal = if args.kafka.is_some() { Err("Kafka has no journal".to_owned()) } else { volumes.clone() };
         lacking.extend(journal.clone().err().map(|why| (Need::Journal, why)));
-        let store = args.drawn.tiered;
+        let store = args.drawn.has_store();
         if !store {
-            lacking.push((Need::Store, "--tiered was not given".to_owned()));
+            lacking.push((Need::Store, "--tiered was not given, nor --diskless or --backup".to_owned()));
         }
         let (namespaces, volumes, journal) = (network.is_ok(), volumes.is_ok(), journal.is_ok());
         Means { namespaces, volumes, faketime, dynamic_quorum, journal, store, lacking }
@@ -190,6 +190,7 @@ pub(crate) fn make(args: &RunArgs, means: &Means, out: &Path, seed: u64, kinds: 
         faketime: means.faketime.clone().filter(|_| kinds.iter().any(|kind| kind.need() == Need::Clock)),
         first_port: if means.namespaces { 0 } else { free_ports()? },
         pids: Pids::default(),
+        has_metrics: args.drawn.diskless,
     };
     let links = Links::new(args.drawn.nodes);
     let namespaces: Vec<_> = if means.namespaces {
@@ -239,7 +240,7 @@ fn free_ports() -> Result<u16, RunError> {
     let firsts = (0..50).map(|turn| 10_000 + turn * 200);
     let found = firsts
         .into_iter()
-        .find(|first| (1..=5).all(|id| [0, 20, 100, 120].iter().all(|more| is_free(first + more + id))));
+        .find(|first| (1..=5).all(|id| [0, 20, 40, 100, 120].iter().all(|more| is_free(first + more + id))));
     found.ok_or_else(|| RunError::Broken("no free ports between 10000 and 20000 on 127.0.0.1".to_owned()))
 }
 

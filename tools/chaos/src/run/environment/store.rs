@@ -1,4 +1,4 @@
-//! The object store of a tiered run: a mock S3 server in this process.
+//! The object store of a run: a mock S3 server in this process.
 //!
 //! Every node reaches it on its own 127.0.0.1. In a node's namespace, a relay process listens there and forwards through
 //! the switch, so faults of the network affect the store's traffic too.
@@ -6,6 +6,7 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener as StdListener};
 use std::process::{Child, ExitCode, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -28,14 +29,14 @@ pub(crate) struct RelayArgs {
 
 /// The server, and the relays to it.
 pub(crate) struct ObjectStore {
-    pub(crate) s3: MockS3,
+    pub(crate) s3: Arc<MockS3>,
     relays: Vec<Child>,
 }
 
 impl ObjectStore {
     pub(crate) fn start<'a>(namespaces: impl Iterator<Item = &'a Namespace>) -> Result<ObjectStore, RunError> {
         let failed = |error| RunError::system("cannot start the object store", error);
-        let mut store = ObjectStore { s3: MockS3::start().map_err(failed)?, relays: Vec::new() };
+        let mut store = ObjectStore { s3: Arc::new(MockS3::start().map_err(failed)?), relays: Vec::new() };
         let (address, program) = (store.s3.address(), std::env::current_exe().map_err(failed)?);
         for namespace in namespaces {
             let mut command = namespace.command(&program);

@@ -26,7 +26,7 @@ pub(crate) struct Nemesis {
     pub(crate) plan: Plan,
     pub(crate) nodes: Vec<Node>,
     pub(crate) links: Links,
-    /// Only a tiered run has one.
+    /// Only a run with `--tiered`, `--diskless` or `--backup` has one.
     pub(crate) store: Option<ObjectStore>,
     pub(crate) admin: Admin,
     pub(crate) keys: Vec<Key>,

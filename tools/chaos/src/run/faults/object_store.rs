@@ -1,4 +1,4 @@
-//! The faults of the object store, in a run with `--tiered`.
+//! The faults of the object store.
 
 use std::time::Duration;
 

@@ -3,6 +3,7 @@
 mod bucket;
 mod mirrors;
 mod nodes;
+mod store_features;
 mod topics;
 mod traffic;
 
@@ -56,6 +57,9 @@ fn play(trial: &mut Trial, steps: &[Step]) -> Outcome {
             other => Failure::Unchecked(format!("at {place}: {other}")),
         })?;
     }
+    if steps.iter().any(|step| matches!(step.action, Action::DisklessOn | Action::RemoteBackupOn)) {
+        store_features::check_orphans(trial)?;
+    }
     for (site, cluster) in trial.clusters.iter().enumerate() {
         trial.check(site)?;
         if let Some(line) = cluster.logs()?.lines().find(|line| line.contains("panicked")) {
@@ -103,6 +107,10 @@ fn perform(trial: &mut Trial, step: &Step) -> Outcome {
         A::TierOn => bucket::enable(trial, step)?,
         A::TierOff => bucket::disable(trial, step)?,
         A::AwaitUpload => bucket::await_upload(trial)?,
+        A::DisklessOn | A::DisklessOff => store_features::switch_diskless(trial, step)?,
+        A::RemoteBackupOn | A::RemoteBackupOff => store_features::switch_backups(trial, step)?,
+        A::AwaitBackup => store_features::await_backup(trial)?,
+        A::StoreOutage => store_features::outage(trial)?,
         A::Restore => bucket::restore(trial, step)?,
         A::ConfirmRestore => bucket::confirm_restore(trial, step)?,
         A::RecreateCluster => bucket::recreate_cluster(trial, step)?,

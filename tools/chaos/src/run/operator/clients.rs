@@ -25,24 +25,24 @@ const MAX_BYTES: i32 = 8 << 20;
 
 /// A batch to produce.
 #[derive(Clone, Copy)]
-pub(super) struct Write {
-    pub(super) topic: &'static str,
-    pub(super) partition: i32,
-    pub(super) count: u64,
+pub(crate) struct Write {
+    pub(crate) topic: &'static str,
+    pub(crate) partition: i32,
+    pub(crate) count: u64,
     /// `None` for tombstones.
-    pub(super) value_bytes: Option<usize>,
-    pub(super) age_ms: i64,
-    pub(super) acks: i16,
-    pub(super) transactional_id: Option<&'static str>,
+    pub(crate) value_bytes: Option<usize>,
+    pub(crate) age_ms: i64,
+    pub(crate) acks: i16,
+    pub(crate) transactional_id: Option<&'static str>,
 }
 
 impl Write {
-    pub(super) fn one(topic: &'static str) -> Write {
+    pub(crate) fn one(topic: &'static str) -> Write {
         Write { topic, partition: 0, count: 1, value_bytes: Some(100), age_ms: 0, acks: -1, transactional_id: None }
     }
 
     /// Sends the batch once, and returns the acknowledged records.
-    pub(super) async fn send(
+    pub(crate) async fn send(
         self,
         bootstrap: &[String],
         mut builder: BatchBuilder,

@@ -14,16 +14,16 @@ pub(super) const SITE_NAMES: [&str; 2] = ["a", "b"];
 
 /// A record at its position. Mirrors, restores and imports all preserve offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Record {
-    pub(super) topic: &'static str,
-    pub(super) partition: i32,
-    pub(super) offset: i64,
-    /// Unique in a sequence, except that a tombstone has the key of the record that it deletes.
-    pub(super) key: u64,
-    pub(super) is_tombstone: bool,
+pub(crate) struct Record {
+    pub(crate) topic: &'static str,
+    pub(crate) partition: i32,
+    pub(crate) offset: i64,
+    /// Unique in a sequence, except that a tombstone or a new value has the key of the record that it replaces.
+    pub(crate) key: u64,
+    pub(crate) is_tombstone: bool,
 }
 
-pub(super) type Records = BTreeSet<Record>;
+pub(crate) type Records = BTreeSet<Record>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -34,10 +34,12 @@ pub(super) enum Kind {
     /// A cluster without a fault does not serve its clients.
     Unavailable,
     Panic,
+    /// The sweeper has left an unused object.
+    Orphan,
 }
 
 #[derive(Debug)]
-pub(super) struct Violation {
+pub(crate) struct Violation {
     pub(super) kind: Kind,
     pub(super) message: String,
 }
@@ -46,7 +48,7 @@ impl fmt::Display for Violation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             Kind::Lost | Kind::Skipped | Kind::Exposed => formatter.write_str(&loss::mark(&self.message)),
-            Kind::Unavailable | Kind::Panic => formatter.write_str(&self.message),
+            Kind::Unavailable | Kind::Panic | Kind::Orphan => formatter.write_str(&self.message),
         }
     }
 }
@@ -56,6 +58,8 @@ pub(super) struct Ledger {
     owed: [Records; 2],
     /// The keys of transactions, and whether their commit was requested.
     transactional: BTreeMap<u64, bool>,
+    /// The record that each tombstone or new value of the compacted topic replaces.
+    replaced: BTreeMap<Record, Record>,
     received: BTreeSet<(&'static str, u64)>,
 }
 
@@ -81,6 +85,21 @@ impl Ledger {
     pub(super) fn announce_deletion(&mut self, site: Site, is_deleted: impl Fn(&Record) -> bool) {
         let deleted: Records = self.owed[site].iter().copied().filter(is_deleted).collect();
         self.owed.iter_mut().for_each(|owed| owed.retain(|record| !deleted.contains(record)));
+    }
+
+    /// `new` has the key of `old`, which compaction may now remove.
+    pub(super) fn replace(&mut self, site: Site, old: Record, new: Records) {
+        self.announce_deletion(site, |record| *record == old);
+        self.replaced.extend(new.iter().map(|new| (*new, old)));
+        self.acknowledge(site, new);
+    }
+
+    /// A restore ends before these records, so the ones that they replaced are their keys' latest values again.
+    pub(super) fn roll_back(&mut self, site: Site, is_lost: impl Fn(&Record) -> bool) {
+        let lost = self.owed[site].iter().filter(|record| is_lost(record));
+        let current: Records = lost.filter_map(|record| self.replaced.get(record)).copied().collect();
+        self.acknowledge(site, current);
+        self.announce_loss(site, is_lost);
     }
 
     /// A failover announces the loss of the end of each partition, and of open transactions, but not of a gap.

@@ -19,6 +19,14 @@ const FAILBACK: &str = "mirror copy-acls await-mirror verify produce consume out
 const DRILL: &str = "mirror await-mirror promote produce consume produce failback rewind await-mirror promote";
 /// docs/restore.md
 const RESTORE: &str = "tier-on produce consume await-upload produce restore produce consume confirm-restore";
+/// The same for a compacted topic.
+const BACKUP: &str = "remote-backup-on compact transact+compacted await-backup transact+compacted restore \
+    transact+compacted consume confirm-restore";
+/// Both, with diskless topics.
+const FULL_RESTORE: &str = "tier-on remote-backup-on diskless-on+busy compact transact store-outage consume \
+    diskless-off+busy diskless-on+busy await-upload await-backup produce restore produce consume confirm-restore";
+/// docs/diskless.md
+const DISKLESS: &str = "diskless-on produce transact consume diskless-off produce diskless-on transact+compacted";
 /// docs/tiered-storage.md
 const TIERING: &str = "tier-on produce await-upload produce await-upload tier-off produce";
 /// docs/cluster.md
@@ -38,16 +46,23 @@ const WITH_STORE: &str = "wrong-prefix deny-list recreate-cluster recreate-clust
     add-broker,reassign reassign replace-node wait backup,produce,start-backup backup,start-backup recover \
     produce,await-upload";
 const WITH_REPLICAS: &str = "add-broker,reassign add-broker,reassign replace-node reassign elect-each stop-node";
+const WITH_BACKUPS: &str = "store-outage store-outage remote-backup-off remote-backup-off,transact+compacted,wait,remote-backup-on \
+    transact+compacted,wait diskless-on tier-on tier-on,await-upload,tier-off replace-node stop-node trim";
+const WITH_DISKLESS: &str = "store-outage store-outage wrong-prefix deny-list remote-backup-on tier-on elect-each \
+    add-broker,reassign replace-node stop-node isolate,produce mirror,await-mirror,promote";
 /// What a recreated cluster needs before the checker can demand records from its bucket.
 const REFILL: &str = "tier-on produce await-upload";
 /// Clients that were not moved with the others.
 const FORGOTTEN_CLIENTS: &str = "produce+standby consume+standby";
 
-const PROCEDURES: [(&str, &str, u32); 9] = [
+const PROCEDURES: [(&str, &str, u32); 12] = [
     (MIGRATION, WITH_MIRRORS, 4),
     (FAILBACK, WITH_MIRRORS, 3),
     (DRILL, WITH_MIRRORS, 3),
     (RESTORE, WITH_STORE, 5),
+    (BACKUP, WITH_BACKUPS, 3),
+    (FULL_RESTORE, WITH_STORE, 2),
+    (DISKLESS, WITH_DISKLESS, 3),
     (TIERING, WITH_STORE, 3),
     (TIERING, WITH_REPLICAS, 2),
     (GROWTH, ANYWHERE, 1),
@@ -59,7 +74,7 @@ pub(super) fn draw(seed: u64) -> Vec<Step> {
     let random = &mut StdRng::seed_from_u64(seed);
     let mut plan = steps("produce transact+compacted consume produce");
     if seed.is_multiple_of(STRICT_EVERY) {
-        plan.extend(steps([MIGRATION, FAILBACK, RESTORE][(seed / STRICT_EVERY % 3) as usize]));
+        plan.extend(steps([MIGRATION, FAILBACK, FULL_RESTORE][(seed / STRICT_EVERY % 3) as usize]));
         return [vec![Action::Strict.into()], setup(&plan, random), plan].concat();
     }
     for _ in 0..if random.random_bool(0.2) { 2 } else { 1 } {
@@ -78,7 +93,8 @@ fn disturb(step: Step, events: &[&str], random: &mut StdRng) -> Vec<Step> {
     use Action as A;
     let moves_clients = matches!(step.action, A::Promote | A::Failover);
     // Events matter most before a command that changes where the records are.
-    let is_decisive = moves_clients || matches!(step.action, A::Failback | A::Restore | A::TierOn | A::TierOff);
+    let is_decisive =
+        moves_clients || matches!(step.action, A::Failback | A::Restore | A::TierOn | A::TierOff | A::DisklessOff);
     let count = if is_decisive { random.random_range(0..=3) } else { usize::from(random.random_bool(0.2)) };
     let chosen: Vec<&str> = events.choose_multiple(random, count).copied().collect();
     let mut result: Vec<Step> = chosen.into_iter().flat_map(|event| in_context(steps(event), random)).collect();
@@ -116,6 +132,8 @@ fn in_context(mut event: Vec<Step>, random: &mut StdRng) -> Vec<Step> {
 fn setup(plan: &[Step], random: &mut StdRng) -> Vec<Step> {
     let several_nodes = plan.iter().find_map(|step| match step.action {
         Action::Isolate | Action::WrongPrefix | Action::ReplaceNode | Action::StopNode => Some(0.9),
+        // A single replica uploads nothing.
+        Action::DisklessOn => Some(1.0),
         Action::PowerLoss | Action::Backup | Action::ExportImport => Some(0.1),
         _ => None,
     });
@@ -139,6 +157,7 @@ fn vary(mut step: Step, random: &mut StdRng) -> Step {
         A::Restore => &[(M::DefaultSettings, 0.4), (M::MissingObject, 0.2), (M::Earlier, 0.15), (M::OldRunning, 0.2)],
         A::RecreateCluster | A::Backup => &[(M::OldRunning, 0.5)],
         A::TierOn => &[(M::KeepTail, 0.6), (M::Busy, 0.2)],
+        A::DisklessOn | A::DisklessOff | A::RemoteBackupOn | A::RemoteBackupOff => &[(M::Busy, 0.7)],
         A::Trim => &[(M::KeepTail, 0.5), (M::Standby, 0.25)],
         A::Reassign => &[(M::First, 0.5), (M::OneReplica, 0.3), (M::Busy, 0.3)],
         A::WrongPrefix | A::Isolate => &[(M::First, 0.4)],

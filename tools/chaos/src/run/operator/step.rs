@@ -70,6 +70,16 @@ pub(super) enum Action {
     TierOn,
     TierOff,
     AwaitUpload,
+    /// Sets `diskless.enable` of `orders` and of the compacted topic.
+    DisklessOn,
+    DisklessOff,
+    /// Sets `log.remote.backup.enable` of all brokers.
+    RemoteBackupOn,
+    RemoteBackupOff,
+    /// Waits until a restore would have all of the compacted topic.
+    AwaitBackup,
+    /// Clients produce and run transactions while the store has a fault, which then ends.
+    StoreOutage,
     /// All disks are lost, and the cluster is restored from its bucket.
     Restore,
     ConfirmRestore,
@@ -117,7 +127,7 @@ pub(super) enum Modifier {
     Interrupted,
     /// Producers write during the command.
     Busy,
-    /// `transact` writes to the compacted topic, and deletes a key.
+    /// `transact` writes to the compacted topic, overwrites a key and deletes another.
     Compacted,
     /// Only the share group consumes.
     Share,

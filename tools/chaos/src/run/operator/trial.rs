@@ -44,8 +44,10 @@ pub(super) struct Trial {
     pub(super) active: Site,
     pub(super) is_strict: bool,
     pub(super) has_store_fault: bool,
+    /// Whether a step has enabled backups in the bucket.
+    pub(super) may_back_up: bool,
     pub(super) checkpoints: [Checkpoints; 2],
-    /// The records that the last `await-upload` has waited for.
+    /// The records that the last `await-upload`, and `await-backup` since then, have waited for.
     pub(super) uploaded: Records,
     /// Whether the classic group has been reset to the beginning, and has not consumed since.
     pub(super) is_reset: [bool; 2],
@@ -101,6 +103,7 @@ impl Trial {
             active: 0,
             is_strict: has(Action::Strict),
             has_store_fault: false,
+            may_back_up: false,
             checkpoints: [Checkpoints::All; 2],
             uploaded: Records::new(),
             is_reset: [false; 2],

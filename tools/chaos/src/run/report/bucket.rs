@@ -1,4 +1,4 @@
-//! The final check of a tiered run: every record is uploaded, every object is intact, and the sweeper has left no orphan.
+//! The final check of the bucket: every record is uploaded, every object is intact, and the sweeper has left no orphan.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use crate::run::faults::cluster_changes::numbers;
 use crate::run::workloads::load::{Key, key_name};
 use crate::run::workloads::side_topics::PATIENCE;
 
-/// A tiered topic that is deleted at the end, so that the sweeper must remove all of its objects.
+/// A topic that is deleted at the end, so that the sweeper must remove all of its objects.
 const DELETED: &str = "deleted";
 /// How long the last uploads, a checkpoint and two grace periods may take.
 const SETTLE: Duration = Duration::from_secs(90);
@@ -36,8 +36,10 @@ struct Objects {
 impl Objects {
     async fn read(audit: AuditBucket, store: &Store, depth: Depth) -> Result<Objects, CliError> {
         let failed = |error: jackdaw_tiered::Error| CliError::Failed(error.to_string());
-        let audit = audit(store, None, depth).await?;
+        let mut audit = audit(store, None, depth).await?;
         let store = store.within(&audit.cluster_id);
+        // No follower needs these once the load has ended.
+        audit.unreferenced.extend(store.list("diskless").await.map_err(failed)?);
         let checkpoints = CheckpointId::list(&store).await.map_err(failed)?.len();
         Ok(Objects { audit, checkpoints, offsets: OffsetsId::list(&store).await.map_err(failed)? })
     }
@@ -46,7 +48,7 @@ impl Objects {
 /// What the bucket holds at the end.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Contents {
-    /// The tiered partitions, by the names of their directories.
+    /// The tiered and backed-up partitions, by the names of their directories.
     #[serde(skip)]
     pub(crate) partitions: Vec<String>,
     pub(crate) segments: u64,
@@ -90,7 +92,7 @@ pub(crate) async fn not_exercised(admin: &mut Admin, keys: &[Key]) -> Option<Str
 }
 
 /// Waits until the bucket is in order, and adds a complaint for what is not. `ends` has the high watermarks of the
-/// tiered partitions.
+/// tiered and backed-up partitions.
 pub(crate) async fn check(
     audit: AuditBucket,
     config: &StoreConfig,
@@ -140,7 +142,7 @@ fn unfinished(objects: &Objects, ends: &[(String, i64)]) -> Vec<String> {
     let Objects { audit, checkpoints, offsets } = objects;
     let mut left = Vec::new();
     for (name, end) in ends {
-        let found = audit.partitions.iter().find(|it| key_name(&it.topic, it.id.partition) == *name);
+        let found = audit.partitions.iter().find(|it| key_name(&it.topic, it.id.index()) == *name);
         let tiered = found.map_or(0, |partition| partition.end_offset);
         if tiered < *end {
             left.push(format!("the uploads of {name} are stalled at offset {tiered} of {end}"));

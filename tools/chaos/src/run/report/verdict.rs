@@ -11,15 +11,17 @@ use serde::Serialize;
 
 use super::bucket::Contents;
 use super::replicas::{Comparison, Replica};
+use super::restores::Restored;
 use super::timeline::{Happened, Timeline};
 use super::{incidents, loss, plot};
 use crate::run::environment::node::Target;
 use crate::run::faults::nemesis::Nemesis;
 use crate::run::faults::schedule::Kind;
 use crate::run::random_config::Drawn;
+use crate::run::workloads::diskless::Activity;
 use crate::run::workloads::history::Recorder;
 use crate::run::workloads::load::key_name;
-use crate::run::workloads::{compacted_topic, offset_checks};
+use crate::run::workloads::{compacted_topic, offset_checks, table};
 use crate::run::{RunArgs, RunError, session};
 
 /// What is left when the nodes have stopped.
@@ -34,8 +36,10 @@ pub(crate) struct Ended {
     pub(crate) kinds: Vec<Kind>,
     /// What this machine could not do.
     pub(crate) left_out: Vec<String>,
-    /// The bucket of a tiered run.
+    /// The bucket of a run with a store.
     pub(crate) bucket: Option<Contents>,
+    pub(crate) diskless: Option<Activity>,
+    pub(crate) restores: Vec<Restored>,
 }
 
 /// Consumers come to all that was acknowledged within this time, in which no fault lasted: a group may have to miss a member first.
@@ -62,6 +66,10 @@ struct Verdict {
     replicas: Comparison,
     #[serde(skip_serializing_if = "Option::is_none")]
     bucket: Option<Contents>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    diskless: Option<Activity>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    restores: Vec<Restored>,
     checker: Report,
 }
 
@@ -74,28 +82,8 @@ pub(crate) fn judge(
     recorder: &Recorder,
     ended: Ended,
 ) -> Result<bool, RunError> {
-    let Ended { faults, mut complaints, ends, kinds: wanted, left_out, bucket } = ended;
-    let mut replicas = Comparison::default();
-    for (name, end, nodes) in &ends {
-        let data: Vec<_> = nodes
-            .iter()
-            .filter_map(|id| nemesis.nodes.get(id - 1))
-            .map(|node| (node.id, node.data_with(name)))
-            .collect();
-        let compared: Vec<_> = data.iter().map(|(node, data)| Replica { node: *node, data }).collect();
-        let before = replicas.differences.len();
-        if *name == key_name(compacted_topic::TOPIC, 0) {
-            replicas.compacted(name, *end, &compared);
-        } else {
-            // Topics of the cluster's own are compacted.
-            let is_tiered = bucket.as_ref().is_some_and(|bucket| bucket.partitions.contains(name));
-            let may_delete = is_tiered || name.starts_with("__") || *name == key_name(offset_checks::RECENT, 0);
-            replicas.partition(name, *end, &compared, may_delete);
-        }
-        if replicas.differences.len() > before {
-            keep(&out.join("different"), name, &data)?;
-        }
-    }
+    let Ended { faults, mut complaints, ends, kinds: wanted, left_out, bucket, diskless, restores } = ended;
+    let replicas = compare_replicas(nemesis, &ends, bucket.as_ref().filter(|_| args.drawn.tiered), out)?;
     let target = match &nemesis.plan.target {
         Target::Jackdaw(_) => "Jackdaw",
         Target::Kafka(_) => "Apache Kafka",
@@ -131,6 +119,8 @@ pub(crate) fn judge(
         not_exercised: not_exercised(&wanted, left_out, &timeline.faults),
         replicas,
         bucket,
+        diskless,
+        restores,
         checker,
     };
     let json = |value: serde_json::Result<String>| value.map_err(|error| RunError::Broken(error.to_string()));
@@ -140,6 +130,37 @@ pub(crate) fn judge(
     let printed = if args.output.is_json() { output::json(&verdict) } else { print(&verdict, &timeline, out) };
     printed.map_err(|error| RunError::Broken(error.to_string()))?;
     Ok(verdict.well)
+}
+
+fn compare_replicas(
+    nemesis: &Nemesis,
+    ends: &[(String, i64, Vec<usize>)],
+    tiered: Option<&Contents>,
+    out: &Path,
+) -> Result<Comparison, RunError> {
+    let mut replicas = Comparison::default();
+    // The table's replicas remove aborted records and tombstones at different times; its restores are checked instead.
+    for (name, end, nodes) in ends.iter().filter(|(name, ..)| *name != key_name(table::TOPIC, 0)) {
+        let data: Vec<_> = nodes
+            .iter()
+            .filter_map(|id| nemesis.nodes.get(id - 1))
+            .map(|node| (node.id, node.data_with(name)))
+            .collect();
+        let compared: Vec<_> = data.iter().map(|(node, data)| Replica { node: *node, data }).collect();
+        let before = replicas.differences.len();
+        if *name == key_name(compacted_topic::TOPIC, 0) {
+            replicas.compacted(name, *end, &compared);
+        } else {
+            // Topics of the cluster's own are compacted.
+            let is_tiered = tiered.is_some_and(|bucket| bucket.partitions.contains(name));
+            let may_delete = is_tiered || name.starts_with("__") || *name == key_name(offset_checks::RECENT, 0);
+            replicas.partition(name, *end, &compared, may_delete);
+        }
+        if replicas.differences.len() > before {
+            keep(&out.join("different"), name, &data)?;
+        }
+    }
+    Ok(replicas)
 }
 
 /// What a broker said when it panicked, if it did: whatever it caught, it is a fault of its own.
@@ -237,6 +258,20 @@ fn print(verdict: &Verdict, timeline: &Timeline, out: &Path) -> Result<(), outpu
         let partitions = partitions.len();
         output::line(&format!(
             "Verified {segments} segments of {partitions} partitions in the bucket ({bytes} bytes): {orphans} orphans."
+        ))?;
+    }
+    if let Some(activity) = &verdict.diskless {
+        let [objects, downloaded, direct] =
+            ["uploaded_objects", "downloaded_bytes", "fallback_bytes"].map(|name| activity.count(name));
+        output::line(&format!(
+            "Switched diskless.enable {} times: {objects} objects uploaded, {downloaded} bytes downloaded, {direct} bytes sent directly.",
+            activity.switches
+        ))?;
+    }
+    for Restored { end_offset, records, compacted } in &verdict.restores {
+        let topic = table::TOPIC;
+        output::line(&format!(
+            "Restored {topic}-0 to offset {end_offset}: {records} records, {compacted} more were compacted."
         ))?;
     }
     verdict.not_exercised.iter().try_for_each(|line| output::line(&format!("not exercised: {line}")))?;

@@ -73,7 +73,7 @@ pub(super) fn await_upload(trial: &mut Trial) -> Outcome {
     Ok(())
 }
 
-fn restore_command(trial: &Trial, cluster_id: &str) -> Outcome<String> {
+pub(super) fn restore_command(trial: &Trial, cluster_id: &str) -> Outcome<String> {
     let cluster = &trial.clusters[trial.active];
     let (url, config, directory) = (trial.store.config().url, cluster.configure(0)?, &cluster.nodes[0].name);
     Ok(format!(
@@ -188,6 +188,11 @@ fn announce_restore(trial: &mut Trial, step: &Step, summary: &Value) -> Outcome 
         Checkpoints::Newest => !step.has(Modifier::Earlier),
         Checkpoints::Unknown => false,
     };
+    // Records may have been replaced since their upload.
+    trial.uploaded.retain(|record| trial.ledger.owed(site).contains(record));
+    if items(&summary["losses"]).is_empty() {
+        trial.ledger.roll_back(site, |it| Some(it.offset) >= listed(it, "end_offset"));
+    }
     trial.ledger.announce_deletion(site, |it| Some(it.offset) < listed(it, "log_start_offset"));
     trial.ledger.announce_loss(site, |it| !is_same_log || Some(it.offset) >= listed(it, "end_offset"));
     if trial.is_strict && trial.ledger.owed(site).is_empty() {

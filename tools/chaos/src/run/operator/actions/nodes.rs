@@ -73,11 +73,12 @@ fn segments(cluster: &Cluster, partition: i32) -> io::Result<Vec<PathBuf>> {
     Ok(files.filter(|path| path.extension().is_some_and(|it| it == "log")).collect())
 }
 
-/// Only on a single node without tiering is it known which bytes a power loss can take.
+/// Only on a single node without tiering or backups is it known which bytes a power loss can take.
 pub(super) fn produce_unsynced(trial: &mut Trial) -> Outcome {
     let site = trial.active;
     if trial.is_intact(site)
         && trial.clusters[site].nodes.len() == 1
+        && !trial.may_back_up
         && trial.describe_orders(site)?["tiered"].is_null()
     {
         trial.produce(site, -1)?;

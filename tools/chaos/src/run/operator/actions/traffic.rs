@@ -23,7 +23,8 @@ pub(super) fn transact(trial: &mut Trial, step: &Step) -> Outcome {
     if !trial.clusters[site].is_complete() {
         return Ok(());
     }
-    let (bootstrap, first) = (trial.clusters[site].bootstrap(), trial.write(site, Write::one(topic))?);
+    let (bootstrap, first) =
+        (trial.clusters[site].bootstrap(), trial.write(site, Write { count: 2, ..Write::one(topic) })?);
     let mut producer = Transactor::new(&bootstrap, TRANSACTIONAL_ID.to_owned(), 0);
     for commits in [false, true] {
         let written = trial.retry(site, "produce in a transaction", |trial, bootstrap| {
@@ -52,11 +53,11 @@ pub(super) fn transact(trial: &mut Trial, step: &Step) -> Outcome {
             trial.ledger.acknowledge(site, written);
         }
     }
-    if let Some(deleted) = first.first().filter(|_| topic == STATE) {
-        trial.ledger.announce_deletion(site, |record| record == deleted);
-        let tombstone = Write { value_bytes: None, ..Write::one(topic) };
-        let written = within(BRIEFLY, tombstone.send(&bootstrap, BatchBuilder::new(Codec::None), deleted.key));
-        trial.ledger.acknowledge(site, written.unwrap_or_default());
+    // One key gets a new value, and the other one is deleted.
+    for (old, value_bytes) in first.into_iter().zip([Some(50), None]).filter(|_| topic == STATE) {
+        let new = Write { value_bytes, ..Write::one(topic) };
+        let written = within(BRIEFLY, new.send(&bootstrap, BatchBuilder::new(Codec::None), old.key));
+        trial.ledger.replace(site, old, written.unwrap_or_default());
     }
     Ok(())
 }

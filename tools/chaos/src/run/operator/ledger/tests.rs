@@ -78,3 +78,12 @@ fn a_group_may_reread_records_but_not_skip_them() {
     assert_eq!(kind(ledger.consume(0, "g", &log(0..7), &log(3..7), true)), Some(Kind::Skipped));
     assert_eq!(kind(ledger.consume(0, "g", &log(0..10), &log(8..10), false)), Some(Kind::Skipped));
 }
+
+#[test]
+fn a_restore_that_ends_before_a_new_value_must_have_the_previous_one() {
+    let mut ledger = with_ten_records();
+    ledger.replace(0, record(0), [Record { key: 0, ..record(10) }].into());
+    ledger.roll_back(0, |it| it.offset >= 10);
+    assert_eq!(kind(ledger.check(0, &log(0..10))), None);
+    assert_eq!(kind(ledger.check(0, &log(1..10))), Some(Kind::Lost));
+}

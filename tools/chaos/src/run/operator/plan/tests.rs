@@ -24,7 +24,7 @@ fn the_seeds_of_the_soak_tier_draw_every_action_and_modifier() {
 
 #[test]
 fn every_tenth_seed_follows_a_procedure_without_a_mistake() {
-    for (seed, procedure) in [(0, MIGRATION), (10, FAILBACK), (20, RESTORE)] {
+    for (seed, procedure) in [(0, MIGRATION), (10, FAILBACK), (20, FULL_RESTORE)] {
         assert_eq!(draw(seed)[0].action, Action::Strict);
         assert!(draw(seed).ends_with(&steps(procedure)));
     }
