@@ -10,7 +10,7 @@ basic_broker_programs=(crash behavior wire bad_input commands)
 extended_cluster_programs=(cluster secure disks pipes zookeeper)
 extended_java_programs=(dump_log pages)
 extended_scenarios=(kafka-tools emulated-tools secured kerberos mirror-maker migration client-telemetry console tiered-history
-  schema-registry avro-verdicts)
+  streams-restore schema-registry avro-verdicts)
 extended_load_scenarios=(rolling-restart exactly-once) # their clients need both cores
 extended_examples=(page-views python)
 # The clients that Kafka 4 does not serve. The extended tier has those that are quick to install and cover both old message formats.
@@ -19,7 +19,8 @@ soak_old_clients=(java-0.9.0.1 pykafka-2.8.0 sarama-1.29.1)
 # shellcheck disable=SC2034 # for ../run and install.sh
 old_clients=("${extended_old_clients[@]}" "${soak_old_clients[@]}")
 soak_clients=("${soak_old_clients[@]}" java-4.4.0)
-soak_scenarios=(cross-read first-mirror-maker migration-from-2.8 producer-per-message group-failover group-tools rolling-upgrade)
+soak_scenarios=(cross-read first-mirror-maker migration-from-2.8 producer-per-message group-failover group-tools rolling-upgrade
+  streams-restore-under-load)
 soak_suites=(librdkafka rskafka rust-rdkafka) # each takes minutes to compile
 soak_examples=(storm storm-zookeeper java go debezium iceberg)
 soak_stages=(faults operator clients kubernetes profiles kafka) # one at a time, because clients and Kafka's tests have short timeouts
@@ -53,7 +54,7 @@ Not run in this tier:
   tests/run extended   lints, the other clients, kafka-python's suite, clusters, security, disks, the comparison with Apache Kafka,
                        the quickest of Kafka's own tests, the commands in the manual, memory and instruction counts, packages, short chaos runs
   tests/run soak       10,000 storage histories and other long randomized tests, long chaos and exactly-once runs,
-                       chaos with 1,000 partitions and with tiering, 200 seeds of operator mistakes,
+                       chaos with 1,000 partitions, with tiering and with diskless topics, 200 seeds of operator mistakes,
                        all of Kafka's own tests, trial runs of the benchmarks, the other build profiles,
                        the suites of librdkafka, rskafka and rust-rdkafka, `cargo install` from the repository,
                        the remaining old clients, Java 4.4, failover of all group types, Storm, the first MirrorMaker,
@@ -136,4 +137,4 @@ soak_cluster_lane() {
   succeeded test-sim
   scenarios exactly-once # last, because its clients' deadline needs free cores
 }
-soak_chaos_lane() { on_release large_chaos; on_release seeded_chaos; on_release tiered_chaos; } # the large run ends before exactly-once begins
+soak_chaos_lane() { on_release large_chaos; on_release seeded_chaos; on_release tiered_chaos; on_release store_chaos; } # the large run ends before exactly-once begins

@@ -1,18 +1,22 @@
-//! Tiered storage with a real S3 server, which checks signatures, part sizes and conditional writes.
+//! Tiered storage, backups and diskless topics with a real S3 server, which checks signatures, part sizes and conditional writes.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Cursor;
 use std::net::TcpStream;
 use std::process::{Child, Command};
 
 use jackdaw_protocol::records::{BatchBuilder, Codec};
-use jackdaw_test_support::broker::repository;
-use jackdaw_test_support::{DATA_LOSS, Options, ports};
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::broker::{binary, repository};
+use jackdaw_test_support::scrape::Scrape;
+use jackdaw_test_support::{ClusterOptions, DATA_LOSS, Options, commands, ports, requests};
 use jackdaw_tiered::{EndState, Error, NewSegment, ObjectId, PartitionId, Remote, Store, StoreConfig, View};
 use tempfile::TempDir;
 use uuid::Uuid;
 
-use super::support::{QUICK, assert_history, tiered_topic, until};
+use super::restore::{end_offset, wait_served};
+use super::support::{QUICK, assert_history, read, tiered_topic, until, wait_unfenced};
 
 const SERVICES: [&str; 4] = ["master", "volume", "filer", "s3"];
 const ACCESS_KEY: &str = "test-access-key";
@@ -139,7 +143,7 @@ async fn the_store_works_with_a_real_s3_server() {
 }
 
 #[tokio::test]
-async fn a_broker_serves_its_history_from_a_real_s3_server() {
+async fn brokers_tier_replicate_and_restore_through_a_real_s3_server() {
     let server = SeaweedFs::start();
     let config = server.config();
     Store::open(&config).unwrap().put("key", "creates the bucket".into()).await.unwrap();
@@ -154,4 +158,57 @@ async fn a_broker_serves_its_history_from_a_real_s3_server() {
     broker.start_again();
     assert_history(&mut broker.client(), "history", 0, 0..150);
     assert!(!broker.said().contains(SECRET_KEY));
+    check_diskless_table_is_restored(&StoreConfig { url: "s3://bucket/cluster".to_owned(), ..server.config() });
+}
+
+/// Replicates a compacted topic through the bucket, erases both disks, and restores the topic from its backup.
+fn check_diskless_table_is_restored(store: &StoreConfig) {
+    let quick = [
+        ("metrics.listener", "127.0.0.1:0"),
+        ("diskless.upload.interval.ms", "20"),
+        ("log.cleaner.backoff.ms", "20"),
+        ("log.remote.backup.enable", "true"),
+        ("log.remote.backup.interval.ms", "200"),
+        ("remote.log.checkpoint.interval.ms", "200"),
+    ];
+    let access = jackdaw_tiered::store_settings::lines(store);
+    let settings = access.iter().filter_map(|line| line.split_once('=')).chain(QUICK.iter().copied()).chain(quick);
+    let mut cluster =
+        settings.fold(ClusterOptions::nodes(1).and_brokers(1), |options, (key, value)| options.set(key, value)).start();
+    cluster.start_node(2);
+    wait_unfenced(&mut cluster.client(1), 2);
+    let compacted = [("cleanup.policy", "compact"), ("internal.segment.bytes", "1024"), ("diskless.enable", "true")];
+    cluster.create_topic("table", 1, 2, &compacted);
+    let leader = cluster.wait_leader("table", 0, |leader| leader > 0);
+    let client = &mut cluster.client(leader);
+    requests::produce(client, "table", 0, &Batch::of(["deleted"]).key("deleted"));
+    requests::produce(client, "table", 0, &Batch::of(["kept"]).key("kept"));
+    requests::produce(client, "table", 0, &Batch::tombstone("deleted"));
+    let follower = |name: &str| Scrape::of(&cluster.said(3 - leader)).get(&format!("jackdaw_diskless_{name}_total"));
+    until("downloads by the follower, and a compaction", || {
+        requests::produce(client, "table", 0, &Batch::of(["old".repeat(100)]).key("updated"));
+        (follower("downloaded_bytes") > Some(1000.0) && read(client, "table", 0, 0..1).is_empty()).then_some(())
+    });
+    let last = requests::produce(client, "table", 0, &Batch::of(["new"]).key("updated"));
+
+    let (config, directory) = (cluster.config(1).to_owned(), cluster.data_dir(1).to_owned());
+    let restore = |flag: &str| {
+        let mut command = Command::new(binary());
+        command.args(["cluster", "restore", "--from", &store.url, "--json", flag]);
+        commands::run(command.arg("--config").arg(&config).arg("--data-dir").arg(&directory), "")
+    };
+    until("a backup of all records", || {
+        end_offset(&serde_json::from_str(&restore("--dry-run").out).ok()?, "table").filter(|end| *end > last)
+    });
+    cluster.kill_all(&[1, 2]);
+    [1, 2].into_iter().for_each(|id| cluster.wipe(id));
+    restore("--yes").expect(0);
+    [1, 2].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("table", 0, &[1, 2]);
+    let client = &mut cluster.client(cluster.leader("table", 0));
+    assert_eq!(wait_served(client, "table"), last + 1, "{DATA_LOSS}");
+    let records = read(client, "table", 0, 0..last + 1);
+    let latest: BTreeMap<_, _> = records.iter().map(|it| (&it.key, it)).collect();
+    let values: Vec<_> = latest.values().filter(|it| it.value.is_some()).map(|it| (it.offset, it.text())).collect();
+    assert_eq!(values, [(1, "kept"), (last, "new")], "{DATA_LOSS}");
 }
