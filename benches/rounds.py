@@ -5,11 +5,25 @@ from __future__ import annotations
 import argparse
 from collections.abc import Iterable, Mapping, Sequence
 from statistics import median
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from runner import amount, number
 
 K = TypeVar("K")
+
+
+class Row(NamedTuple):
+    """A result, and its target if it has one."""
+
+    title: str
+    most: float | None = None
+    least: float | None = None
+
+    def target(self) -> str:
+        return f"at most {self.most:g}" if self.most is not None else f"at least {self.least:g}" if self.least else ""
+
+    def is_met(self, value: float) -> bool:
+        return (self.most is None or value <= self.most) and (self.least is None or value >= self.least)
 
 
 def add_rounds_option(parser: argparse.ArgumentParser) -> None:
