@@ -46,6 +46,8 @@
 //!   the leader has watched that setting since then, it first compares the logs (`broker/core/src/mirroring/gaps.rs`).
 //! - A rewind does not truncate records that the leader has compacted, which may have replaced older values: it copies
 //!   the topic again.
+//! - Nor does it truncate tiered records, or the markers of their transactions (`mirror/copier/tiers.rs`). No upload is committed
+//!   while a rewind is possible, and a new leader takes the markers that it lacks from the source.
 //! - An empty log has no leader epoch, so a follower with one rejoins the ISR of a mirrored topic only from the
 //!   leader's log start offset.
 //! - The log start offset follows the source's, and retention is off until the stop.

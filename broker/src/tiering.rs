@@ -15,7 +15,7 @@
 //! neither this handle nor any task, thread or cache of tiered storage exists.
 
 mod backup;
-mod catch_up;
+pub(crate) mod catch_up;
 pub(crate) mod checkpoints;
 pub(crate) mod coverage;
 pub(crate) mod disabling;

@@ -30,6 +30,15 @@ pub struct Boundary {
     pub producers: Vec<u8>,
 }
 
+impl Boundary {
+    /// The producers that have an open transaction at this offset; `None` if the snapshot is corrupt. Internal.
+    #[doc(hidden)]
+    pub fn producers_in_transaction(&self) -> Option<Vec<i64>> {
+        let states = crate::producers::decode_snapshot(&self.producers).ok()?.states();
+        Some(states.iter().filter(|it| it.txn_start_offset.is_some()).map(|it| it.producer_id).collect())
+    }
+}
+
 /// The rest of a rolled segment. [`io::Read`] returns its batches, unchecked, even if the segment is deleted meanwhile.
 pub struct Upload {
     /// The requested offset. The first batch may begin below it, or above it after a gap.

@@ -12,7 +12,7 @@
 //! - `announce`: stores a gap or an expiry in the metadata before the log passes it.
 //! - `transactions`: checks the transactions that an earlier leader or a partial append has left open.
 //! - `recheck`: repeats the audit after the log has caught up.
-//! - `compare`: finds where the two logs diverge.
+//! - `compare`: finds where the two logs diverge. `tiers`: what a tiered partition needs in addition.
 //! - `outcome`: how a partition continues after any of these.
 
 mod announce;
@@ -26,6 +26,7 @@ mod quota_limit;
 mod reader;
 mod recheck;
 mod request;
+mod tiers;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -73,6 +74,8 @@ const KEEP_UNUSED: Duration = Duration::from_secs(10);
 const RESPONSE_BUDGET_MIB: usize = 32;
 /// The partitions whose open transactions are checked concurrently.
 const TRANSACTION_CHECKS: usize = 8;
+const UPLOADS_POLL: Duration = Duration::from_millis(200);
+const UPLOADS_STATUS: &str = "waiting for uploads to tiered storage";
 const AUDIT_STATUS: &str = "comparing the log with the source's, to check for missing tombstones and markers";
 
 /// The budget that the copiers of a broker share.
@@ -108,6 +111,8 @@ enum Resume {
     Fetch,
     /// Fetches if its log is acknowledged.
     AwaitReplicas,
+    /// Fetches if few of its segments await their upload.
+    AwaitUploads,
     /// Reports the end of its rewind if the followers have truncated too.
     ReportRewind,
     /// Compares again unless the controller has stored the result.
@@ -413,8 +418,12 @@ impl Copier {
             Resume::AwaitReplicas if !partition.is_acknowledged(partition.log().log_end_offset(), led.epoch) => {
                 self.back_off(key, resume, "waiting for the local disk and the in-sync replicas");
             }
-            Resume::Fetch | Resume::AwaitReplicas if entry.route.is_some() => self.join(key),
-            Resume::Route | Resume::Fetch | Resume::AwaitReplicas => {
+            Resume::AwaitUploads if led.has_upload_backlog() => {
+                partition.mirror().track(|tracker| tracker.set_error(Some(UPLOADS_STATUS.into())));
+                self.pause(key, UPLOADS_POLL, resume);
+            }
+            Resume::Fetch | Resume::AwaitReplicas | Resume::AwaitUploads if entry.route.is_some() => self.join(key),
+            Resume::Route | Resume::Fetch | Resume::AwaitReplicas | Resume::AwaitUploads => {
                 entry.route = None;
                 self.unrouted.insert(key);
             }
@@ -490,6 +499,9 @@ impl Copier {
                 }
                 if copied.bytes > 0 {
                     entry.corrupt_batches = 0;
+                }
+                if is_member && matches!(next, Next::Continue) && led.must_await_uploads(&copied, at_ms) {
+                    self.pause(key, FIRST_PAUSE, Resume::AwaitUploads);
                 }
             }
             self.proceed(&led, next);

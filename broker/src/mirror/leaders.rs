@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState, MirrorTopic};
 use parking_lot::Mutex;
@@ -26,6 +27,9 @@ struct CopierTask {
     updates: mpsc::UnboundedSender<Update>,
 }
 
+/// How often the topics in [`Leaders::deferred`] are visited.
+const DEFERRED_POLL: Duration = Duration::from_millis(200);
+
 struct Leaders {
     broker: Arc<Broker>,
     reports: Arc<Reports>,
@@ -34,6 +38,8 @@ struct Leaders {
     copiers: HashMap<String, CopierTask>,
     /// Each mirror topic as it was last visited, with the name of its mirror. A change of its state replaces the topic.
     visited: HashMap<Uuid, (Arc<Topic>, String)>,
+    /// The topics with a partition that this broker leads only once its log has the tiered records. Nothing is published then.
+    deferred: HashSet<Uuid>,
     tasks: JoinSet<()>,
     /// The partitions in `stops`, with their leader epochs.
     stopping: HashSet<(Key, i32)>,
@@ -54,7 +60,10 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     let mut leaders = Leaders::start(broker.clone());
     loop {
         leaders.update(&broker.topics.registry());
-        changed.notified().await;
+        tokio::select! {
+            () = changed.notified() => {}
+            () = tokio::time::sleep(DEFERRED_POLL), if !leaders.deferred.is_empty() => {}
+        }
     }
 }
 
@@ -68,6 +77,7 @@ impl Leaders {
             budget: copier::response_budget(),
             copiers: HashMap::new(),
             visited: HashMap::new(),
+            deferred: HashSet::new(),
             tasks,
             stopping: HashSet::new(),
             stops: JoinSet::new(),
@@ -94,9 +104,10 @@ impl Leaders {
             }
             is_kept
         });
+        let deferred = std::mem::take(&mut self.deferred);
         for (id, state) in mirrors.topics.iter().filter(|(_, topic)| topic.state != MirrorState::Stopped) {
             let (Some(topic), Some(mirror)) = (registry.topic_by_id(*id), mirrors.get(&state.mirror)) else { continue };
-            if !self.visited.get(id).is_some_and(|(known, _)| Arc::ptr_eq(known, topic)) {
+            if deferred.contains(id) || !self.visited.get(id).is_some_and(|(known, _)| Arc::ptr_eq(known, topic)) {
                 self.visited.insert(*id, (topic.clone(), state.mirror.clone()));
                 self.visit(topic, state, mirror);
             }
@@ -114,6 +125,7 @@ impl Leaders {
             let image = topic.image.partitions.get(usize::try_from(partition.index()).ok()?)?;
             (image.leader == self.broker.node_id()).then(|| Led {
                 partition: partition.clone(),
+                tiering: self.broker.tiering.clone(),
                 epoch: image.leader_epoch,
                 source_id: state.source_id,
                 task,
@@ -127,6 +139,10 @@ impl Leaders {
             })
         });
         let led: Vec<Led> = led.collect();
+        let elected = topic.image.partitions.iter().filter(|it| it.leader == self.broker.node_id());
+        if topic.config.remote.enabled && led.len() < elected.count() {
+            self.deferred.insert(topic.id());
+        }
         for led in &led {
             begin_leadership(&led.partition, &topic.image, state, led.epoch);
         }

@@ -12,6 +12,7 @@ use uuid::Uuid;
 
 use crate::mirror::replica::MirrorLeader;
 use crate::partition::Partition;
+use crate::tiering::Tiering;
 
 /// The local topic id and the partition index.
 pub(super) type Key = (Uuid, i32);
@@ -30,6 +31,7 @@ pub(super) enum Task {
 /// One leadership of a mirror partition. Each change of the topic's state begins another.
 pub(super) struct Led {
     pub(super) partition: Arc<Partition>,
+    pub(super) tiering: Option<Arc<Tiering>>,
     /// The local leader epoch.
     pub(super) epoch: i32,
     /// Nil if the source has no topic ids.

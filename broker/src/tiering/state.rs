@@ -33,13 +33,6 @@ impl LazyTierState {
         self.get()?.lock().untiered_since.map(|(_, since_ms)| since_ms)
     }
 
-    /// Records the log start offset of a mirror's source, below which retention drops the objects.
-    pub(crate) fn set_source_start(&self, offset: i64) {
-        if let Some(state) = self.get() {
-            state.lock().source_start = offset;
-        }
-    }
-
     /// Whether the partition has a backup, as of the last published metadata.
     pub(crate) fn has_backup(&self) -> bool {
         self.get().is_some_and(|state| state.lock().backup.head.is_some())
@@ -79,8 +72,6 @@ pub(super) struct TierState {
     pub(super) blocks_uploads: bool,
     /// The first offset that is not tiered, if the log has it, and when it was appended.
     pub(super) untiered_since: Option<(i64, i64)>,
-    /// See [`LazyTierState::set_source_start`].
-    pub(super) source_start: i64,
     /// A task is running the steps, or will be.
     pub(super) has_task: bool,
     /// Something changed since that task last chose a step.

@@ -24,12 +24,15 @@ impl Topics {
     ) -> Result<Result<Plan, MirrorError>, ChangeError> {
         self.command(|writer| {
             let (catalog, config) = (self.store.active_catalog()?, self.store.config.load_full());
-            let decided = {
+            let mut decided = {
                 let check_configs = check_with(&config, &catalog);
                 let rules = self.rules(catalog.image(), &config, &check_configs);
                 let now_ms = self.store.clock.now_ms();
                 decide(&catalog, &Surroundings { rules: &rules, limits: &config.memory, now_ms })
             };
+            if let Ok(plan) = &mut decided {
+                mirrors::tier_new_topics(plan, &config);
+            }
             match &decided {
                 // The plan has checked its topics against the limits. Only the first command changes the mirror itself.
                 Ok(plan) if validate_only => {

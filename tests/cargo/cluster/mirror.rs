@@ -16,4 +16,5 @@ mod share_groups;
 mod stop;
 mod streams;
 mod support;
+mod tiered;
 mod upgrade;

@@ -42,6 +42,7 @@ mod lineage;
 mod plan;
 mod reports;
 mod states;
+mod tiering;
 
 #[doc(hidden)]
 pub use definition::set_source_brokers;
@@ -54,6 +55,8 @@ pub use reports::{Event, Report, fail, report};
 #[doc(hidden)]
 pub use states::check_compared;
 pub use states::{failover, pause, promote, resume, rewind};
+#[doc(hidden)]
+pub use tiering::tier_new_topics;
 
 #[cfg(test)]
 mod tests;

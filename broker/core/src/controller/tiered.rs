@@ -193,17 +193,24 @@ fn with_upload(head: &Head, upload: &Upload) -> Result<Head, Rejection> {
 /// Checks that the settings of an existing topic may become `after`.
 ///
 /// # Errors
-/// Tiering would be disabled without consent to the deletion.
-pub fn check_settings(_image: &Image, topic: &TopicImage, after: &Configs) -> Result<(), ConfigError> {
+/// Tiering would be disabled without consent to the deletion, or would delete records of a mirror.
+pub fn check_settings(image: &Image, topic: &TopicImage, after: &Configs) -> Result<(), ConfigError> {
     let deletes = after.get(DELETE_ON_DISABLE).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    if is_enabled(after) || !is_enabled(&topic.configs) || deletes {
-        return Ok(());
-    }
-    let message = format!(
-        "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data and \
-         turn to read only, please set `{ENABLE}=true,remote.log.copy.disable=true`. If you want to disable remote \
-         storage and delete all remote data, please set `{ENABLE}=false,{DELETE_ON_DISABLE}=true`."
-    );
+    let mirrored = image.mirrors.read_only(topic.id);
+    let message = match mirrored.filter(|_| image.tiered.heads_of(topic.id).any(|(_, head)| !head.is_empty())) {
+        _ if is_enabled(after) || !is_enabled(&topic.configs) => return Ok(()),
+        Some(mirrored) => format!(
+            "Topic {} is a copy in mirror {}, which would not copy again the records that {ENABLE}=false deletes. Delete \
+             the local topic to copy it again, or promote it first.",
+            topic.name, mirrored.mirror
+        ),
+        None if deletes => return Ok(()),
+        None => format!(
+            "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data and \
+             turn to read only, please set `{ENABLE}=true,remote.log.copy.disable=true`. If you want to disable remote \
+             storage and delete all remote data, please set `{ENABLE}=false,{DELETE_ON_DISABLE}=true`."
+        ),
+    };
     Err(ConfigError::new(ENABLE, after.get(ENABLE).map(String::as_str), message))
 }
 

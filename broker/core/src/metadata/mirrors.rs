@@ -146,6 +146,15 @@ impl Mirrors {
         self.topic(id).filter(|topic| topic.state != MirrorState::Stopped)
     }
 
+    /// Whether a partition may have records that a rewind is to truncate. They must not be tiered. Internal.
+    #[doc(hidden)]
+    pub fn may_rewind(&self, id: Uuid, partition: i32) -> bool {
+        self.read_only(id).is_some_and(|topic| {
+            matches!(topic.state, MirrorState::Failed | MirrorState::Rewinding)
+                || !topic.partition(partition).is_matched()
+        })
+    }
+
     /// The topics of one mirror with their local ids. It visits all mirror topics.
     pub fn topics_of<'a>(&'a self, mirror: &'a str) -> impl Iterator<Item = (Uuid, &'a MirrorTopic)> {
         self.topics.iter().filter(move |(_, topic)| topic.mirror == mirror).map(|(id, topic)| (*id, topic))
@@ -232,7 +241,8 @@ pub fn is_local_setting(name: &str) -> bool {
         "write.caching",
         "errors.deadletterqueue.group.enable",
     ];
-    const PREFIXES: [&str; 11] = [
+    const PREFIXES: [&str; 12] = [
+        "diskless.",
         "flush.",
         "follower.replication.",
         "leader.replication.",

@@ -61,13 +61,13 @@ impl Auditor {
     /// A log without a gap has every tombstone and marker, so the source need not be read.
     pub(super) async fn has_local_gap(&self, mut offset: i64, end: i64) -> Result<bool, Next> {
         while self.reader.led.is_current() {
-            let log = Arc::clone(&self.reader.led.partition.log());
-            offset = log.log_start_offset().max(offset);
+            let led = self.reader.led.clone();
+            offset = led.partition.log().log_start_offset().max(offset);
             if offset >= end {
                 return Ok(false);
             }
-            let read = move || split(log.read_copy(offset, READ_BYTES, end).map_err(retry)?);
-            let batches = spawn::blocking(read).await.map_err(retry)??;
+            let read = move || led.read(offset, READ_BYTES, end).map_err(retry);
+            let (batches, _) = spawn::blocking(read).await.map_err(retry)??;
             let Some(next) = end_without_gap(offset, &batches).filter(|next| *next > offset) else { return Ok(true) };
             offset = next;
         }
@@ -118,12 +118,17 @@ fn compare(led: &Led, audit: &mut Audit, mut offset: i64, data: PartitionData) -
     };
     let log = Arc::clone(&led.partition.log());
     while offset < next.min(log.log_end_offset()) {
-        let batches = split(log.read_copy(offset, READ_BYTES, next).map_err(retry)?)?;
+        let (batches, tiered_aborted) = led.read(offset, READ_BYTES, next).map_err(retry)?;
         let Some(end) = end_of(&batches) else { break };
         // A record that may yet be aborted replaces no value. These are read first, because one may end meanwhile.
         let open = if end > audit.end() { led.open_transactions() } else { Vec::new() };
         let open = open.iter().map(|it| (it.first_offset, it.producer_id));
-        let aborted = log.aborted_transactions(offset, end).map_err(retry)?;
+        let is_local = tiered_aborted.is_none();
+        let aborted = tiered_aborted.map_or_else(|| log.aborted_transactions(offset, end).map_err(retry), Ok)?;
+        if is_local && batches[0].header().last_offset() < log.local_start_offset() {
+            // Local retention has deleted the transaction index since the batches were read.
+            continue;
+        }
         let aborted = aborted.iter().map(|it| (it.first_offset, it.producer_id)).chain(open).collect();
         audit.add_local(Span { batches, aborted }).map_err(|finding| failure(led, &finding))?;
         offset = end;

@@ -91,6 +91,19 @@ fn discard_from(led: &Led, offset: i64, reason: impl FnOnce() -> String) -> Resu
         );
         return Ok(Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: Some(offset) });
     }
+    match led.is_tiered_beyond(offset) {
+        Ok(false) => {}
+        Ok(true) => {
+            let reason = format!(
+                "partition {index} has offsets {offset} to {} that the source does not have, and tiered records cannot be \
+                 truncated; `jackdaw mirror rewind` copies the topic again and keeps no copy of its tiered records, and \
+                 `jackdaw mirror failover` keeps it",
+                end - 1
+            );
+            return Ok(Next::Fail { cause: Cause::TombstonesExpired, reason, diverged_at: Some(offset) });
+        }
+        Err(error) => return Ok(Next::Retry(format!("cannot check the tiered transactions: {error}"))),
+    }
     if led.task != Task::Rewind || led.stored.diverged_at.is_none_or(|announced| offset < announced) {
         return Ok(Next::Fail { cause: Cause::Diverged, reason: reason(), diverged_at: Some(offset) });
     }

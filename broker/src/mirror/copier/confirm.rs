@@ -46,8 +46,7 @@ impl Unconfirmed {
         let (end, batches) = (fetched.bounds.end.offset, &fetched.checked.batches);
         let mut last_local = None;
         if !fetched.bounds.is_empty && batches.first().is_some_and(|first| first.header().base_offset() > end) {
-            let records = led.partition.log().read_copy(end - 1, 1, end).map_err(retry)?;
-            last_local = Batch::split_all(records).next().and_then(Result::ok);
+            last_local = led.read(end - 1, 1, end).map_err(retry)?.0.into_iter().next();
         }
         let probes = probes::plan(last_local.as_ref(), end, batches, fetched.log_start);
         let at_risk = markers::at_risk(led.open_transactions(), end, batches, &removed);

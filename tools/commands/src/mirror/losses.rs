@@ -146,13 +146,14 @@ fn not_copied(topic: &MirrorTopic) -> Vec<Loss> {
 }
 
 fn deleted(topic: &MirrorTopic) -> Vec<Loss> {
-    if topic.cause.as_deref().is_some_and(|cause| cause != Cause::Diverged.name()) {
-        return vec![Loss::of_topic("deleted", &topic.name, "all local records and committed offsets are deleted")];
-    }
+    let is_recreated = topic.cause.as_deref().is_some_and(|cause| cause != Cause::Diverged.name());
+    let all = is_recreated
+        .then(|| Loss::of_topic("deleted", &topic.name, "all local records and committed offsets are deleted"));
+    let fate = if is_recreated { "cannot be copied again" } else { "are deleted" };
     let losses = topic.partitions.iter().filter_map(|it| {
-        let text = format!("the records from offset {} on are deleted", it.diverged_at?);
+        let text = format!("the records from offset {} on {fate}", it.diverged_at?);
         let loss = Loss::of_partition("deleted", &topic.name, it.partition, &text);
         Some(Loss { start_offset: it.diverged_at, end_offset: it.end_offset, ..loss })
     });
-    losses.collect()
+    all.into_iter().chain(losses).collect()
 }

@@ -5,7 +5,8 @@ use uuid::Uuid;
 use super::error::TopicError;
 use super::lineage::{derive_id, epoch_above, is_epoch_too_close, share_history};
 use super::plan::{Draft, Outcome, Plan, Previous, enter_failed, store};
-use crate::config::{MemoryLimits, topic};
+use super::tiering;
+use crate::config::{MemoryLimits, remote, topic};
 use crate::metadata::catalog::{AddPartitions, Catalog, CreateTopic, Rules};
 use crate::metadata::growth;
 use crate::metadata::image::{Configs, TopicImage};
@@ -17,6 +18,8 @@ use crate::metadata::record::Record;
 const MAX_OVERTAKEN: u8 = 16;
 const RECREATED: &str = "the topic was deleted and recreated at the source: `rewind` discards the local records and \
                          copies the new topic, and `failover` keeps them";
+const NOT_COMPACTED: &str = "the source compacts the topic, but the local one is tiered and keeps all records instead: \
+                             delete the local topic to copy it again";
 
 /// A topic as the source describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -106,7 +109,11 @@ impl Follower<'_> {
         records.iter().try_for_each(|record| catalog.apply(record)).map_err(rejected)?;
         // The source's retention is unknown then, and a shorter one would delete records after the promotion.
         let unlimited = ["retention.ms", "retention.bytes"].map(|name| (name.to_owned(), "-1".to_owned())).into();
-        let configs = self.configs(replaced.map_or(&unlimited, |old| &old.configs));
+        let mut configs = self.configs(replaced.map_or(&unlimited, |old| &old.configs));
+        if tiering::conflicts_with_compaction(&configs) {
+            configs.remove(remote::ENABLE);
+        }
+        self.fit_local_limits(&mut configs);
         let command = CreateTopic {
             name: self.source.name.clone(),
             partitions: self.partitions(),
@@ -140,12 +147,6 @@ impl Follower<'_> {
         }
         if !mirror.failback {
             return Err(TopicError::NeedsFailback);
-        }
-        if crate::metadata::tiered::is_enabled(&local.configs) {
-            return Err(rejected(
-                "the local topic has remote.storage.enable=true, and a mirror topic cannot be tiered: delete the local \
-                 topic, or change the mirror's patterns",
-            ));
         }
         let theirs = self.source.leader_epochs.len();
         if local.partitions.len() > theirs {
@@ -227,12 +228,21 @@ impl Follower<'_> {
     }
 
     fn changed_configs(&self, local: &TopicImage) -> Result<Option<Record>, TopicError> {
-        let configs = self.configs(&local.configs);
-        if configs == local.configs {
-            return Ok(None);
+        let mut configs = self.configs(&local.configs);
+        let has_conflict = tiering::conflicts_with_compaction(&configs);
+        if has_conflict {
+            tiering::keep_all_records(&mut configs);
         }
+        if configs == local.configs {
+            return if has_conflict { Err(rejected(NOT_COMPACTED)) } else { Ok(None) };
+        }
+        self.fit_local_limits(&mut configs);
         (self.surroundings.rules.check_configs)(&local.name, &configs).map_err(TopicError::Rejected)?;
         self.within_limits(Record::TopicConfigsChanged { id: local.id, configs })
+    }
+
+    fn fit_local_limits(&self, configs: &mut Configs) {
+        tiering::fit_local_limits(configs, |it| (self.surroundings.rules.check_configs)(&self.source.name, it).is_ok());
     }
 
     fn within_limits(&self, record: Record) -> Result<Option<Record>, TopicError> {

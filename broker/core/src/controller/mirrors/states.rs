@@ -14,6 +14,7 @@ use crate::metadata::image::{Image, TopicImage};
 use crate::metadata::mirrors::MirrorState::{Failed, Mirroring, Paused, Rewinding, Stopped, Stopping};
 use crate::metadata::mirrors::{Cause, Mirror, MirrorState, MirrorTopic};
 use crate::metadata::record::Record;
+use crate::metadata::tiered;
 
 const IS_FINAL: &str = "nothing is copied to it any more";
 /// The generation (`record_versions`) from which leaders report their comparisons.
@@ -53,7 +54,7 @@ pub fn resume(catalog: &Catalog, name: &str, topics: &[String]) -> Result<Plan, 
         Ok(match (mirrored.state, cause(mirrored)) {
             (Failed, Some(Cause::SourceRecreated)) => Step::Skip("the source has another topic now; use `rewind`"),
             // A higher `delete.retention.ms` would let it pass the gap.
-            (Failed, Some(Cause::TombstonesExpired)) => Step::Skip("it may lack tombstones and markers; use `rewind`"),
+            (Failed, Some(Cause::TombstonesExpired)) => Step::Skip("it has to be copied again; use `rewind`"),
             // Without topic ids, a new topic of that name would be taken for the deleted one.
             (Failed, Some(Cause::SourceDeleted)) if mirrored.source_id.is_nil() => {
                 Step::Skip("the source has deleted it; use `rewind` or `failover`")
@@ -151,9 +152,13 @@ pub fn check_compared(image: &Image, name: &str, topics: &[String]) -> Result<()
     for (id, mirrored) in image.mirrors.topics_of(name) {
         let topic = image.topic_by_id(id).filter(|topic| named.is_empty() || named.contains(&*topic.name));
         let Some(topic) = topic else { continue };
+        // Its rewind keeps no copy of the tiered records, so the operator has to see all that diverge.
+        let has_tiered_divergence =
+            tiered::is_enabled(&topic.configs) && mirrored.partitions.iter().any(|it| it.diverged_at.is_some());
         for (index, partition) in (0..).zip(&topic.partitions) {
             let is_pending = match (mirrored.state, cause(mirrored)) {
                 (Failed, Some(Cause::Diverged)) => !mirrored.partition(index).is_done,
+                (Failed, Some(Cause::TombstonesExpired)) => has_tiered_divergence && !mirrored.partition(index).is_done,
                 (Mirroring, _) => !mirrored.partition(index).is_matched(),
                 _ => false,
             };

@@ -433,3 +433,21 @@ fn clusters_that_mirror_each_other_fail_before_the_epochs_run_out() {
     assert_eq!(b.state(), (Failed, Some(Cause::LeaderEpochs)));
     assert!(a.epochs()[0] < 50 * EPOCH_MARGIN);
 }
+
+#[test]
+fn a_tiered_topic_is_copied_again_only_after_every_comparison_and_without_tiering_if_the_source_compacts_it() {
+    let mut source = source("t", &[0, 0]);
+    let mut site = Site::mirroring(std::slice::from_ref(&source));
+    let tiered = configs(&[("remote.storage.enable", "true")]);
+    site.0.apply(&Record::TopicConfigsChanged { id: site.id(), configs: tiered }).unwrap();
+    let failed = Event::Failed { cause: Cause::TombstonesExpired, reason: "tiered".to_owned(), diverged_at: Some(10) };
+    site.report(0, failed.clone());
+    site.report(0, failed);
+    assert!(site.image().mirrors.may_rewind(site.id(), 1) && check_compared(site.image(), "m", &[]).is_err());
+    site.report(1, Event::Rewound);
+    assert_eq!(check_compared(site.image(), "m", &[]), Ok(()));
+
+    source.configs = Some(configs(&[("cleanup.policy", "compact")]));
+    site.rewind(std::slice::from_ref(&source));
+    assert_eq!(Some(&site.image().topic("t").unwrap().configs), source.configs.as_ref());
+}
