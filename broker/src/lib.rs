@@ -16,7 +16,7 @@
 //! 6. `server`: listeners and connections
 //! 7. [`start`]: the order of startup and shutdown
 //!
-//! Four features have a directory each, with modules in several layers: [`tiering`], `share`, `mirror` and `schemas`.
+//! Five features have a directory each, with modules in several layers: [`tiering`], `diskless`, `share`, `mirror` and `schemas`.
 //!
 //! Files are opened through `jackdaw_storage`, and the time comes from [`jackdaw_broker_core::clock`].
 
@@ -31,6 +31,7 @@ pub mod cluster;
 mod compat;
 mod control_plane;
 pub mod coordinator;
+mod diskless;
 pub mod errors;
 mod http;
 #[doc(hidden)]

@@ -16,7 +16,8 @@
 //! - `traffic`: the bytes, records and requests of a topic, for metrics.
 //! - `view`: the cluster state that partitions read, and the queues for the work that they request.
 //!
-//! The operations of mirrors and tiered storage on a partition are in `mirror/replica.rs` and `tiering/replica.rs`.
+//! The operations of mirrors, tiered storage and diskless topics on a partition are in `mirror/replica.rs`,
+//! `tiering/replica.rs` and `diskless/leader.rs`.
 //!
 //! If this broker has the only replica, the high watermark follows the log end offset; otherwise it follows the ISR
 //! (`role`). acks=all always waits for the disk: an append notifies the [`Flusher`], which syncs every log requested
@@ -144,6 +145,7 @@ pub struct Partition {
     config: ArcSwap<TopicConfig>,
     /// The configuration asks for syncs that nobody waits for.
     flushes: AtomicBool,
+    is_diskless: AtomicBool,
     mirror: MirrorState,
     tier: LazyTierState,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
@@ -201,6 +203,7 @@ impl Partition {
         let sync_required_below = if is_internal(&topic) { i64::MAX } else { log.log_end_offset() };
         Arc::new(Partition {
             sync_required_below: AtomicI64::new(sync_required_below),
+            is_diskless: AtomicBool::new(config.is_diskless() && !is_internal(&topic)),
             topic,
             topic_id,
             index,
@@ -250,6 +253,12 @@ impl Partition {
     #[inline]
     pub(crate) fn mirror(&self) -> &MirrorState {
         &self.mirror
+    }
+
+    /// Whether `diskless.enable` applies to its topic.
+    #[inline]
+    pub(crate) fn is_diskless(&self) -> bool {
+        self.is_diskless.load(Ordering::Relaxed)
     }
 
     /// Its state in tiered storage.
@@ -386,7 +395,11 @@ impl Partition {
     pub(crate) fn update_config(&self, config: Arc<TopicConfig>) {
         self.log().update_config(config.shared_log());
         let flushes = asks_for_flushes(&config);
+        let is_diskless = config.is_diskless() && !is_internal(&self.topic);
         self.config.store(config);
+        if self.is_diskless.swap(is_diskless, Ordering::Relaxed) != is_diskless {
+            self.wake_followers();
+        }
         self.flushes.store(flushes, Ordering::Release);
         self.notify_fetcher();
     }
@@ -478,7 +491,12 @@ impl Partition {
                 self.fetchers.appended(readable);
             } else {
                 self.fetchers.appended_uncommitted(end, readable);
-                self.replica_fetchers.appended(bytes);
+                let view = role.leading().filter(|_| self.is_diskless()).map(|leading| &leading.view);
+                if view.is_some_and(|view| self.withhold_appended(view, &(end - records as i64..end), batches)) {
+                    self.replica_fetchers.withheld(bytes);
+                } else {
+                    self.replica_fetchers.appended(bytes);
+                }
                 self.update_replicas();
             }
         } else if let Some(Err(AppendError::Storage(error))) = results.get(first)
@@ -537,6 +555,11 @@ impl Partition {
     /// of the log start offset, the role or the log that is not an append.
     pub fn wake_fetches(&self) {
         self.fetchers.wake_all();
+        self.replica_fetchers.wake_all();
+    }
+
+    /// [`Partition::wake_fetches`] for the followers only.
+    pub(crate) fn wake_followers(&self) {
         self.replica_fetchers.wake_all();
     }
 

@@ -9,7 +9,8 @@
 //! `api/fetch.rs`.
 //!
 //! Followers fetch from leaders, with `num.replica.fetchers` fetchers for each leader and log directory, and as many for
-//! the replicas that are catching up. Pure state machines (`partition/leader.rs`, `partition/follower.rs`) make the decisions. A round touches only the partitions that
+//! the replicas that are catching up, and for those of diskless topics.
+//! Pure state machines (`partition/leader.rs`, `partition/follower.rs`) make the decisions. A round touches only the partitions that
 //! the response names or that have reported a change (`replication/replicas.rs`), and waits only for the syncs of its own
 //! directory. A partition that is being truncated, or that waits for a slow disk, leaves the fetch session
 //! until that is done.

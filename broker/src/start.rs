@@ -447,6 +447,8 @@ impl Running {
             tasks.push(spawn::task(upload::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(bucket::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(crate::schemas::backup::run(broker.clone(), tiering.clone())));
+            tasks.push(spawn::task(crate::diskless::uploader::run(broker.clone(), tiering.clone())));
+            tasks.push(spawn::task(crate::diskless::sweeper::run(broker.clone(), tiering.clone())));
         }
         tasks.push(spawn::task(crate::schemas::follower::run(broker.clone())));
         tasks.push(spawn::task(sketches::run(broker.clone())));

@@ -285,7 +285,7 @@ groups:
           description: The topic is tiered or has a backup, but the bucket is more than 15 minutes behind its schedule.
 
       - alert: JackdawDisklessFallback
-        expr: increase(jackdaw_diskless_fallback_bytes_total[3m]) > 0
+        expr: increase(jackdaw_diskless_fallback_bytes_total[3m]) > 0.1 * increase(jackdaw_diskless_uploaded_bytes_total[3m])
         for: 10m
         labels:
           severity: warning

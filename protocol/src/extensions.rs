@@ -151,12 +151,19 @@ pub const COPY_SOURCE_TAG: i32 = FIRST_TAG + 3;
 /// offset, 8 bytes.
 #[doc(hidden)]
 pub const LOCAL_START_TAG: i32 = FIRST_TAG + 4;
+/// Internal. A follower's Fetch request: it accepts pointers into the shared objects of diskless topics; their format number,
+/// 2 bytes. A partition in the response: such pointers, instead of records.
+#[doc(hidden)]
+pub const POINTERS_TAG: i32 = FIRST_TAG + 5;
 
 /// DescribeTiering: tiered partitions, see [`write_partitions`]. In the response: for each, the local start offset of
 /// this broker's replica, its first offset within `local.retention.ms`, and 1 if it has `local.retention.bytes`; 8 bytes each, or
 /// -1. Internal.
 #[doc(hidden)]
 pub const LOCAL_LOGS_TAG: i32 = FIRST_TAG;
+/// DescribeTiering: empty. In the response: a [`StoreReport`](crate::store_report::StoreReport). Internal.
+#[doc(hidden)]
+pub const STORE_REPORT_TAG: i32 = FIRST_TAG + 1;
 
 /// Envelope: the partitions whose replicas allow tiering to be disabled. For each, the topic id, the index and the partition
 /// epoch; 16, 8 and 8 bytes. Internal.

@@ -34,8 +34,6 @@ crate::structs! {
         partitions: Vec<PartitionLoss>,
         /// The loss that the settings of its backup allow; -1 without a backup.
         backup_target_ms: i64 = -1,
-        /// Why the last backup of a partition failed.
-        backup_error: Option<StrBytes> = None,
         /// Bytes appended as the leader.
         bytes_in: i64,
         /// Bytes sent to followers in other racks that `diskless.enable` would avoid.

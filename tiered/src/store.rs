@@ -5,6 +5,7 @@ mod listing;
 mod multipart;
 mod ranges;
 mod stats;
+mod urgent;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,6 +92,11 @@ enum Request {
 impl Store {
     /// Builds the client and starts the store's runtime. It sends no request.
     pub fn open(config: &StoreConfig) -> Result<Store> {
+        Store::open_with_threads(config, "tiered", jackdaw_storage::lower_thread_priority)
+    }
+
+    /// [`Store::open`] with the name of the runtime's threads, and what each runs first.
+    pub(crate) fn open_with_threads(config: &StoreConfig, name: &str, on_start: fn()) -> Result<Store> {
         let location = config.location()?;
         let client = config.client(&location)?;
         let bulk = StoreConfig { timeout: config.timeout.saturating_mul(BULK_TIMEOUTS), ..config.clone() };
@@ -99,8 +105,8 @@ impl Store {
         let runtime = Builder::new_multi_thread()
             .worker_threads(threads)
             .max_blocking_threads(2 * CONCURRENT_REQUESTS)
-            .thread_name("tiered")
-            .on_thread_start(jackdaw_storage::lower_thread_priority)
+            .thread_name(name)
+            .on_thread_start(on_start)
             .enable_all()
             .build()
             .map_err(|error| Error::Config(format!("cannot start the threads of tiered storage: {error}")))?;

@@ -5,7 +5,7 @@
 //! - `providers`: `${...}` references in values. `images`: the variables of other projects' container images.
 //! - `listener`: the listeners. `advertised`: their addresses where none is given.
 //! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
-//! - [`remote`]: tiered storage. `schemas`: the Schema Registry.
+//! - [`remote`]: tiered storage. `diskless`: diskless topics. `schemas`: the Schema Registry.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
 mod advertised;
@@ -16,6 +16,7 @@ mod checks;
 pub mod client_metrics;
 pub mod definition;
 pub mod describe;
+mod diskless;
 pub mod dynamic;
 mod error;
 pub mod group;

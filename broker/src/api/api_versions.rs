@@ -42,7 +42,7 @@ impl Handler for ApiVersionsRequest {
         let mut response = ApiVersionsResponse::default().with_api_keys(Vec::with_capacity(TABLE.len()));
         let (has_telemetry, is_own_tool) =
             (ctx.broker.clients.telemetry.is_enabled, self.client_software_name.as_str() == OWN_SOFTWARE_NAME);
-        response.api_keys.extend(served(ctx.connection.serving).filter(|api| match api.api_key {
+        response.api_keys.extend(served(ctx.connection.serving, |key| match key {
             GetTelemetrySubscriptionsRequest::KEY | PushTelemetryRequest::KEY => has_telemetry,
             key => is_own_tool || !MONITORING_KEYS.contains(&key),
         }));
@@ -81,10 +81,12 @@ impl Handler for ApiVersionsRequest {
     }
 }
 
-fn served(serving: Serving) -> impl Iterator<Item = ApiVersion> {
-    supported().filter(move |row| row.scope.is_served(serving) && row.key != QUORUM_KEY).map(|row| {
-        ApiVersion::default().with_api_key(row.key).with_min_version(row.advertised_min).with_max_version(row.max)
-    })
+fn served(serving: Serving, is_listed: impl Fn(i16) -> bool) -> impl Iterator<Item = ApiVersion> {
+    supported().filter(move |row| row.scope.is_served(serving) && row.key != QUORUM_KEY && is_listed(row.key)).map(
+        |row| {
+            ApiVersion::default().with_api_key(row.key).with_min_version(row.advertised_min).with_max_version(row.max)
+        },
+    )
 }
 
 /// Checks that the client has reached the node that it expects. It must name both the cluster and the node, or neither.
@@ -109,7 +111,7 @@ fn is_software_name(name: &str) -> bool {
 /// Answers a version above ours: error 35 in version 0, naming only the range of ApiVersions itself, so that the client
 /// comes again with a version that both know (KIP-511).
 pub fn unsupported(correlation_id: i32, out: &mut Outgoing) -> Result<(), String> {
-    let own = served(Serving::Clients).filter(|api| api.api_key == ApiKey::ApiVersions as i16).collect();
+    let own = served(Serving::Clients, |key| key == ApiKey::ApiVersions as i16).collect();
     let response =
         ApiVersionsResponse::default().with_error_code(ResponseError::UnsupportedVersion.code()).with_api_keys(own);
     out.errors.add(response.error_code);

@@ -12,6 +12,7 @@ mod legacy;
 mod replica;
 mod response;
 
+use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,12 +28,15 @@ use super::shared::misuse;
 use super::shared::throttle::FetchQuota;
 use super::{ConnectionInfo, Context, Handler, Reply, Served, errors};
 use crate::broker::Broker;
+use crate::clients::racks;
+use crate::diskless::leader::RESPONSE_SLICE_BYTES;
 use crate::net::Outgoing;
 use crate::partition::Partition;
 use crate::partition::fetch_set::{Bounds, Client, FetchSet, Identity, Round};
 use crate::partition::fetch_wait::{self, Progress, Wakeup};
 use crate::partition::read::{ConsumerRead, FollowerRead, ReadFor};
 use crate::partition::retained_sets::SharedSet;
+use crate::partition::traffic::Locality;
 use crate::topics::{self, Registry};
 use response::Response;
 
@@ -44,11 +48,12 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
     if version < BATCHES_SINCE {
         return legacy::serve(ctx, correlation_id, &body, out);
     }
-    let request = match decode(version, body) {
+    let mut accepts_pointers = false;
+    let request = match decode(version, body, &mut accepts_pointers) {
         Ok(request) => request,
         Err(reason) => return Served::Close(reason),
     };
-    match fetch(&request, ctx) {
+    match fetch(&request, accepts_pointers, ctx) {
         ControlFlow::Break(response) => {
             response.write(correlation_id, version, out).map_or_else(Served::Close, |()| Served::Answered)
         }
@@ -59,10 +64,13 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
 }
 
 #[inline]
-fn decode(version: i16, body: Bytes) -> Result<Request, String> {
+fn decode(version: i16, body: Bytes, accepts_pointers: &mut bool) -> Result<Request, String> {
     match Request::read(version, &body) {
         Some(request) => Ok(request),
-        None => super::decode(version, body).map(|decoded| Request::from_codec(version, decoded)),
+        None => super::decode(version, body).map(|decoded| {
+            *accepts_pointers = replica::accepts_pointers(&decoded);
+            Request::from_codec(version, decoded)
+        }),
     }
 }
 
@@ -78,7 +86,7 @@ impl Handler for FetchRequest {
             body.extend(response.parts);
             FetchResponse::decode(&mut body.freeze(), version).expect("the codec reads what ResponseWriter writes")
         };
-        match fetch(&Request::from_codec(version, self), ctx) {
+        match fetch(&Request::from_codec(version, self), false, ctx) {
             ControlFlow::Break(response) => Reply::Now(decode(response)),
             ControlFlow::Continue((fetch, progress)) => Reply::later(async move { decode(fetch.wait(progress).await) }),
         }
@@ -86,8 +94,8 @@ impl Handler for FetchRequest {
 }
 
 /// Begins a request and runs its first round. Returns the response, or the fetch that has to wait.
-fn fetch(request: &Request, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Progress)> {
-    let fetch = match Fetch::begin(request, ctx) {
+fn fetch(request: &Request, accepts_pointers: bool, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Progress)> {
+    let fetch = match Fetch::begin(request, accepts_pointers, ctx) {
         Ok(fetch) => fetch,
         Err(error) => return ControlFlow::Break(Response::session_error(ctx.api_version, error)),
     };
@@ -123,7 +131,7 @@ struct Fetch {
 }
 
 impl Fetch {
-    fn begin(request: &Request, ctx: &Context<'_>) -> Result<Fetch, SessionError> {
+    fn begin(request: &Request, accepts_pointers: bool, ctx: &Context<'_>) -> Result<Fetch, SessionError> {
         let (broker, version) = (ctx.broker, ctx.api_version);
         let follower = replica::of(request, ctx);
         let replica = follower.and_then(Result::ok).map(|replica| (replica, broker.clock.monotonic()));
@@ -132,6 +140,7 @@ impl Fetch {
             follower: follower.map(|follower| follower.map_err(|error| error.code())),
             read_committed: request.isolation_level == READ_COMMITTED && replica.is_none(),
             may_use_follower: version >= RACK_SINCE,
+            accepts_pointers,
             rack: Some(request.rack.as_str()).filter(|rack| !rack.is_empty()).map(Arc::from),
         };
         let quota = FetchQuota::of(ctx, replica.is_some());
@@ -203,12 +212,14 @@ impl Fetch {
             return set.read(&ReadFor::Consumer(consumer), self.bounds, &broker.cold_reads);
         };
         let rate = || broker.config().get("leader.replication.throttled.rate").and_then(|rate| rate.parse().ok());
+        let pointer_budget = Cell::new(RESPONSE_SLICE_BYTES);
         let follower = FollowerRead {
             id,
             view: broker.topics.view(),
             throttled_rate: &|| rate().unwrap_or(f64::MAX),
             recovery_rate: &|| crate::partition::throttle::recovery_rate(&broker.config()),
             is_electable: &|partition: &Partition| replica::is_electable(broker, partition, id),
+            pointer_budget: client.accepts_pointers.then_some(&pointer_budget),
         };
         set.read(&ReadFor::Follower(follower), self.bounds, &broker.cold_reads)
     }
@@ -224,6 +235,14 @@ impl Fetch {
         }
         if bytes > 0 && self.client.follower.is_none() {
             misuse::fetched(&self.broker, set, &round, self.requested_bytes);
+        } else if bytes > 0
+            && self.broker.tiering.is_some()
+            && let Some(Ok((follower, _))) = self.client.follower
+        {
+            replica::count_fallback(&self.broker, follower, &round);
+        }
+        if let Some(locality) = self.locality() {
+            racks::count_fetch(locality, &self.client, set, &round);
         }
         let is_incremental = matches!(self.session, Session::Resumed(_));
         set.report(&mut round, is_incremental);
@@ -234,6 +253,12 @@ impl Fetch {
             read_committed: self.client.read_committed,
         };
         encoder.encode(head, set, round.visits, is_incremental)
+    }
+
+    /// Where the client is; none without `broker.rack`. Only the connection's task knows that.
+    #[inline]
+    fn locality(&self) -> Option<Locality> {
+        Some(racks::of_fetcher(self.broker.clients.rack.as_deref()?, &self.client, self.broker.topics.view()))
     }
 
     /// Keeps the set for the next request, in a session or else for the connection. Returns the session id.

@@ -31,11 +31,11 @@ use super::shared::throttle;
 use super::shared::topic_failures;
 use super::{ConnectionInfo, Context, decode as decode_request};
 use crate::broker::Broker;
-use crate::clients::monitor;
+use crate::clients::{monitor, racks};
 use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::Outgoing;
 use crate::net::response_queue::Answers;
-use crate::partition::traffic::Flow;
+use crate::partition::traffic::{Cause, Flow};
 use crate::partition::{NotDurable, Partition, Records, validation};
 
 mod deferred;
@@ -57,6 +57,8 @@ pub const ADVERTISED_MIN: i16 = 0;
 
 /// acks=all
 const ALL: i16 = -1;
+/// Kafka ignores the timeout of acks=1, so a client may send one that is too short for the upload of a diskless partition.
+const MIN_DISKLESS_TIMEOUT: Duration = Duration::from_secs(30);
 const STORAGE_ERROR_SINCE: i16 = 4;
 const ZSTD_SINCE: i16 = 7;
 const TOPIC_ID_SINCE: i16 = 13;
@@ -227,7 +229,10 @@ impl ProduceRun {
             }
         }
         drop(data);
-        if is_large && acks == ALL {
+        if ctx.broker.clients.rack.is_some() {
+            self.count_transfers(outcomes);
+        }
+        if is_large && (acks == ALL || self.items.iter().any(|item| item.partition.is_diskless())) {
             // The answer waits for the disk, and a name that is a slice of the request would keep all of it in memory.
             for topic in &mut self.request.topics {
                 topic.name = StrBytes::from_string(topic.name.to_string());
@@ -247,6 +252,15 @@ impl ProduceRun {
             outcomes,
         });
         Ok(throttle_ms)
+    }
+
+    /// Counts the admitted batches of the last request, which has the last `outcomes`, by the producer's rack.
+    #[inline(never)]
+    fn count_transfers(&self, outcomes: usize) {
+        let (locality, first) = (racks::of_connection(), self.outcomes.len() - outcomes);
+        for (item, batch) in self.items.iter().zip(&self.batches).rev().take_while(|(item, _)| item.outcome >= first) {
+            item.partition.traffic().add_transfer(locality, Cause::Produce, batch.bytes().len());
+        }
     }
 
     /// Appends everything and queues the answers in the order of the requests. An error is the reason to close.
@@ -300,7 +314,7 @@ impl ProduceRun {
             {
                 if *last_offset < 0 {
                     count_error(&item.partition, self.outcomes[item.outcome].error_code);
-                } else if pending.acks == ALL {
+                } else if waits_for_isr(pending.acks, &item.partition) {
                     waits_for_others |= item.partition.leads_others();
                     syncs.push((item.outcome - first, item.partition.durable(last_offset + 1, *epoch)));
                 }
@@ -315,9 +329,10 @@ impl ProduceRun {
                     answers.end_silent(pending.in_flight, errors);
                     close_on_error(own_outcomes)?;
                 }
-                -1 if !syncs.is_empty() => {
+                _ if !syncs.is_empty() => {
                     let (own_topics, mut own_outcomes) = (own_topics.to_vec(), own_outcomes.to_vec());
                     let timeout = Duration::from_millis(u64::try_from(pending.timeout_ms).unwrap_or(0));
+                    let timeout = if pending.acks == ALL { timeout } else { timeout.max(MIN_DISKLESS_TIMEOUT) };
                     // Only for replicas may a client wait in vain.
                     let deadline = waits_for_others.then(|| Box::pin(tokio::time::sleep(timeout)));
                     let (broker, connection) = (asker.broker.clone(), asker.connection.clone());
@@ -448,6 +463,13 @@ impl ProduceRun {
     }
 }
 
+/// Whether a write is acknowledged only when the ISR has it. The followers of a diskless partition lag by an upload, which
+/// every change of leader would lose with acks=1.
+#[inline]
+fn waits_for_isr(acks: i16, partition: &Partition) -> bool {
+    acks == ALL || (partition.is_diskless() && acks == 1 && partition.leads_others())
+}
+
 /// Why the client may not write to a topic.
 fn denied(ctx: &Context<'_>, name: &str, id: uuid::Uuid) -> Option<Failure> {
     if ctx.api_version >= TOPIC_ID_SINCE {
@@ -489,7 +511,7 @@ fn admit(
     if partition.mirror().is_read_only() {
         return Err(not_writable(ctx, partition));
     }
-    if acks == ALL && !partition.has_min_isr() {
+    if waits_for_isr(acks, partition) && !partition.has_min_isr() {
         let (wanted, in_sync) = partition.in_sync();
         let reason =
             format!("the ISR size is {in_sync}, but min.insync.replicas is {wanted}: no records were appended");

@@ -70,6 +70,8 @@ enum Calls {
     Short,
     /// Ends of transactions, which are answered when the replicas have them.
     Markers,
+    /// The same for diskless partitions, whose responses may wait for an upload.
+    DisklessMarkers,
     /// Dead letters of share groups, which are acknowledged when they are replicated.
     DeadLetters,
     /// Offset requests that are relayed to a group's coordinator, which responds when the commits are replicated.
@@ -228,6 +230,11 @@ impl Channel {
     /// timeout.
     pub fn broker_for_markers(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
         self.to_broker(image, broker, Calls::Markers)
+    }
+
+    /// The connection for the markers of diskless partitions, so that other transactions do not wait for their uploads.
+    pub(crate) fn broker_for_diskless_markers(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
+        self.to_broker(image, broker, Calls::DisklessMarkers)
     }
 
     /// The connection for dead letters, so that a slow dead-letter partition delays no other call.

@@ -7,6 +7,7 @@
 //! Everything else stays pending: records, errors, redirects, cold, remote and throttled partitions.
 
 use std::any::Any;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -47,6 +48,8 @@ pub(crate) struct Client {
     pub(crate) follower: Option<Result<(i32, i64), i16>>,
     pub(crate) read_committed: bool,
     pub(crate) may_use_follower: bool,
+    /// Whether a follower can download the records of diskless partitions.
+    pub(crate) accepts_pointers: bool,
     pub(crate) rack: Option<Arc<str>>,
 }
 
@@ -194,6 +197,7 @@ impl FetchSet {
         let is_outdated = is_other_client || self.invalidations != invalidations.count();
         let slots: Vec<usize> = if is_other_client {
             self.client = Some(client.clone());
+            self.waiter.accepts_pointers.store(client.accepts_pointers, Ordering::Relaxed);
             (0..self.partitions.len()).collect()
         } else if is_outdated {
             self.outdated_slots(invalidations)

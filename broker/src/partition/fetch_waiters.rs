@@ -26,6 +26,8 @@ pub struct FetchWaiter {
     notify: Notify,
     /// The slots of the partitions that have changed.
     ready: Mutex<Vec<usize>>,
+    /// The fetch is a follower's, and waits for the uploads of diskless partitions.
+    pub(super) accepts_pointers: AtomicBool,
 }
 
 impl FetchWaiter {
@@ -35,6 +37,7 @@ impl FetchWaiter {
             missing: AtomicI64::new(missing as i64),
             notify: Notify::new(),
             ready: Mutex::default(),
+            accepts_pointers: AtomicBool::new(false),
         })
     }
 
@@ -113,13 +116,18 @@ struct Listed {
 
 impl Listed {
     fn notify(&mut self, bytes: usize) {
+        self.notify_each(|_| bytes);
+    }
+
+    #[inline]
+    fn notify_each(&mut self, bytes_for: impl Fn(&FetchWaiter) -> usize) {
         for position in (0..self.armed.len()).rev() {
             let Registration { waiter, slot, is_ready, .. } = &*self.armed[position];
             if !is_ready.load(Ordering::Relaxed) {
                 is_ready.store(true, Ordering::Relaxed);
                 waiter.ready.lock().push(*slot);
             }
-            if !waiter.needs_more_after(bytes) {
+            if !waiter.needs_more_after(bytes_for(waiter)) {
                 self.remove(position);
             }
         }
@@ -137,6 +145,12 @@ impl FetchWaiters {
     /// This many bytes have become readable.
     pub(super) fn appended(&self, bytes: usize) {
         self.0.lock().notify(bytes);
+    }
+
+    /// This many bytes have become readable, except for the fetches that wait for their upload.
+    #[inline(never)]
+    pub(super) fn withheld(&self, bytes: usize) {
+        self.0.lock().notify_each(|waiter| if waiter.accepts_pointers.load(Ordering::Relaxed) { 0 } else { bytes });
     }
 
     /// Records an append that becomes readable when the high watermark reaches `end`.

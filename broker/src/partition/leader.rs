@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::throttle::Allowance;
+use crate::diskless::windows::Windows;
 pub(crate) use session::SessionActivity;
 
 /// A refused change is not asked for again before: the controller may have to learn something first.
@@ -232,6 +233,8 @@ pub struct Leader {
     deleted: i64,
     /// `replica.stall.time.max.ms`.
     stall_max: Duration,
+    /// Set once the partition has been diskless in this leader epoch.
+    windows: Option<Box<Windows>>,
 }
 
 impl Leader {
@@ -263,11 +266,22 @@ impl Leader {
             committed: 0,
             deleted: 0,
             stall_max: DEFAULT_STALL_MAX,
+            windows: None,
         }
     }
 
     pub(super) fn set_stall_max(&mut self, stall_max: Duration) {
         self.stall_max = stall_max;
+    }
+
+    /// The state of a diskless partition. Followers get the records of earlier epochs directly, so a failover waits for no upload.
+    pub(crate) fn windows(&mut self) -> &mut Windows {
+        self.windows.get_or_insert_with(|| Box::new(Windows::new(self.epoch_start)))
+    }
+
+    /// The offset that a follower can have reached in a log that ends at `end`: it does not lag by what awaits an upload.
+    fn available_end(&self, end: i64, now: Duration) -> i64 {
+        self.windows.as_ref().map_or(end, |windows| end.min(windows.first_withheld(self.committed, now)))
     }
 
     /// The leader epoch.
@@ -325,6 +339,7 @@ impl Leader {
         self.epoch_start = self.epoch_start.min(end);
         self.committed = self.committed.min(end);
         self.deleted = self.deleted.min(end);
+        self.windows = None;
         for follower in self.followers.iter_mut().filter(|follower| follower.end > Some(end)) {
             follower.leave_session();
             follower.end = None;
@@ -355,6 +370,7 @@ impl Leader {
         leader_end: i64,
         now: Duration,
     ) -> Result<(), FetchRefused> {
+        let leader_end = self.available_end(leader_end, now);
         let has_backlog = offset < self.committed && !self.counts(id);
         let follower = self.followers.iter_mut().find(|follower| follower.id == id);
         let follower = follower.ok_or(FetchRefused::NotAReplica(id))?;
@@ -551,9 +567,10 @@ impl Leader {
     pub fn propose_without_stuck(&mut self, around: &Surroundings<'_>) -> Option<Proposal> {
         let has_paused = around.now.saturating_sub(self.looked) > 3 * LOOK_EVERY;
         self.looked = around.now;
+        let available_end = self.available_end(around.end, around.now);
         for follower in &mut self.followers {
             match follower.stands_since {
-                _ if follower.end == Some(around.end) => follower.stands_since = None,
+                _ if follower.end >= Some(available_end) => follower.stands_since = None,
                 Some(_) if !has_paused => {}
                 _ => follower.stands_since = Some(around.now),
             }

@@ -3,6 +3,7 @@
 //! Arguments and results are plain values, so that any API can use them. Records are slices of the segments' maps and
 //! are never copied here.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -40,6 +41,8 @@ pub(crate) struct FollowerRead<'a> {
     pub(crate) recovery_rate: &'a dyn Fn() -> f64,
     /// Whether the controller may elect the follower as a replica that has every acknowledged record.
     pub(crate) is_electable: &'a dyn Fn(&Partition) -> bool,
+    /// If it accepts pointers: the size of the slices that the response may still point to.
+    pub(crate) pointer_budget: Option<&'a Cell<usize>>,
 }
 
 /// How much one read may return.
@@ -97,6 +100,10 @@ pub(crate) struct PartitionRead {
     pub(crate) is_cold: bool,
     /// Records were left out because only the object store has them: see `tiering::reads`.
     pub(crate) is_remote: bool,
+    /// `records` has pointers to the batches of a diskless partition, instead of the batches.
+    pub(crate) has_pointers: bool,
+    /// A follower that is caught up gets the records of a diskless partition directly.
+    pub(crate) is_fallback: bool,
 }
 
 impl PartitionRead {
@@ -184,6 +191,8 @@ impl Partition {
             compaction: Compaction::default(),
             is_cold: false,
             is_remote: false,
+            has_pointers: false,
+            is_fallback: false,
         };
         match client {
             ReadFor::Consumer(consumer) => self.read_for_consumer(&log, consumer, params, limit, &mut read),
@@ -291,11 +300,17 @@ impl Partition {
             return Ok(());
         }
         let source = if is_behind { self.copy_source(follower.id, params) } else { None };
-        read_records(log, params, limit, false, read).map_err(|error| match error {
-            ReadError::OutOfRange { start, .. } => ReadFailure::OutOfRange { log_start_offset: Some(start) },
-            ReadError::NotLocal { local_start, .. } => ReadFailure::MovedToTieredStorage { local_start },
-            ReadError::Storage(error) => ReadFailure::Records(error),
-        })?;
+        let is_diskless = self.is_diskless() && !is_behind;
+        let budget = follower.pointer_budget.filter(|_| is_diskless);
+        let uses_store = budget.is_some_and(|budget| self.read_pointers(view, params.fetch_offset, budget, read));
+        if !uses_store {
+            read_records(log, params, limit, false, read).map_err(|error| match error {
+                ReadError::OutOfRange { start, .. } => ReadFailure::OutOfRange { log_start_offset: Some(start) },
+                ReadError::NotLocal { local_start, .. } => ReadFailure::MovedToTieredStorage { local_start },
+                ReadError::Storage(error) => ReadFailure::Records(error),
+            })?;
+            read.is_fallback = is_diskless && read.has_data_batch();
+        }
         if !read.records.is_empty() {
             read.compaction = Compaction { source, ..self.compaction_for(follower, params)? };
             self.sent_to_follower(read.bound);
@@ -444,7 +459,7 @@ fn aborted(log: &Log, records: &[u8], from: i64) -> Result<Vec<AbortedTxn>, Read
 }
 
 /// The offset after the last of these batches.
-fn end_offset(mut batches: &[u8]) -> Option<i64> {
+pub(crate) fn end_offset(mut batches: &[u8]) -> Option<i64> {
     let mut end = None;
     while let Ok(batch) = Header::parse(batches) {
         end = Some(batch.last_offset() + 1);

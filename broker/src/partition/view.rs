@@ -18,6 +18,7 @@ use uuid::Uuid;
 
 use super::leader::Proposal;
 use super::throttle::Throttle;
+use crate::diskless::queue::UploadQueue;
 use crate::partition::{Partition, RoleTask};
 
 /// [`limits::HIGH_WATERMARK_PAUSE`] where consumers fetch from leaders only. A follower then needs the high watermark only
@@ -82,6 +83,8 @@ pub struct View {
     /// Tiered partitions whose logs are not in line with their heads.
     tier_steps: Mutex<Vec<Weak<Partition>>>,
     has_tier_steps: Notify,
+    /// Diskless partitions whose followers wait for an upload.
+    pub(crate) uploads: UploadQueue<Weak<Partition>>,
     /// Of what this broker sends to replicas that are throttled.
     pub(crate) sent: Throttle,
     /// Of the recovery traffic in each direction.
@@ -124,6 +127,7 @@ impl View {
             has_role_tasks: Notify::new(),
             tier_steps: Mutex::default(),
             has_tier_steps: Notify::new(),
+            uploads: UploadQueue::new(config),
             sent: Throttle::default(),
             recovery_sent: Throttle::default(),
             recovery_received: Throttle::default(),

@@ -20,8 +20,8 @@ pub(super) fn dir_of(partition: &Partition) -> DirId {
 /// Why a partition needs another fetcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Move {
-    /// Its log is in another directory.
-    Directory,
+    /// Its log is in another directory, or a setting has changed.
+    Reconfigured,
     /// It has begun or ended to catch up.
     To(Traffic),
 }
@@ -32,6 +32,19 @@ pub(super) enum Traffic {
     #[default]
     InSync,
     CatchUp,
+    /// In-sync replicas of diskless topics, whose rounds wait for downloads.
+    Diskless,
+}
+
+impl Traffic {
+    /// The same traffic, by the current settings of `partition`.
+    pub(super) fn of(self, partition: &Partition) -> Traffic {
+        match self {
+            Traffic::CatchUp => Traffic::CatchUp,
+            _ if partition.is_diskless() => Traffic::Diskless,
+            _ => Traffic::InSync,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -51,7 +64,7 @@ pub(super) struct Assigned {
     rechecks: Arc<Rechecks>,
     /// The fetcher's log directory, and where it reports the partitions that have left it.
     home: Option<(DirId, mpsc::UnboundedSender<(Key, Move)>)>,
-    traffic: Traffic,
+    pub(super) traffic: Traffic,
 }
 
 impl Assigned {
@@ -68,19 +81,20 @@ impl Assigned {
         }
     }
 
-    /// Reports the partition if its log has moved to another directory. It stays assigned until [`Assigned::take`].
+    /// Reports the partition if its log has moved to another directory, or `diskless.enable` has changed. It stays assigned
+    /// until [`Assigned::take`].
     pub(super) fn report_if_moved(&self, key: Key, partition: &Partition) {
         if let Some((dir, report_move)) = &self.home
-            && *dir != dir_of(partition)
+            && (*dir != dir_of(partition) || self.traffic != self.traffic.of(partition))
         {
             // It fails only at shutdown.
-            let _ = report_move.send((key, Move::Directory));
+            let _ = report_move.send((key, Move::Reconfigured));
         }
     }
 
-    /// The directory that the log of an assigned partition is in now.
-    pub(super) fn current_dir(&self, key: &Key) -> Option<DirId> {
-        self.state.lock().partitions.get(key).map(|followed| dir_of(&followed.partition))
+    /// An assigned partition.
+    pub(super) fn partition(&self, key: &Key) -> Option<Arc<Partition>> {
+        self.state.lock().partitions.get(key).map(|followed| followed.partition.clone())
     }
 
     /// Adds or replaces a partition.

@@ -14,8 +14,10 @@ use std::time::Duration;
 
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::losses;
+use jackdaw_protocol::extensions::POINTERS_TAG;
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use jackdaw_protocol::messages::{BrokerId, FetchRequest, FetchResponse, ResponseError};
+use jackdaw_tiered::diskless::Pointer;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use uuid::Uuid;
@@ -28,6 +30,7 @@ use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult,
 use super::session::{Ask, FetchSession};
 use crate::broker::Broker;
 use crate::control_plane::lifecycle::reason;
+use crate::diskless::follower::Downloader;
 use crate::partition::throttle::Throttle;
 use crate::partition::{Partition, sync_replicas};
 use crate::peer::{Peer, PeerError};
@@ -97,6 +100,8 @@ pub(super) struct Fetcher {
     /// The last request was interrupted.
     gave_up: bool,
     progress: Progress,
+    /// Set in the fetchers of diskless partitions.
+    downloader: Option<Downloader>,
 }
 
 /// The outcome of a request.
@@ -114,6 +119,7 @@ impl Fetcher {
         Fetcher {
             socket_timeout: Duration::from_millis(timeout_ms.unwrap_or(30_000)),
             progress: Progress::new(leader),
+            downloader: Downloader::new(&broker).filter(|_| assigned.traffic == Traffic::Diskless),
             broker,
             leader,
             assigned,
@@ -161,7 +167,13 @@ impl Fetcher {
             return self.rest(Some(wait.max(FIRST_PAUSE))).await;
         }
         match self.ask(if self.gave_up { Duration::ZERO } else { wait }).await {
-            Answered::With(response) => self.take(response).await,
+            Answered::With(mut response) => {
+                let _memory = match &mut self.downloader {
+                    Some(downloader) => downloader.fill(&mut response, |key| self.session.fetch_offset(&key)).await,
+                    None => None,
+                };
+                self.take(response).await;
+            }
             Answered::Interrupted => {}
             Answered::Failed(error) => {
                 tracing::debug!(leader = self.leader, %error, "replica fetch from the leader failed");
@@ -382,7 +394,12 @@ impl Fetcher {
             return Answered::Failed(error);
         }
         let ask = self.session.next_request();
-        let request = self.request(ask, wait);
+        let mut request = self.request(ask, wait);
+        if let Some(downloader) = &mut self.downloader
+            && downloader.is_ready().await
+        {
+            request = request.with_min_bytes(1).with_unknown_tagged_field(POINTERS_TAG, Pointer::REQUEST.into());
+        }
         let Some((_, peer)) = &self.peer else { return Answered::Interrupted };
         let timeout = self.socket_timeout + wait;
         let silence = self.notice_silence(wait);

@@ -91,7 +91,7 @@ impl Fetchers {
             return;
         }
         let keys: Vec<Key> = self.places.keys().copied().collect();
-        keys.into_iter().for_each(|key| self.relocate(key, Move::Directory));
+        keys.into_iter().for_each(|key| self.relocate(key, Move::Reconfigured));
     }
 
     fn note_move(&mut self, key: Key, cause: Move) {
@@ -117,9 +117,9 @@ impl Fetchers {
     fn relocate(&mut self, key: Key, cause: Move) {
         let Some(&old) = self.places.get(&key) else { return };
         let Some(assigned) = self.by_place.get(&old) else { return };
-        let Some(dir) = assigned.current_dir(&key) else { return };
+        let Some(partition) = assigned.partition(&key) else { return };
         let traffic = if let Move::To(traffic) = cause { traffic } else { old.3 };
-        let place = (old.0, dir, self.index_of(&key), traffic);
+        let place = (old.0, dir_of(&partition), self.index_of(&key), traffic.of(&partition));
         if place != old
             && let Some(followed) = assigned.take(&key)
         {
@@ -132,7 +132,9 @@ impl Fetchers {
     fn assign(&mut self, partition: Arc<Partition>, task: RoleTask) {
         let key = (partition.topic_id(), partition.index());
         let place = match task {
-            RoleTask::Follow { leader, .. } => Some((leader, dir_of(&partition), self.index_of(&key), Traffic::InSync)),
+            RoleTask::Follow { leader, .. } => {
+                Some((leader, dir_of(&partition), self.index_of(&key), Traffic::InSync.of(&partition)))
+            }
             RoleTask::Lead | RoleTask::Wait => None,
         };
         if let Some(old) = self.places.remove(&key)

@@ -64,6 +64,11 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         self.discarded.insert(key);
     }
 
+    /// The offset from which a partition is requested.
+    pub(crate) fn fetch_offset(&self, key: &K) -> Option<i64> {
+        self.wanted.get(key).map(|params| params.fetch_offset)
+    }
+
     /// Whether there is no partition to request.
     pub(crate) fn is_empty(&self) -> bool {
         self.wanted.is_empty()

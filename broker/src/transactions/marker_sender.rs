@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_broker_core::txn::Shard;
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::messages::write_txn_markers_request::WritableTxnMarkerTopic;
@@ -20,6 +21,7 @@ use crate::coordinator::machine::Unserved;
 use crate::coordinator::shards::Shards;
 use crate::coordinator::transactions::Transactions;
 use crate::coordinator::transactions::machine::Decided;
+use crate::peer::Peer;
 use crate::spawn;
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(1));
@@ -132,13 +134,23 @@ async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Vec
     }
 }
 
+fn peer_for(broker: &Broker, leader: i32, partitions: &[TopicPartition]) -> Option<Arc<Peer>> {
+    let registry = broker.topics.registry();
+    let is_diskless = |name: &str| !is_internal(name) && registry.topic(name).is_some_and(|it| it.config.is_diskless());
+    if broker.tiering.is_some() && partitions.iter().any(|partition| is_diskless(&partition.topic)) {
+        broker.channel.broker_for_diskless_markers(&registry.image, leader)
+    } else {
+        broker.channel.broker_for_markers(&registry.image, leader)
+    }
+}
+
 async fn tell_elsewhere(
     broker: &Arc<Broker>,
     leader: i32,
     marker: Marker,
     partitions: &[TopicPartition],
 ) -> Option<Told> {
-    let peer = broker.channel.broker_for_markers(&broker.topics.image(), leader)?;
+    let peer = peer_for(broker, leader, partitions)?;
     let topics = partitions.chunk_by(|a, b| a.topic == b.topic).map(|topic| {
         let name = topic.first().map_or("", |first| &first.topic);
         WritableTxnMarkerTopic::default()

@@ -10,10 +10,14 @@ use crate::tree::sources;
 /// The modules of `broker/src`, layer by layer, as in ARCHITECTURE.md. A module that is not listed is in its parent's layer.
 const LAYERS: &[&[&str]] = &[
     &[
+        "diskless/leader",
+        "diskless/queue",
+        "diskless/windows",
         "mirror/replica",
         "mirror/state",
         "partition",
         "spawn",
+        "tiering/backup",
         "tiering/head_check",
         "tiering/catch_up",
         "tiering/reads",
@@ -28,6 +32,7 @@ const LAYERS: &[&[&str]] = &[
         "clients",
         "cluster",
         "coordinator",
+        "diskless",
         "loggers",
         "metrics",
         "mirror/status",
@@ -42,6 +47,9 @@ const LAYERS: &[&[&str]] = &[
     &["broker"],
     &[
         "control_plane",
+        "diskless/follower",
+        "diskless/sweeper",
+        "diskless/uploader",
         "errors",
         "http",
         "balancer",
@@ -50,6 +58,7 @@ const LAYERS: &[&[&str]] = &[
         "schemas",
         "share",
         "tasks",
+        "tiering/coverage",
         "tiering/heads",
         "tiering/disabling",
         "tiering/tasks",

@@ -241,6 +241,12 @@ impl Config {
         }
     }
 
+    /// The rack that `client.rack.networks` gives an address. It parses the setting for each call. Internal.
+    #[doc(hidden)]
+    pub fn rack_of_address(&self, address: std::net::IpAddr) -> Option<String> {
+        super::diskless::rack_of(&self.values, address)
+    }
+
     /// `max.connections` of one listener alone: `listener.name.NAME.max.connections`.
     pub fn max_connections_of(&self, listener: &str) -> usize {
         let name = format!("listener.name.{}.max.connections", listener.to_ascii_lowercase());

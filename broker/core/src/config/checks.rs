@@ -5,6 +5,7 @@ pub(super) mod classes;
 use super::authorization;
 use super::broker::metrics_listener;
 use super::definition::Update;
+use super::diskless;
 use super::error::ConfigError;
 use super::group;
 use super::remote;
@@ -20,6 +21,7 @@ pub(super) fn check(values: &Values, errors: &mut Vec<ConfigError>) {
     check_cordoned(values, errors);
     check_connections(values, errors);
     check_metrics(values, errors);
+    errors.extend(diskless::contradiction(values).map(|(key, message)| fault(values, key, message)));
     errors.extend(size_rule::check_broker(values).err().map(|error| placed(values, error)));
 }
 

@@ -2,6 +2,7 @@
 
 mod balancer;
 mod client_metrics;
+mod diskless;
 mod group;
 mod group_kinds;
 mod group_resource;
@@ -76,6 +77,7 @@ fn table(parts: &[&'static [Def]]) -> Table {
 static BROKER: LazyLock<Table> = LazyLock::new(|| {
     table(&[
         balancer::BROKER_DEFS,
+        diskless::BROKER_DEFS,
         group::DEFS,
         group_kinds::DEFS,
         log::DEFS,
@@ -92,8 +94,9 @@ static BROKER: LazyLock<Table> = LazyLock::new(|| {
     ])
 });
 
-static TOPIC: LazyLock<Table> =
-    LazyLock::new(|| table(&[topic::DEFS, own::TOPIC_DEFS, balancer::TOPIC_DEFS, schemas::TOPIC_DEFS]));
+static TOPIC: LazyLock<Table> = LazyLock::new(|| {
+    table(&[topic::DEFS, own::TOPIC_DEFS, balancer::TOPIC_DEFS, diskless::TOPIC_DEFS, schemas::TOPIC_DEFS])
+});
 
 static GROUP: LazyLock<Table> = LazyLock::new(|| table(&[group_resource::DEFS]));
 

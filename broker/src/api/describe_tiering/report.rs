@@ -15,9 +15,6 @@ use crate::http::metrics::restore;
 use crate::partition::traffic::{Cause, Flow};
 use crate::topics::Topic;
 
-/// How the failures of `diskless::sweeper` begin.
-const SWEEP_FAILURE: &str = "cannot delete";
-
 /// The encoded report. If its topics exceed `limit`, it has none and the reason, so the rest of the response stays usable.
 pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit: &mut ResponseLimit) -> Option<Bytes> {
     let interval_ms = broker.config().get("diskless.upload.interval.ms")?.trim().parse().ok()?;
@@ -29,7 +26,7 @@ pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit:
         report.uploaded_objects = stats.uploaded_objects.load(Ordering::Relaxed).cast_signed();
         report.fallback_bytes = stats.fallback_bytes.load(Ordering::Relaxed).cast_signed();
         report.diskless_error = stats.error(broker.clock.monotonic()).as_deref().map(wire);
-        report.sweep_error = report.diskless_error.clone().filter(|error| error.starts_with(SWEEP_FAILURE));
+        report.sweep_error = stats.sweep_error.lock().as_deref().map(wire);
     }
     if broker.tiering.is_some() || broker.clients.rack.is_some() {
         let registry = broker.topics.registry();

@@ -18,10 +18,12 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use super::response::{Encoder, Response};
 use super::{Fetch, decode};
 use crate::api::{Context, Served};
+use crate::clients::racks;
 use crate::net::{Outgoing, counted};
 use crate::partition::down_conversion::{self, Format};
 use crate::partition::fetch_set::Round;
 use crate::partition::fetch_wait::{self, Progress, Wakeup};
+use crate::partition::traffic::Locality;
 use crate::spawn;
 
 const MAGIC_1_SINCE: i16 = 2;
@@ -38,12 +40,12 @@ static CONVERTERS: LazyLock<Semaphore> =
 #[cold]
 pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: &Bytes, out: &mut Outgoing) -> Served {
     let version = ctx.api_version;
-    let mut request = match decode(BATCHES_SINCE, with_current_fields(version, body)) {
+    let mut request = match decode(BATCHES_SINCE, with_current_fields(version, body), &mut false) {
         Ok(request) => request,
         Err(reason) => return Served::Close(format!("version {version}, read as version {BATCHES_SINCE}: {reason}")),
     };
     request.max_bytes = request.max_bytes.min(RESPONSE_BYTES);
-    let mut fetch = match Fetch::begin(&request, ctx) {
+    let mut fetch = match Fetch::begin(&request, false, ctx) {
         Ok(fetch) => fetch,
         Err(error) => {
             let written = Response::session_error(version, error).write(correlation_id, version, out);
@@ -65,17 +67,17 @@ async fn respond(fetch: Arc<Fetch>, deadline: Duration) -> Result<Response, toki
     loop {
         let mut round = complete_round(&fetch, deadline).await;
         if round.progress.bytes == 0 {
-            return Ok(encode(&fetch, round));
+            return Ok(encode(&fetch, round, None));
         }
         let Some(permit) = converter(&fetch).await else {
             tracing::warn!("an old client gets no records: unread responses exceed admin.response.max.bytes");
             drop_records(&mut round);
-            return Ok(encode(&fetch, round));
+            return Ok(encode(&fetch, round, None));
         };
-        let fetch = fetch.clone();
+        let (fetch, locality) = (fetch.clone(), fetch.locality());
         let converting = spawn::blocking(move || {
             let _permit = permit;
-            convert(&fetch, round, deadline)
+            convert(&fetch, round, deadline, locality)
         });
         if let Some(response) = converting.await? {
             return Ok(response);
@@ -118,7 +120,7 @@ async fn converter(fetch: &Fetch) -> Option<SemaphorePermit<'static>> {
 }
 
 /// The response; `None` if the round had no record that the client can see, and the request may still wait or has more to read.
-fn convert(fetch: &Fetch, mut round: Round, deadline: Duration) -> Option<Response> {
+fn convert(fetch: &Fetch, mut round: Round, deadline: Duration, locality: Option<Locality>) -> Option<Response> {
     let (clock, version) = (&fetch.broker.clock, fetch.version);
     let started = clock.monotonic();
     let magic = if version >= MAGIC_1_SINCE { Magic::V1 } else { Magic::V0 };
@@ -134,14 +136,14 @@ fn convert(fetch: &Fetch, mut round: Round, deadline: Duration) -> Option<Respon
     if has_skipped && round.progress.bytes == 0 && (now < deadline || round.progress.leaves_records) {
         return None;
     }
-    let mut response = encode(fetch, round);
+    let mut response = encode(fetch, round, locality);
     // Every second part is for mapped records, and converted records are not mapped.
     response.parts = response.parts.into_iter().flat_map(|part| [counted(part.into()), Bytes::new()]).collect();
     Some(response)
 }
 
 /// Unlike later versions, a throttled response lists its partitions: Kafka 0.8's consumers fail on a missing one.
-fn encode(fetch: &Fetch, mut round: Round) -> Response {
+fn encode(fetch: &Fetch, mut round: Round, locality: Option<Locality>) -> Response {
     let Fetch { broker, connection, version, quota, .. } = fetch;
     let throttle_time_ms = quota.as_ref().map_or(0, |quota| quota.excess_ms(broker, round.progress.bytes));
     if throttle_time_ms > 0 {
@@ -149,6 +151,9 @@ fn encode(fetch: &Fetch, mut round: Round) -> Response {
     }
     let mut set = fetch.set.lock();
     fetch.keep(&set, &round, false);
+    if let Some(locality) = locality {
+        racks::count_fetch(locality, &fetch.client, &set, &round);
+    }
     set.report(&mut round, false);
     let encoder = Encoder { broker, connection, version: *version, read_committed: false };
     encoder.encode(ResponseHead { throttle_time_ms, ..ResponseHead::default() }, &set, round.visits, false)

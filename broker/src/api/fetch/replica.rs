@@ -1,12 +1,20 @@
-//! Identifies the follower that sends a Fetch request.
+//! Identifies the follower that sends a Fetch request, and what it accepts.
 
+use std::sync::atomic::Ordering;
+
+use jackdaw_protocol::extensions::POINTERS_TAG;
 use jackdaw_protocol::fetch::Request;
-use jackdaw_protocol::messages::ResponseError;
+use jackdaw_protocol::messages::{FetchRequest, ResponseError};
 use jackdaw_security::acl::Operation;
+use jackdaw_tiered::diskless::Pointer;
 
 use crate::api::Context;
 use crate::broker::Broker;
 use crate::partition::Partition;
+use crate::partition::fetch_set::Round;
+
+/// The generation (`record_versions`) from which followers accept pointers.
+const POINTERS_SINCE: u16 = 6;
 
 /// The broker id and broker epoch of the follower that fetches; none for a consumer.
 ///
@@ -48,4 +56,23 @@ pub(super) fn is_electable(broker: &Broker, partition: &Partition, replica: i32)
     let topic = image.topic_by_id(partition.topic_id());
     let state = topic.and_then(|topic| topic.partitions.get(usize::try_from(partition.index()).ok()?));
     state.is_none_or(|state| state.isr.contains(&replica) || state.elr().contains(&replica))
+}
+
+/// Whether the request accepts this release's pointers instead of the records of diskless partitions.
+pub(super) fn accepts_pointers(request: &FetchRequest) -> bool {
+    request.unknown_tagged_fields.get(&POINTERS_TAG).is_some_and(|format| format == Pointer::REQUEST)
+}
+
+/// Counts the records of diskless partitions that a response carries itself.
+#[inline(never)]
+pub(super) fn count_fallback(broker: &Broker, follower: i32, round: &Round) {
+    let reads = round.visits.iter().flat_map(|visit| &visit.result).filter(|read| read.is_fallback);
+    let bytes: usize = reads.map(|read| read.records.len()).sum();
+    let Some(tiering) = broker.tiering.as_ref().filter(|_| bytes > 0) else { return };
+    tiering.diskless.stats.fallback_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    // Any other follower reports its own cause.
+    if broker.topics.image().brokers.get(&follower).is_some_and(|it| it.registration.reads < POINTERS_SINCE) {
+        let cause = format!("broker {follower} runs an earlier release, so it fetches from this broker: upgrade it");
+        tiering.diskless.stats.report(cause, broker.clock.monotonic());
+    }
 }

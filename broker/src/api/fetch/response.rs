@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::{NO_SESSION, SessionError, TopicKey};
 use jackdaw_protocol::extensions::{
-    COPY_SOURCE_TAG, LOCAL_START_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG,
+    COPY_SOURCE_TAG, LOCAL_START_TAG, POINTERS_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG,
 };
 use jackdaw_protocol::fetch::{
     BATCHES_SINCE, FLEXIBLE_SINCE, LEADER_HINTS_SINCE, PartitionBody, PartitionHead, ResponseHead, ResponseWriter,
@@ -176,13 +176,16 @@ fn head_of(index: i32, offsets: Offsets) -> PartitionHead {
     PartitionHead { index, error_code: 0, high_watermark, last_stable_offset, log_start_offset }
 }
 
-fn body_of(read: PartitionRead) -> PartitionBody {
+fn body_of(mut read: PartitionRead) -> PartitionBody {
     let encode = |offset: i64| Bytes::copy_from_slice(&offset.to_be_bytes());
     let mut extensions = Vec::new();
     extensions.extend(read.compaction.replicated_offset.map(|offset| (REPLICATED_OFFSET_TAG, encode(offset))));
     extensions.extend(read.compaction.removal_offset.map(|offset| (REMOVAL_OFFSET_TAG, encode(offset))));
     extensions.extend(read.compaction.must_start_over.then(|| (START_OVER_TAG, Bytes::new())));
     extensions.extend(read.compaction.source.map(|source| (COPY_SOURCE_TAG, source.encode())));
+    if read.has_pointers {
+        extensions.push((POINTERS_TAG, std::mem::take(&mut read.records)));
+    }
     PartitionBody {
         aborted: read.aborted.map(|txns| txns.iter().map(|txn| (txn.producer_id, txn.first_offset)).collect()),
         preferred_replica: read.preferred_replica,

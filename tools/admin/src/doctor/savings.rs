@@ -35,7 +35,8 @@ pub(super) fn advice(facts: &Facts) -> Option<Finding> {
             "{listed}: replication between racks since each broker's startup (at least {period}) at ${PER_GB} a GB, less \
              requests at ${PER_MILLION_PUTS} a million PUTs and ${PER_MILLION_GETS:.2} a million GETs"
         ))
-        .with_consequence("Each write to a diskless topic waits for an upload and a download.")
+        .with_consequence("Each write to a diskless topic waits for an upload and a download, so small requests lose \
+             throughput, and acks=1 needs min.insync.replicas.")
         .with_fix(format!(
             "If you pay these prices and the producers can wait, {store}set diskless.enable=true on all these topics, which \
              share the requests. See docs/diskless.md."
