@@ -133,6 +133,7 @@ soak_compute_lane() {
 }
 soak_cluster_lane() {
   within "$build_limit" judge cargo test-pipes run_tests pipes pipe::
+  JACKDAW_BACKUP_SEEDS=100 within "$build_limit" judge cargo test-cluster run_tests cluster tiered::backups::model
   on_release benchmarks
   succeeded test-sim
   scenarios exactly-once # last, because its clients' deadline needs free cores

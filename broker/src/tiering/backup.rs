@@ -47,10 +47,10 @@ impl BackupState {
     }
 
     /// Ends any download. Returns the offset below which the backup proves that the log's records are committed.
-    pub(super) fn begin_leading(&mut self, paused: &PausedLog<'_>) -> i64 {
+    pub(super) fn begin_leading(&mut self, log: &Log, paused: &PausedLog<'_>) -> i64 {
         (self.download, self.error, self.started_ms) = (None, None, None);
         let Some(head) = &self.head else { return 0 };
-        if diverges(head, paused.epoch_at(head.end - 1)) {
+        if log.log_end_offset() < head.end || diverges(head, paused.epoch_at(head.end - 1)) {
             self.diverged_generation = Some(head.generation);
             return 0;
         }

@@ -34,7 +34,7 @@ pub(crate) enum Loss {
 
 /// How the records of a topic reach the bucket.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cover {
+pub(crate) enum Cover {
     Tiering,
     Backup,
     /// Group offsets and schemas.
@@ -42,7 +42,7 @@ pub(super) enum Cover {
 }
 
 impl Cover {
-    pub(super) fn of(image: &Image, topic: &Topic) -> Option<Cover> {
+    pub(crate) fn of(image: &Image, topic: &Topic) -> Option<Cover> {
         if image.mirrors.read_only(topic.id()).is_some() {
             None
         } else if topic.config.remote.enabled {

@@ -65,7 +65,8 @@ fn step_before_leading(
     backup: &BackupState,
     epoch: i32,
 ) -> Option<TierStep> {
-    if head.is_empty() && backup.needs_download(log, paused, epoch) {
+    // Once records are tiered, leaders follow those, so the log may have another history than a remaining backup.
+    if !head.has_had_records() && backup.needs_download(log, paused, epoch) {
         return Some(TierStep::DownloadBackup { epoch });
     }
     // The next offsets of a mirror belong to its source, which has the markers.
@@ -174,7 +175,7 @@ impl TieredReplica<'_> {
             return true;
         }
         tier.lock().deferred = None;
-        let backed_up = tier.lock().backup.begin_leading(paused);
+        let backed_up = tier.lock().backup.begin_leading(&log, paused);
         log.raise_high_watermark(head.next_offset().max(backed_up));
         false
     }

@@ -67,6 +67,10 @@ impl Timelines {
         self.with(partition, |timeline| timeline.copied_end = (timeline.leader_epoch == leader_epoch).then_some(end));
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.partitions.lock().len()
+    }
+
     pub(super) fn retain(&self, is_led: impl Fn(Uuid, i32) -> bool) {
         self.partitions.lock().retain(|(topic, index), _| is_led(*topic, *index));
     }

@@ -70,10 +70,12 @@ pub(super) fn remove_ended(image: &mut Image, changed: Option<Uuid>) {
     }
 }
 
-/// Removes a backup once the tiered records reach its end.
+/// Removes a backup once the tiered records reach its end, or have a later leader epoch below it, and so another history.
 pub(super) fn remove_if_tiered(tiered: &mut Tiered, topic: Uuid, partition: i32) {
     let both = tiered.head(topic, partition).zip(of(tiered, topic, partition));
-    if both.is_some_and(|(head, backup)| head.next_offset() >= backup.end) {
+    if both.is_some_and(|(head, backup)| {
+        head.next_offset() >= backup.end || (0..head.last_epoch).contains(&backup.last_epoch)
+    }) {
         remove(tiered, topic, partition);
     }
 }

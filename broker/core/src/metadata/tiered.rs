@@ -47,6 +47,12 @@ impl Head {
         self.manifest.is_none()
     }
 
+    /// Whether a record was tiered since tiering was last enabled, even if all have expired. Internal.
+    #[doc(hidden)]
+    pub fn has_had_records(&self) -> bool {
+        !self.is_empty() || self.uploaded_ms > 0
+    }
+
     /// The offset at which the next object begins.
     pub fn next_offset(&self) -> i64 {
         self.end.max(self.log_start)
@@ -136,7 +142,7 @@ impl Tiered {
             self.topics.insert(topic.id);
         } else if was_enabled {
             for (partition, _) in (0..).zip(&topic.partitions) {
-                if self.head(topic.id, partition).is_some_and(|head| !head.is_empty()) {
+                if self.head(topic.id, partition).is_some_and(Head::has_had_records) {
                     // Leaders have followed the tiered records, so their logs may no longer continue the backup.
                     super::backups::remove(self, topic.id, partition);
                 }

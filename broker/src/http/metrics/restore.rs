@@ -9,7 +9,7 @@ use jackdaw_protocol::store_report::{LOSES_EVERYTHING, LOSES_NOTHING, PartitionL
 use super::controller::reports_for_cluster;
 use crate::broker::Broker;
 use crate::metrics::scrape::{Labels, Scrape};
-use crate::tiering::coverage::{self, Loss};
+use crate::tiering::coverage::{self, Cover, Loss};
 use crate::topics::{Registry, Topic};
 
 const LOSS: &str = "jackdaw_restore_loss_seconds";
@@ -76,14 +76,11 @@ pub(crate) fn known_losses(broker: &Broker, topic: &Topic) -> Vec<PartitionLoss>
 
 /// The loss that a topic's settings allow while the store is available; none if nothing bounds it.
 pub(crate) fn target_ms(broker: &Broker, topic: &Topic) -> Option<i64> {
-    // A restore omits the topics that a mirror copies.
-    if is_internal(topic.name()) || broker.topics.image().mirrors.read_only(topic.id()).is_some() {
-        return None;
-    }
     let (config, store) = (&topic.config, &broker.config().remote);
-    let age_ms = match config.remote.enabled {
-        true => Some(config.remote.upload_max_age_ms).filter(|ms| *ms >= 0 && !config.remote.copy_disabled),
-        false => config.backup.then_some(config.backup_interval_ms),
+    let age_ms = match Cover::of(&broker.topics.image(), topic)? {
+        Cover::Tiering => Some(config.remote.upload_max_age_ms).filter(|ms| *ms >= 0 && !config.remote.copy_disabled),
+        Cover::Backup => Some(config.backup_interval_ms),
+        Cover::Copies => None,
     };
     Some(age_ms?.saturating_add_unsigned(store.task_interval_ms).saturating_add_unsigned(store.checkpoint_interval_ms))
 }

@@ -24,8 +24,9 @@ type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Resu
 pub(super) async fn step(broker: &Broker, partition: &Arc<Partition>, epoch: i32) -> Result<(), String> {
     let result = Downloader { broker, partition, epoch }.step().await.map_err(|error| {
         format!(
-            "the partition is offline until its backup is downloaded: {error}. If an object is lost, restore again with \
-             --accept-data-loss, or set remote.backup.enable=false on the topic, which deletes the backups of all its partitions"
+            "the partition is offline until its backup is downloaded: {error}. If an object is lost, start the former leader, or \
+             restore again with --accept-data-loss. As a last resort, set remote.backup.enable=false on the topic, which deletes \
+             the backups of all its partitions, and reset its groups before producers write"
         )
     });
     partition.tier().with_backup(|state| state.error = result.clone().err());
@@ -64,7 +65,7 @@ impl Downloader<'_> {
         }
         if download == Download::Unchecked {
             if end <= head.log_start.max(log.log_start_offset()) || !self.has_same_history(remote, view, end).await? {
-                return self.restart(&head).await;
+                return self.restart_if_readable(remote, view, &head).await;
             }
             self.set(Download::Continued);
             return Ok(());
@@ -76,7 +77,7 @@ impl Downloader<'_> {
         }
         let is_compacted = has_gaps(end, &batches);
         if is_compacted && download == Download::Continued {
-            return self.restart(&head).await;
+            return self.restart_if_readable(remote, view, &head).await;
         }
         self.change(|log| {
             if is_compacted {
@@ -98,6 +99,21 @@ impl Downloader<'_> {
             .first()
             .map(Batch::header)
             .is_some_and(|it| it.last_offset() == end - 1 && Some(it.leader_epoch()) == epoch))
+    }
+
+    /// The log's records may be the best copy that is left, so they are dropped only for a backup that is known to be intact.
+    async fn restart_if_readable(&self, remote: &Remote, view: View, head: &Head) -> Result<()> {
+        if self.partition.on_log(|log| log.log_end_offset() > log.log_start_offset().max(head.log_start)) {
+            let objects = remote.segments(view).await?;
+            // The footers first, so that the retries for a missing object download no records.
+            for with_records in [false, true] {
+                for object in &objects {
+                    remote.verify(view.partition, object, with_records).await?;
+                }
+            }
+        }
+        // The backup may have been disabled meanwhile.
+        if self.partition.tier().has_backup() { self.restart(head).await } else { Ok(()) }
     }
 
     async fn restart(&self, head: &Head) -> Result<()> {
@@ -139,7 +155,8 @@ impl Downloader<'_> {
             self.partition.tier().with_backup(|state| state.download = None);
             tracing::warn!(
                 topic = %self.partition.topic(), partition = self.partition.index(), end,
-                "the backup was deleted during its download: the later records are lost, and open transactions are aborted"
+                "the backup was deleted during its download: the later records are lost, and open transactions are aborted; \
+                 reset the groups whose offsets are beyond the end, or they skip new records"
             );
             Ok(())
         })

@@ -1,5 +1,7 @@
 //! What a restore takes from the bucket, and how it changes the checkpoint's metadata.
 
+use std::collections::BTreeSet;
+
 use jackdaw_broker_core::config::remote::{DELETION_HOLD, HOLD_NOT_STARTED};
 use jackdaw_broker_core::config::saved::{self, Difference, SavedSettings};
 use jackdaw_broker_core::config::{Config, authorization};
@@ -67,6 +69,7 @@ impl Contents {
             records.extend(schemas.topic_records(&contents.checkpoint.image));
             contents.notes.push(schemas.note());
         }
+        contents.note_skipped_input();
         contents.apply(&records)?;
         if !keeps_latest_offsets {
             contents.notes.extend(rewind(store, &contents.checkpoint, &mut contents.offsets).await.map_err(failed)?);
@@ -151,6 +154,24 @@ impl Contents {
             self.notes.push(format!("these become topic configs of {names}, unless already set: {values}"));
         }
         records
+    }
+
+    /// Names the topics whose lost records the rewind of the group offsets does not account for.
+    fn note_skipped_input(&mut self) {
+        let image = &self.checkpoint.image;
+        if self.offsets.values().all(Vec::is_empty) || !image.topics().any(|it| backups::exist(&image.tiered, it.id)) {
+            return;
+        }
+        let restore = Restore { image, node: 0, brokers: &[] };
+        let others =
+            restore.topics().filter(|it| tiered::is_enabled(&it.configs) || !backups::exist(&image.tiered, it.id));
+        let names: BTreeSet<&str> = others.map(|it| &*it.name).chain(self.losses().map(|it| &*it.topic)).collect();
+        let names =
+            if names.is_empty() { String::new() } else { format!("to {}, or ", pattern::some(&Vec::from_iter(names))) };
+        self.notes.push(format!(
+            "a group may skip input whose results are lost if it wrote those {names}to a partition whose leader had just \
+             changed: reset it to an earlier time"
+        ));
     }
 
     fn note_unknown(&mut self, known_brokers: usize) {

@@ -104,7 +104,7 @@ impl Topic {
         } else if self.has_schemas {
             "the schemas".to_owned()
         } else {
-            "none: not tiered".to_owned()
+            "none in the bucket".to_owned()
         };
         vec![self.topic.clone(), self.partitions.len().to_string(), offsets]
     }

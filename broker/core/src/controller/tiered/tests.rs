@@ -130,7 +130,7 @@ fn disabling_needs_consent_and_a_mirror_topic_can_be_tiered() {
     assert_eq!(check(&cluster, DELETE_ON_DISABLE), Ok(()));
     let topic = Some(MirrorTopic { mirror: "m".to_owned(), ..MirrorTopic::default() });
     cluster.apply(&Record::MirrorTopicChanged { id, topic });
-    assert_eq!((check(&cluster, ENABLE), cluster.image().generation), (Ok(()), 6));
+    assert_eq!((check(&cluster, ENABLE), crate::metadata::record_versions::of(cluster.image())), (Ok(()), 6));
 }
 
 #[test]

@@ -34,9 +34,11 @@ use crate::spawn;
 use crate::tiering::coverage::{self, Cover};
 use crate::tiering::heads::MAX_PARTITIONS;
 use crate::tiering::tasks::bucket::renewal;
-use update::Updater;
+use update::{CHECK_MS, Updater};
 
-const MAX_TICK_MS: u64 = 1000;
+/// A tick visits every covered partition, so its period grows with their number, up to `remote.log.manager.task.interval.ms`.
+const TICK_MS: u64 = 1000;
+const TICK_MS_PER_PARTITION: u64 = 5;
 
 /// Runs until its task is dropped.
 pub(super) async fn run(shared: Arc<Shared>) {
@@ -66,7 +68,8 @@ async fn schedule(shared: &Arc<Shared>) {
         for partition in due {
             tasks.spawn(spawn::boxed(Updater::new(shared.clone(), commits.clone(), partition).run()));
         }
-        broker.pause(Duration::from_millis(broker.config().remote.task_interval_ms.min(MAX_TICK_MS))).await;
+        let tick_ms = TICK_MS.max(TICK_MS_PER_PARTITION * tiering.timelines.len() as u64);
+        broker.pause(Duration::from_millis(broker.config().remote.task_interval_ms.min(tick_ms))).await;
         while tasks.try_join_next().is_some() {}
     }
 }
@@ -95,6 +98,7 @@ fn is_due(partition: &Partition, now_ms: i64) -> bool {
         log.last_stable_offset() > head.end
             || log.log_start_offset() > head.log_start
             || plan::is_oversized(head.bytes, log.size_bytes())
+            || (!head.is_empty() && state.checked.is_none_or(|(_, at_ms)| at_ms + CHECK_MS <= now_ms))
             || (head.end > 0 && state.is_diverged(&head))
     })
 }

@@ -1,10 +1,11 @@
 //! Backups of replicated partitions: clean and unclean elections, and a restore of three nodes.
 
-use jackdaw_test_support::{Cluster, ClusterOptions};
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS};
 
 use super::*;
 use crate::tiered::restore::restore;
-use crate::tiered::support::wait_unfenced;
+use crate::tiered::support::{fill, read, wait_tiered, wait_unfenced};
 
 fn start(options: ClusterOptions) -> Cluster {
     SETTINGS.iter().fold(options, |options, (key, value)| options.set(key, value)).start()
@@ -48,19 +49,25 @@ fn a_new_leader_continues_the_backup_and_a_restore_brings_back_all_replicas() {
     table.check(&mut client);
 }
 
-#[test]
-fn a_replica_that_missed_a_tombstone_downloads_the_backup_in_an_unclean_election() {
-    let (bucket, mut table) = (Bucket::new(), Table::default());
+/// Broker 2 leads the table, and broker 3 follows and may be elected uncleanly.
+fn two_replicas(bucket: &Bucket, configs: &[(&str, &str)]) -> (Cluster, Client) {
     let options = bucket.cluster(1).and_brokers(2).set("log.cleaner.replica.wait.ms", 0);
     let mut cluster = start(options.set("unclean.leader.election.enable", true).set("min.insync.replicas", 1));
-    let mut request = requests::create_request(TABLE, -1, COMPACTED);
+    let mut request = requests::create_request(TABLE, -1, configs);
     request.topics[0].replication_factor = -1;
     request.topics[0].assignments = vec![Default::default()];
     request.topics[0].assignments[0].broker_ids = vec![2.into(), 3.into()];
     (2..=3).for_each(|id| cluster.start_node(id));
     (2..=3).for_each(|id| wait_unfenced(&mut cluster.client(1), id));
     assert_eq!(cluster.client(1).call(5, &request).topics[0].error_code, 0);
-    let (_, mut client) = leader_other_than(&cluster, 3);
+    let (_, client) = leader_other_than(&cluster, 3);
+    (cluster, client)
+}
+
+#[test]
+fn a_replica_that_missed_a_tombstone_downloads_the_backup_in_an_unclean_election_and_keeps_its_log_until_it_can() {
+    let (bucket, mut table) = (Bucket::new(), Table::default());
+    let (mut cluster, mut client) = two_replicas(&bucket, COMPACTED);
     table.put(&mut client, "deleted");
     table.put(&mut client, "kept");
     cluster.stop(3);
@@ -75,6 +82,39 @@ fn a_replica_that_missed_a_tombstone_downloads_the_backup_in_an_unclean_election
     wait_backed_up(&bucket, &mut client, TABLE);
 
     cluster.stop(2);
+    let last = objects(&bucket, "segment").pop().unwrap();
+    let intact = std::fs::read(&last).unwrap();
+    // In the trailer, so that the batches can be compared with the log.
+    let mut corrupt = intact.clone();
+    *corrupt.last_mut().unwrap() ^= 1;
+    std::fs::write(&last, corrupt).unwrap();
     cluster.start_node(3);
+    wait_error(&mut cluster.client(3), "start the former leader");
+    let log = std::fs::read(cluster.data_dir(3).join(format!("{TABLE}-0/{:020}.log", 0))).unwrap();
+    assert!(log.windows(7).any(|key| key == b"deleted"));
+    std::fs::write(&last, intact).unwrap();
     table.check(&mut leader_other_than(&cluster, 2).1);
+}
+
+#[test]
+fn a_backup_that_an_unclean_election_of_a_tiered_partition_has_outdated_replaces_no_record() {
+    let bucket = Bucket::new();
+    let configs = [(ENABLE, "true"), ("retention.ms", "-1"), ("internal.segment.bytes", "2048")];
+    let (mut cluster, mut client) = two_replicas(&bucket, &configs);
+    fill(&mut client, TABLE, 0, 0..12);
+    cluster.stop(3);
+    fill(&mut client, TABLE, 0, 12..18);
+    wait_backed_up(&bucket, &mut client, TABLE);
+    requests::alter_topic(&mut client, TABLE, &[("remote.storage.enable", "true")]);
+    let tiered_end = wait_tiered(&mut client, TABLE, 0, 1);
+    cluster.stop(2);
+    cluster.start_node(3);
+    let (_, mut client) = leader_other_than(&cluster, 2);
+    assert_eq!(requests::produce(&mut client, TABLE, 0, &Batch::of(["acknowledged"])), 12);
+    requests::delete_records(&mut client, TABLE, 0, tiered_end);
+
+    cluster.stop(3);
+    cluster.start_node(3);
+    let (_, mut client) = leader_other_than(&cluster, 2);
+    assert_eq!(read(&mut client, TABLE, 0, 12..13)[0].text(), "acknowledged", "{DATA_LOSS}");
 }

@@ -66,17 +66,33 @@ fn a_static_default_that_is_lost_ends_no_backup() {
 #[test]
 fn a_lost_object_fails_the_checks_and_an_accepted_loss_keeps_the_largest_run() {
     let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
-    orders(&bucket, &[3, 6, 12]).kill();
+    let mut old = orders(&bucket, &[3, 6, 12]);
+    requests::coordinator(&mut old.client(), "writers");
+    assert_eq!(requests::commit(&mut old.client(), "writers", "orders", 1, ""), 0);
+    wait_restorable(&bucket, "the group", |it| it["groups"][0].is_object());
+    old.kill();
     let verify = || commands::run(Command::new(binary()).args(["log", "verify", "--remote", &bucket.url()]), "");
     verify().expect(0);
     std::fs::remove_file(&objects(&bucket, "segment")[1]).unwrap();
     assert!(verify().expect(1).out.contains("DAMAGED: orders-0"));
     let output = restore(&bucket, dir.path(), &["--yes"]).expect(1).out;
     assert!(output.contains("orders-0 loses offsets 0 to 2") && output.contains("offsets 3 to 5"), "{output}");
+    assert!(output.contains("may skip input whose results are lost if it wrote those to orders"), "{output}");
     restore(&bucket, dir.path(), &["--yes", "--accept-data-loss", "--brokers", "1"]).expect(0);
     let new = options(&bucket).data_dir(dir.path()).start();
     assert_eq!(wait_served(&mut new.client(), "orders"), 12);
     assert_history(&mut new.client(), "orders", 0, 6..12);
+}
+
+#[test]
+fn the_backup_of_an_idle_partition_is_replaced_if_it_lacks_an_object() {
+    let bucket = Bucket::new();
+    let mut broker = orders(&bucket, &[5]);
+    broker.stop();
+    std::fs::remove_file(&objects(&bucket, "segment")[0]).unwrap();
+    broker.start_again();
+    until("another object", || objects(&bucket, "segment").pop());
+    wait_backed_up(&bucket, &mut broker.client(), "orders");
 }
 
 #[test]

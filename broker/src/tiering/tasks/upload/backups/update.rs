@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use jackdaw_broker_core::controller::tiered::{Advance, Change, Upload};
+use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection, Upload};
 use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::record_versions::Unread;
 use jackdaw_broker_core::metadata::tiered::{Head, Owner};
@@ -27,8 +27,8 @@ use crate::tiering::view;
 
 /// A log that is not compacted is committed in parts of this size.
 const COMMIT_BYTES: u64 = 1 << 30;
-/// How often a leader that updates a backup checks that its objects exist.
-const CHECK_MS: i64 = 24 * 3_600_000;
+/// How often a leader checks that the objects of a backup exist, also of an idle partition.
+pub(super) const CHECK_MS: i64 = 24 * 3_600_000;
 
 type Commits = mpsc::Sender<(Advance, oneshot::Sender<Result<(), NotCommitted>>)>;
 
@@ -41,6 +41,8 @@ enum Failure {
     Fenced,
     #[error("the log has changed during the upload")]
     Overtaken,
+    #[error("the active controller does not know backups: upgrade all controllers")]
+    EarlierController,
     #[error(transparent)]
     Upgrade(#[from] Unread),
     #[error("cannot read the local log: {0}")]
@@ -147,6 +149,9 @@ impl Updater {
         }
         claim::confirm(broker, tiering).await.map_err(Failure::Claim)?;
         let mut draft = Draft { start, kept: self.kept(head, start, target).await?, added: Vec::new(), target };
+        if draft.kept.is_some_and(|(_, until)| until == target) && start == head.log_start {
+            return Ok(true);
+        }
         self.partition.tier().with_backup(|state| state.copying_from = Some(draft.end()));
         let copied = self.copy(base, &mut draft).await;
         self.partition.tier().with_backup(|state| state.copying_from = None);
@@ -162,6 +167,9 @@ impl Updater {
         };
         while let Err(failure) = self.commit(base, change.clone()).await {
             self.back_off(base, failure, &mut failures).await?;
+        }
+        if draft.kept.is_none() {
+            self.partition.tier().with_backup(|state| state.checked = Some((self.leader_epoch, broker.clock.now_ms())));
         }
         tiering.uploaded_bytes.fetch_add(draft.added_bytes(), Relaxed);
         tiering.uploaded_objects.fetch_add(draft.added.len() as u64, Relaxed);
@@ -324,7 +332,11 @@ impl Updater {
         let (waiter, result) = oneshot::channel();
         // If the send fails, it drops the waiter.
         let _ = self.commits.send((advance, waiter)).await;
-        Ok(result.await.unwrap_or_else(|_| Err(NotCommitted::Unknown("the broker is stopping".to_owned())))?)
+        match result.await.unwrap_or_else(|_| Err(NotCommitted::Unknown("the broker is stopping".to_owned()))) {
+            // For a deleted topic, the update ends before this is reported.
+            Err(NotCommitted::Rejected(Rejection::UnknownPartition)) => Err(Failure::EarlierController),
+            result => Ok(result?),
+        }
     }
 
     fn new_id(&self, base: &Base) -> ObjectId {
