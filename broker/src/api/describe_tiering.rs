@@ -80,13 +80,14 @@ fn tiers(
             .with_is_copy_disabled(topic.config.remote.copy_disabled)
             .with_partitions(led.map(|led| partition(tiering, image, led, now_ms)).collect())
     });
+    let may_describe = |name: &str| ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, name);
     let checkpoint_age_ms = tiering.checkpoints.age_ms(now_ms).filter(|_| ctx.broker.cluster.is_active_controller());
     Ok(DescribeTieringResponse::default()
         .with_is_enabled(true)
         .with_is_fenced(image.tiered.owner.fenced)
         .with_store_error(tiering.remote.store().stats().last_error.as_deref().map(wire))
         .with_checkpoint_age_ms(checkpoint_age_ms.unwrap_or(-1))
-        .with_checkpoint_error(tiering.checkpoints.error().as_deref().map(wire))
+        .with_checkpoint_error(tiering.checkpoints.error_for(may_describe).as_deref().map(wire))
         .with_topics(limit.collect(topics)?))
 }
 

@@ -500,6 +500,7 @@ impl Copier {
                 if copied.bytes > 0 {
                     entry.corrupt_batches = 0;
                 }
+                led.partition.tier().set_source_start(source_start);
                 if is_member && matches!(next, Next::Continue) && led.must_await_uploads(&copied, at_ms) {
                     self.pause(key, FIRST_PAUSE, Resume::AwaitUploads);
                 }

@@ -11,6 +11,9 @@ use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_tiered::PartitionId;
 use parking_lot::Mutex;
 
+/// The job whose errors begin with `TOPIC-PARTITION: `.
+pub(crate) const BACKUP_JOB: &str = "transfer a backup";
+
 /// An attempt to renew the claim to the bucket.
 #[derive(Debug)]
 pub(crate) struct Renewal {
@@ -65,6 +68,14 @@ impl CheckpointStatus {
         self.errors.lock().first_key_value().map(|(job, error)| format!("cannot {job}: {error}"))
     }
 
+    /// [`CheckpointStatus::error`] for a principal that may describe only some topics.
+    pub(crate) fn error_for(&self, may_describe: impl Fn(&str) -> bool) -> Option<String> {
+        let (error, prefix) = (self.error()?, format!("cannot {BACKUP_JOB}: "));
+        let named = error.strip_prefix(&prefix).and_then(|rest| rest.split_once(": ")?.0.rsplit_once('-'));
+        let is_hidden = named.is_some_and(|(topic, _)| !may_describe(topic));
+        Some(if is_hidden { format!("{prefix}see the broker's log") } else { error })
+    }
+
     /// Stores the result of an attempt, and logs the first failure and the recovery. `job` follows "cannot" in messages.
     pub(crate) fn record(&self, job: &'static str, result: Result<(), String>) {
         let mut errors = self.errors.lock();
@@ -82,3 +93,6 @@ impl CheckpointStatus {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

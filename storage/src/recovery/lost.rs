@@ -90,8 +90,9 @@ impl Loader<'_> {
             if from < to {
                 let finding = if len.is_some() { "has lost its end" } else { "is missing" };
                 let reason = format!(
-                    "the segment {finding}; restore it, or copy the partition from another replica. If there is no other \
-                     replica, you can accept the loss: stop the broker, delete {}, and start it again",
+                    "the segment {finding}; restore it, or copy the partition from another replica or the bucket \
+                     (docs/troubleshooting.md). If there is no other replica, you can accept the loss: stop the broker, \
+                     delete {}, and start it again",
                     self.request.path.join(SEGMENT_LIST_FILES).display()
                 );
                 let error = self.segment_at(base, End { offset: base, size: 0 }).corrupt(len.unwrap_or(0), &reason);

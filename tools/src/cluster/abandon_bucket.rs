@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use jackdaw_broker_core::metadata::backups;
 use jackdaw_client::{human, pattern};
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
 use jackdaw_tiered::checkpoint::CheckpointId;
@@ -128,8 +127,7 @@ async fn check_new_owner(store: &Store, token: Uuid) -> Result<(), CliError> {
 
 async fn tiered_topics(store: &Store) -> Result<Vec<Topic>, CliError> {
     let image = source::checkpoint(store, None).await?.image;
-    let heads = |id| image.tiered.heads_of(id).chain(backups::of_topic(&image.tiered, id));
-    let offsets = |id| heads(id).map(|(_, head)| head.next_offset() - head.log_start).sum::<i64>();
+    let offsets = |id| source::stored_offsets(&image, id);
     let topics = image.topics().map(|topic| Topic { topic: topic.name.to_string(), offsets: offsets(topic.id) });
     Ok(topics.filter(|topic| topic.offsets > 0).collect())
 }

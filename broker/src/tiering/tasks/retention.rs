@@ -13,7 +13,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use futures_util::{StreamExt, stream};
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::config::TopicConfig;
-use jackdaw_broker_core::controller::mirrors::EPOCH_MARGIN;
 use jackdaw_broker_core::controller::tiered::{Advance, Change};
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_storage::{History, Hold, Outlook, Span, StorageError};
@@ -135,10 +134,7 @@ fn changed(broker: &Broker, tiering: &Tiering, idle: &mut Idle, now_ms: i64) -> 
         let (key, leader_epoch) = ((partition.topic_id(), partition.index()), partition.leader_epoch());
         let (config, head) = (partition.topic_config(), tiered.head(key.0, key.1).cloned().unwrap_or_default());
         let is_limited = config.delete && (config.retention_ms >= 0 || config.retention_bytes >= 0);
-        // The leader epoch shows a mirror also after its promotion and its deletion. A restored or recovered cluster has
-        // such epochs too, but a higher log start offset only where its head lacks a deletion.
-        let was_mirrored = leader_epoch >= EPOCH_MARGIN && !head.is_empty();
-        let mirrored_start = if was_mirrored { partition.log().log_start_offset() } else { 0 };
+        let mirrored_start = partition.tier().mirrored_start(partition.log().log_start_offset());
         let is_complete = !is_limited && head.log_start.max(mirrored_start) == 0;
         if !config.remote.enabled
             || !partition.is_leader()

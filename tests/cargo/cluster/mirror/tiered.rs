@@ -74,7 +74,7 @@ fn a_migration_keeps_the_history_in_the_bucket_and_deletes_what_the_source_delet
     let mut mirror = quick.set(BY_DEFAULT, true).set("log.local.retention.ms", 60_000).start();
     mirror.create_mirror(source.address(), "*");
     let mut client = mirror.client();
-    for offsets in [0..20, 20..40] {
+    for offsets in [0..10, 10..20, 20..40] {
         fill(&mut source.client(), "events", 0, offsets.clone());
         wait_local_start(&mut client, "events", 0, offsets.end);
     }
@@ -82,13 +82,16 @@ fn a_migration_keeps_the_history_in_the_bucket_and_deletes_what_the_source_delet
     assert_eq!(["brief", "table"].map(|topic| is_tiered(&mut client, topic)), [true, false]);
 
     let objects = segment_objects(&bucket);
-    // The hold keeps the head from following before the restart.
+    requests::delete_records(&mut source.client(), "events", 0, 10);
+    until("the sweeper", || (segment_objects(&bucket) < objects).then_some(()));
+    // The hold keeps retention from applying the next deletion before the restart.
     hold_deletions_until(&mut client, i64::MAX);
     requests::delete_records(&mut source.client(), "events", 0, 25);
     until("the log start offset", || (listed(&mut client, "events", 0, EARLIEST).offset == 25).then_some(()));
     mirror.alter(&request("promote"));
     mirror.wait_state("events", "stopped");
     mirror.stop();
+    let objects = segment_objects(&bucket);
     mirror.start_again();
     let mut client = mirror.client();
     hold_deletions_until(&mut client, 0);

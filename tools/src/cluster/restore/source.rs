@@ -8,7 +8,7 @@ use jackdaw_broker_core::config::saved::SavedSettings;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_broker_core::metadata::{checkpoint, snapshot};
+use jackdaw_broker_core::metadata::{backups, checkpoint, snapshot};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
 use jackdaw_tiered::{Error, Remote, Store, owner};
@@ -199,4 +199,10 @@ async fn partition_offsets(
         merged.extend(offsets_copy(store, *id).await?.into_iter().filter(|record| keys.insert(record.key())));
     }
     Ok((copies[0].0.partition, merged))
+}
+
+/// The number of offsets of a topic that are tiered or in a backup.
+pub(crate) fn stored_offsets(image: &Image, topic: uuid::Uuid) -> i64 {
+    let heads = image.tiered.heads_of(topic).chain(backups::of_topic(&image.tiered, topic));
+    heads.map(|(_, head)| head.next_offset() - head.log_start).sum()
 }

@@ -31,6 +31,7 @@ use super::commit_all;
 use super::partition::Shared;
 use crate::partition::Partition;
 use crate::spawn;
+use crate::tiering::checkpoints::BACKUP_JOB;
 use crate::tiering::coverage::{self, Cover};
 use crate::tiering::heads::MAX_PARTITIONS;
 use crate::tiering::tasks::bucket::renewal;
@@ -64,7 +65,7 @@ async fn schedule(shared: &Arc<Shared>) {
             hosted.retain(|partition| is_due(partition, now_ms));
             (hosted, failure)
         });
-        tiering.checkpoints.record("transfer a backup", failure.map_or(Ok(()), Err));
+        tiering.checkpoints.record(BACKUP_JOB, failure.map_or(Ok(()), Err));
         for partition in due {
             tasks.spawn(spawn::boxed(Updater::new(shared.clone(), commits.clone(), partition).run()));
         }

@@ -90,6 +90,8 @@ fn an_outage_is_reported_and_records_are_safe_only_with_their_checkpoint() {
     s3.inject(Op::Put, "checkpoints/", Fault::Down);
     table.put(&mut client, "late");
     wait_error(&mut client, "cannot upload a checkpoint");
+    let lists = s3.requests(Op::List);
+    until("the commit of the backup", || (s3.requests(Op::List) > lists + 20).then_some(()));
     assert!(jackdaw(&old, &["topic", "describe", TABLE]).contains("would lose the last "));
     s3.heal();
     wait_no_loss(&old);
