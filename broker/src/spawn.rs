@@ -43,6 +43,18 @@ pub(crate) fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 's
     }
 }
 
+/// Like [`blocking`], for work that allocates megabytes. The allocator keeps freed memory for each thread, so such work must
+/// not move among the many threads of the common pool.
+pub(crate) fn allocating<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    static POOL: LazyLock<Option<Runtime>> =
+        LazyLock::new(|| Builder::new_current_thread().thread_name("allocating").build().ok());
+    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
+    match &*POOL {
+        Some(pool) => pool.spawn_blocking(work),
+        None => tokio::task::spawn_blocking(work),
+    }
+}
+
 /// Whether the caller runs on a thread of [`background`].
 pub(crate) fn is_background() -> bool {
     IS_BACKGROUND.get()

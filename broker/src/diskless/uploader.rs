@@ -109,7 +109,7 @@ impl Uploader {
                 probe.push(vec![0; bytes.min(UPLOAD_BYTES)].into());
                 probe
             };
-            if let Ok(probe) = spawn::blocking(build).await
+            if let Ok(probe) = spawn::allocating(build).await
                 && self.put(probe, self.queue().timeout / 4 * 3).await.is_ok()
             {
                 return;
@@ -119,7 +119,7 @@ impl Uploader {
 
     async fn upload(self, partitions: Vec<Weak<Partition>>) -> Result<(), Failed> {
         let (memory, now) = (self.memory.clone(), self.now());
-        let packed = spawn::blocking(move || pack(ClosedWindow::of_all(&partitions, now), &memory)).await;
+        let packed = spawn::allocating(move || pack(ClosedWindow::of_all(&partitions, now), &memory)).await;
         let (objects, lacked_memory) = packed.unwrap_or_default();
         if lacked_memory {
             let cause = "records arrive faster than the store takes them, so followers fetch some from this broker";

@@ -1,10 +1,11 @@
-//! The backups that releases have written stay restorable. Each archive in `format/` is a bucket, and `JACKDAW_FIXTURES` names
-//! a new one, without its extension.
+//! The backups that releases have written stay restorable. Each archive in `format/` has a bucket and its data directory,
+//! and `JACKDAW_FIXTURES` names a new one, without its extension.
 
 use std::process::Command;
 
 use jackdaw_test_support::broker::repository;
 use jackdaw_test_support::commands;
+use tempfile::TempDir;
 
 use super::*;
 use crate::tiered::restore::{committed, jackdaw};
@@ -14,8 +15,8 @@ fn is_complete(summary: &serde_json::Value) -> bool {
 }
 
 fn write(archive: &str) {
-    let bucket = Bucket::new();
-    let (mut broker, mut client, mut table) = start_with_table(options(&bucket));
+    let (bucket, scratch) = (Bucket::new(), TempDir::new().unwrap());
+    let (mut broker, mut client, mut table) = start_with_table(options(&bucket).data_dir(&scratch.path().join("data")));
     let client = &mut client;
     requests::alter_topic(client, TABLE, &[(ENABLE, "false")]);
     table.write(client, "deleted", Some("deleted"), None);
@@ -33,19 +34,31 @@ fn write(archive: &str) {
     table.end(client, 7, true);
     table.end(client, 8, false);
     wait_restorable(&bucket, "the transactions", |it| end_offset(it, TABLE) == Some(end));
-    broker.kill();
-    commands::run(Command::new("tar").args(["-czf", archive, "-C"]).arg(bucket.path()).arg("."), "").expect(0);
+    broker.stop();
+    run(Command::new("cp").arg("-a").arg(bucket.path()).arg(scratch.path().join("bucket")));
+    run(Command::new("tar").args(["--sparse", "-czf", archive, "-C"]).arg(scratch.path()).arg("."));
+}
+
+fn run(command: &mut Command) {
+    commands::run(command, "").expect(0);
 }
 
 #[test]
-fn stored_backups_are_restored() {
+fn stored_backups_are_continued_with_their_data_directory_and_restored_without_it() {
     if let Ok(name) = std::env::var("JACKDAW_FIXTURES") {
         write(&format!("{name}.tar.gz"));
     }
     for archive in std::fs::read_dir(repository().join("tests/cargo/cluster/tiered/backups/format")).unwrap() {
-        let bucket = Bucket::new();
-        commands::run(Command::new("tar").arg("-xzf").arg(archive.unwrap().path()).arg("-C").arg(bucket.path()), "")
-            .expect(0);
+        let (scratch, bucket, continued) = (TempDir::new().unwrap(), Bucket::new(), Bucket::new());
+        run(Command::new("tar").arg("-xzf").arg(archive.unwrap().path()).arg("-C").arg(scratch.path()));
+        for copy in [&bucket, &continued] {
+            run(Command::new("cp").arg("-a").arg(scratch.path().join("bucket/.")).arg(copy.path()));
+        }
+        let upgraded = options(&continued).data_dir(&scratch.path().join("data")).start();
+        wait_served(&mut upgraded.client(), TABLE);
+        assert_eq!(transactions::end(&mut upgraded.client(), TABLE, 9, false), 0);
+        wait_backed_up(&continued, &mut upgraded.client(), TABLE);
+
         wait_restorable(&bucket, "the group", is_complete);
         let (new, _dir) = restored(&bucket, options(&bucket), TABLE);
         Table::default().write(&mut new.client(), "new", Some("new"), None);
