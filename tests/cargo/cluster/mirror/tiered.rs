@@ -220,3 +220,30 @@ fn the_copy_of_old_records_waits_while_uploads_fail() {
     source.change(|log| log.high_watermark = None);
     append(&source, &mirror, [(end, stored(&large(), end, 0))]);
 }
+
+#[test]
+fn a_log_start_offset_that_lost_files_have_raised_deletes_no_tiered_record() {
+    let (source, bucket) = (options().start(), Bucket::new());
+    requests::create_topic_with(&mut source.client(), TOPIC, 1, &[("retention.ms", "-1")]);
+    let mut mirror = bucket.broker().set(BY_DEFAULT, true).set("log.local.retention.ms", 1).start();
+    mirror.create_mirror(source.address(), TOPIC);
+    let remote_bytes_after = |mirror: &Broker, offsets: std::ops::Range<i64>| {
+        fill(&mut source.client(), TOPIC, 0, offsets.clone());
+        wait_local_start(&mut mirror.client(), TOPIC, 0, offsets.end);
+        mirror.client().call(0, &DescribeTieringRequest::default()).topics[0].partitions[0].remote_bytes
+    };
+    let before = remote_bytes_after(&mirror, 0..20);
+    // The first loss quarantines the log, and the second is how an operator accepts that.
+    for name in ["local-start", "segment-list"] {
+        mirror.stop();
+        for file in std::fs::read_dir(mirror.data_dir().join(format!("{TOPIC}-0"))).unwrap().flatten() {
+            if file.file_name().to_str().unwrap().starts_with(name) {
+                std::fs::remove_file(file.path()).unwrap();
+            }
+        }
+        mirror.start_again();
+    }
+    for offset in 20..23 {
+        assert!(remote_bytes_after(&mirror, offset..offset + 1) > before, "{DATA_LOSS}");
+    }
+}

@@ -98,7 +98,7 @@ fn the_log_start_only_rises_and_a_size_counts_only_for_its_generation() {
 fn advances_of_one_request_are_decided_in_order_and_fail_separately() {
     let (cluster, topic) = tiered();
     let of = |partition, change| Advance { topic, partition, leader_epoch: 0, change };
-    let advances = [of(0, upload(1, 0, 10)), of(1, log_start(1)), of(-1, log_start(1)), of(0, upload(1, 0, 12))];
+    let advances = [of(0, upload(1, 0, 10)), of(1, log_start(1)), of(-100, log_start(1)), of(0, upload(1, 0, 12))];
     let (records, results) = decide(cluster.image(), 1, &advances);
     let errors = [Rejection::NotLeader, Rejection::UnknownPartition, Rejection::StaleGeneration].map(Err);
     assert_eq!((records.len(), results[0], &results[1..]), (1, Ok(()), &errors[..]));
