@@ -144,7 +144,10 @@ fn a_stopped_broker_with_a_hidden_topic_is_neither_drained_nor_unregistered() {
     let mut cluster =
         options.set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer").start();
     cluster.start_node(2);
+    // A broker that is still fenced gets no replica.
+    crate::tiered::support::wait_unfenced(&mut cluster.client(1), 2);
     cluster.create_topic("orders", 2, 1, &[]);
+    assert!((0..2).any(|partition| cluster.leader("orders", partition) == 2));
     cluster.jackdaw(&["acl", "add", "--allow-principal", "User:bob", "--operation", "read", "--topic", "orders"]);
     cluster.stop(2);
     let drained = cluster.try_jackdaw(&["broker", "drain", "2", "--yes"]).unwrap_err();

@@ -82,7 +82,7 @@ fn bursts_on_a_thousand_partitions_share_objects_and_reach_their_own_logs() {
 #[test]
 fn eight_partitions_that_lag_by_more_than_a_response_all_catch_up_through_the_store() {
     let fixture = Fixture::start(&[]);
-    fixture.create_next_to("eight", 8, &[ENABLED]);
+    fixture.create_next_to("eight", 8, &[ENABLED, ("write.caching", "true")]);
     let (mut client, direct) = (fixture.client(), fixture.count("fallback_bytes"));
     let large = Batch::of(["x".repeat(900_000)]).bytes();
     fixture.s3.inject(Op::Get, SHARED, Fault::Hang);
