@@ -12,7 +12,7 @@
 //! - `announce`: stores a gap or an expiry in the metadata before the log passes it.
 //! - `transactions`: checks the transactions that an earlier leader or a partial append has left open.
 //! - `recheck`: repeats the audit after the log has caught up.
-//! - `compare`: finds where the two logs diverge. `tiers`: what a tiered partition needs in addition.
+//! - `compare`: finds where the two logs diverge. `tiers` and `deletions`: what a tiered partition needs in addition.
 //! - `outcome`: how a partition continues after any of these.
 
 mod announce;
@@ -20,6 +20,7 @@ mod append;
 mod audit;
 mod compare;
 mod confirm;
+mod deletions;
 mod fetcher;
 mod outcome;
 mod quota_limit;
@@ -33,6 +34,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use jackdaw_broker_core::controller::mirrors::{EPOCH_MARGIN, Event, is_epoch_too_close};
 use jackdaw_broker_core::metadata::mirrors::Mirror;
 use jackdaw_protocol::backoff::Backoff;
@@ -50,6 +52,7 @@ use crate::spawn;
 use announce::Announcer;
 use append::Work;
 use audit::Auditor;
+use deletions::Deletions;
 use fetcher::{Fetcher, Finished};
 use outcome::{Next, Outcome};
 use reader::Reader;
@@ -101,6 +104,7 @@ enum Done {
     Job(Place, Finished),
     Audit(Arc<Led>, Next),
     Recheck(Arc<Led>, Result<i64, Next>),
+    Deletions,
 }
 
 /// What a partition does when its pause ends.
@@ -147,6 +151,7 @@ pub(super) struct Copier {
     rechecks: Arc<Semaphore>,
     transaction_checks: Arc<Semaphore>,
     announcer: Announcer,
+    deletions: Deletions,
     /// Bytes per second; 0 for no limit.
     rate: u64,
     throttle: Throttle,
@@ -175,6 +180,7 @@ impl Copier {
         Copier {
             review_at: broker.clock.monotonic() + REVIEW_EVERY,
             announcer: Announcer::new(broker.clone(), reports.clone()),
+            deletions: Deletions::new(broker.clone()),
             broker,
             name: name.to_owned(),
             source: Source::of(name, mirror).map(Arc::new),
@@ -215,6 +221,7 @@ impl Copier {
                     Ok(Done::Job(place, finished)) => self.finish(&place, finished),
                     Ok(Done::Audit(led, next)) => self.finish_audit(&led, next),
                     Ok(Done::Recheck(led, result)) => self.finish_recheck(&led, result),
+                    Ok(Done::Deletions) => self.deletions.finish(),
                     // After a panic, the next change of the metadata starts a new copier.
                     Err(_) => return,
                 },
@@ -277,6 +284,9 @@ impl Copier {
         }
         if !self.is_routing && !self.unrouted.is_empty() {
             self.request_metadata();
+        }
+        if let Some(commit) = self.deletions.next_commit() {
+            self.tasks.spawn(spawn::boxed(commit.map(|()| Done::Deletions)));
         }
         let mut wake_at = self.pause_ends.first().map_or(self.review_at, |(end, _)| self.review_at.min(*end));
         let now_ms = self.broker.clock.now_ms();
@@ -467,7 +477,7 @@ impl Copier {
     fn receive(&mut self, place: &Place, result: Result<Response, SourceError>) {
         let now = (self.now(), self.broker.clock.now_ms());
         let Some(fetcher) = self.fetchers.get_mut(place) else { return };
-        let (bytes, failed) = fetcher.receive(result, &self.budget, now);
+        let (bytes, failed) = fetcher.receive(result, &self.budget, &mut self.deletions, now);
         if self.rate > 0 {
             self.throttle.spend(bytes);
         }
@@ -500,7 +510,6 @@ impl Copier {
                 if copied.bytes > 0 {
                     entry.corrupt_batches = 0;
                 }
-                led.partition.tier().set_source_start(source_start);
                 if is_member && matches!(next, Next::Continue) && led.must_await_uploads(&copied, at_ms) {
                     self.pause(key, FIRST_PAUSE, Resume::AwaitUploads);
                 }

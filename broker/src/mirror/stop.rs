@@ -4,22 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::mirrors::Event;
-use jackdaw_broker_core::controller::tiered::{Advance, Change};
 
 use super::led::Led;
 use super::reports::{REPEAT_AFTER, Reports};
 use crate::broker::Broker;
-use crate::tiering::heads;
 
 /// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// A commit needs the object store, for which a failover must not wait longer.
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs until the leadership ends, as it does when the topic becomes writable.
-pub(super) async fn run(broker: &Arc<Broker>, reports: &Reports, led: Arc<Led>) {
+pub(super) async fn run(broker: &Broker, reports: &Reports, led: Arc<Led>) {
     let partition = &led.partition;
-    commit_log_start(broker, &led).await;
     let mut end = None;
     while led.is_current() {
         let result = try_stop(broker, &led, &mut end).await;
@@ -31,23 +26,6 @@ pub(super) async fn run(broker: &Arc<Broker>, reports: &Reports, led: Arc<Led>) 
         tokio::time::sleep(pause).await;
     }
     partition.mirror().track(|tracker| tracker.set_error(None));
-}
-
-/// Applies the source's last deletions to the head of a tiered partition, because no later leader learns them from the source.
-async fn commit_log_start(broker: &Arc<Broker>, led: &Led) {
-    let (tier, (topic, partition)) = (led.partition.tier(), led.key());
-    let offset = tier.mirrored_start(led.partition.log().log_start_offset());
-    let Some(head) = tier.head().filter(|head| head.log_start < offset) else { return };
-    let change = Change::LogStart { offset, generation: head.generation, bytes: None };
-    let advance = [Advance { topic, partition, leader_epoch: led.epoch, change }];
-    if !matches!(tokio::time::timeout(COMMIT_TIMEOUT, heads::propose(broker, &advance)).await.as_deref(), Ok([Ok(())]))
-    {
-        tracing::warn!(
-            topic = %led.partition.topic(), partition, offset,
-            "cannot apply the source's log start offset to the tiered records yet; if this broker restarts first, run \
-             `jackdaw topic trim` up to that offset, or a restore brings the deleted records back"
-        );
-    }
 }
 
 /// `end` is the log end offset after the markers and the reset, once they are appended.

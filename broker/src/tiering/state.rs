@@ -33,20 +33,6 @@ impl LazyTierState {
         self.get()?.lock().untiered_since.map(|(_, since_ms)| since_ms)
     }
 
-    /// Records the log start offset that the source of a mirror has reported.
-    pub(crate) fn set_source_start(&self, offset: i64) {
-        if let Some(state) = self.get() {
-            state.lock().source_start = offset;
-        }
-    }
-
-    /// The offset below which a mirror's objects have only records that its source has deleted; else 0. `log_start`, that of
-    /// the local log, does not suffice: it also rises when files are lost.
-    pub(crate) fn mirrored_start(&self, log_start: i64) -> i64 {
-        let state = self.get().map(Mutex::lock).filter(|state| state.head.as_ref().is_some_and(|it| !it.is_empty()));
-        state.map_or(0, |state| state.source_start.min(log_start))
-    }
-
     /// Whether the partition has a backup, as of the last published metadata.
     pub(crate) fn has_backup(&self) -> bool {
         self.get().is_some_and(|state| state.lock().backup.head.is_some())
@@ -86,8 +72,6 @@ pub(super) struct TierState {
     pub(super) blocks_uploads: bool,
     /// The first offset that is not tiered, if the log has it, and when it was appended.
     pub(super) untiered_since: Option<(i64, i64)>,
-    /// See [`LazyTierState::set_source_start`].
-    source_start: i64,
     /// A task is running the steps, or will be.
     pub(super) has_task: bool,
     /// Something changed since that task last chose a step.

@@ -6,7 +6,7 @@ mod format;
 mod ownership;
 mod reads;
 mod replicas;
-mod restore;
+pub(crate) mod restore;
 mod restore_checks;
 mod schemas;
 mod seaweedfs;

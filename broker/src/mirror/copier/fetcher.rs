@@ -20,6 +20,7 @@ use uuid::Uuid;
 
 use super::announce::Announcer;
 use super::append::{self, Step, Work};
+use super::deletions::{Deletions, starts_before};
 use super::outcome::{Next, Outcome};
 use super::quota_limit::QuotaLimit;
 use super::request::{self, Reply, Response, SessionTopics};
@@ -232,6 +233,7 @@ impl Fetcher {
         &mut self,
         result: Result<Response, SourceError>,
         budget: &Arc<Semaphore>,
+        deletions: &mut Deletions,
         (now, now_ms): (Duration, i64),
     ) -> (usize, Vec<(Key, SourceError)>) {
         let elapsed = now.saturating_sub(self.sent_at.take().unwrap_or(now));
@@ -267,7 +269,7 @@ impl Fetcher {
         }
         self.resize(fetch_size::next(self.size, bytes, elapsed), budget);
         self.quota_limit.update(response.is_throttled, bytes);
-        self.add_trims(&mut job);
+        self.add_trims(&mut job, deletions);
         self.queued.push_back(job);
         (bytes, failed)
     }
@@ -296,14 +298,15 @@ impl Fetcher {
         has_advanced
     }
 
-    fn add_trims(&mut self, job: &mut Job) {
+    fn add_trims(&mut self, job: &mut Job, deletions: &mut Deletions) {
         self.log_starts.retain(|key, source_start| {
             let Some(Member { led, .. }) = self.members.get(key) else { return false };
             let log = led.partition.log();
-            if log.log_start_offset() < log.high_watermark().min(*source_start) {
-                job.work.push((led.clone(), Work::Trim(*source_start)));
+            let offset = log.high_watermark().min(*source_start);
+            if !deletions.queue(led, offset) && log.log_start_offset() < offset {
+                job.work.push((led.clone(), Work::Trim(offset)));
             }
-            log.log_start_offset() < *source_start
+            starts_before(led, *source_start)
         });
     }
 
@@ -367,7 +370,7 @@ impl Fetcher {
                 appended.bytes += copied.bytes;
                 appended.ends.push((led.key(), copied.end_offset));
             }
-            if *source_start > led.partition.log().log_start_offset() && self.has(&led.key()) {
+            if starts_before(led, *source_start) && self.has(&led.key()) {
                 self.log_starts.insert(led.key(), *source_start);
             }
         }

@@ -52,8 +52,6 @@ impl Idle {
 struct State {
     head: Head,
     high_watermark: i64,
-    /// The log of a mirror has followed its source to this log start offset, and the head follows it.
-    mirrored_start: i64,
     config: Arc<TopicConfig>,
 }
 
@@ -83,10 +81,9 @@ impl Checked {
         self.outlook.near_until > self.history.log_start
     }
 
-    /// DeleteRecords does not read the manifest, and so leaves the head with too large a size. A mirror leaves it unchanged.
-    fn has_stale_head(&self) -> bool {
-        let State { head, mirrored_start, .. } = &self.led.state;
-        self.remote_bytes(self.history.log_start) != head.bytes || *mirrored_start > head.log_start
+    /// DeleteRecords does not read the manifest, and so leaves the head with too large a size.
+    fn has_stale_size(&self) -> bool {
+        self.remote_bytes(self.history.log_start) != self.led.state.head.bytes
     }
 }
 
@@ -100,7 +97,7 @@ pub(crate) async fn run(round: &mut Round<'_>, tiering: &Tiering, idle: &mut Idl
         .buffer_unordered(CONCURRENT_LOOKUPS);
     while let Some(checked) = checks.next().await {
         match checked {
-            Ok(checked) if checked.is_near() || checked.has_stale_head() => found.push(checked),
+            Ok(checked) if checked.is_near() || checked.has_stale_size() => found.push(checked),
             Ok(Checked { led, outlook, .. }) => idle.keep(led, outlook.look_at_ms),
             Err(failure) => failures.push(failure),
         }
@@ -134,16 +131,14 @@ fn changed(broker: &Broker, tiering: &Tiering, idle: &mut Idle, now_ms: i64) -> 
         let (key, leader_epoch) = ((partition.topic_id(), partition.index()), partition.leader_epoch());
         let (config, head) = (partition.topic_config(), tiered.head(key.0, key.1).cloned().unwrap_or_default());
         let is_limited = config.delete && (config.retention_ms >= 0 || config.retention_bytes >= 0);
-        let mirrored_start = partition.tier().mirrored_start(partition.log().log_start_offset());
-        let is_complete = !is_limited && head.log_start.max(mirrored_start) == 0;
         if !config.remote.enabled
             || !partition.is_leader()
-            || is_complete
+            || (!is_limited && head.log_start == 0)
             || registry.image.mirrors.may_rewind(key.0, key.1)
         {
             continue;
         }
-        let state = State { head, high_watermark: partition.log().high_watermark(), mirrored_start, config };
+        let state = State { head, high_watermark: partition.log().high_watermark(), config };
         // Other settings or another leader may have replaced the objects.
         let is_valid =
             |known: &Known| known.leader_epoch == leader_epoch && Arc::ptr_eq(&known.state.config, &state.config);
@@ -233,9 +228,7 @@ async fn expire(
         round.note_held(partition, retained.held_bytes);
         let offset = retained.dropped.last().map_or(history.log_start, |last| last.end_offset);
         round.warn_ahead(partition, *outlook, offset, offsets_of(partition));
-        if offset > history.log_start || checked.has_stale_head() {
-            // The next round corrects the size if this passes the objects that were looked up.
-            let offset = offset.max(state.mirrored_start);
+        if offset > history.log_start || checked.has_stale_size() {
             let bytes = Some(checked.remote_bytes(offset));
             let change = Change::LogStart { offset, generation: state.head.generation, bytes };
             let (topic, index) = (partition.topic_id(), partition.index());

@@ -10,6 +10,7 @@ use jackdaw_tiered::mock::{Fault, MockS3, Op};
 
 use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, fetch, stored, ten};
 use super::support::{Destination, options, request};
+use crate::tiered::restore::wait_restorable;
 use crate::tiered::support::{
     Bucket, EARLIEST, assert_history, fill, listed, read, until, wait_local_start, wait_tiered, with_store,
 };
@@ -84,7 +85,7 @@ fn a_migration_keeps_the_history_in_the_bucket_and_deletes_what_the_source_delet
     let objects = segment_objects(&bucket);
     requests::delete_records(&mut source.client(), "events", 0, 10);
     until("the sweeper", || (segment_objects(&bucket) < objects).then_some(()));
-    // The hold keeps retention from applying the next deletion before the restart.
+    // The hold keeps the sweeper from applying the next deletion before the restart.
     hold_deletions_until(&mut client, i64::MAX);
     requests::delete_records(&mut source.client(), "events", 0, 25);
     until("the log start offset", || (listed(&mut client, "events", 0, EARLIEST).offset == 25).then_some(()));
@@ -100,6 +101,26 @@ fn a_migration_keeps_the_history_in_the_bucket_and_deletes_what_the_source_delet
     assert_history(&mut client, "events", 0, 25..40);
     fill(&mut client, "events", 0, 41..42);
     wait_tiered(&mut client, "events", 0, 40);
+}
+
+#[test]
+fn a_restore_brings_back_no_record_that_the_mirror_deleted_before_a_restart_and_a_failover() {
+    let (mut source, bucket) = (options().start(), Bucket::new());
+    requests::create_topic_with(&mut source.client(), TOPIC, 1, &[("retention.ms", "-1")]);
+    fill(&mut source.client(), TOPIC, 0, 0..10);
+    let options = bucket.broker().set(BY_DEFAULT, true).set("log.retention.check.interval.ms", 600_000);
+    let mut mirror =
+        options.set("log.remote.upload.max.age.ms", 100).set("remote.log.checkpoint.interval.ms", 50).start();
+    mirror.create_mirror(source.address(), TOPIC);
+    wait_tiered(&mut mirror.client(), TOPIC, 0, 10);
+    requests::delete_records(&mut source.client(), TOPIC, 0, 4);
+    until("the log start offset", || (listed(&mut mirror.client(), TOPIC, 0, EARLIEST).offset == 4).then_some(()));
+    source.kill();
+    mirror.kill();
+    mirror.start_again();
+    mirror.alter(&request("failover"));
+    let summary = wait_restorable(&bucket, "the topic", |it| it["topics"][0].is_object());
+    assert_eq!(summary["topics"][0]["partitions"][0]["log_start_offset"], 4);
 }
 
 fn hold_deletions_until(client: &mut Client, time_ms: i64) {

@@ -41,7 +41,7 @@ pub(super) fn jackdaw(broker: &Broker, arguments: &[&str]) -> String {
 }
 
 /// Waits until a dry run prints a summary that satisfies `condition`.
-pub(super) fn wait_restorable(bucket: &Bucket, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
+pub(crate) fn wait_restorable(bucket: &Bucket, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
     until(&format!("a checkpoint with {what}"), || {
         let ended = restore(bucket, Path::new("unused"), &["--dry-run", "--json"]);
         serde_json::from_str(&ended.out).ok().filter(&condition)
