@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::config::{MirrorMode, TopicConfig};
+use jackdaw_broker_core::controller::restore::awaits_first_startup;
 use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
@@ -268,8 +269,12 @@ impl Opener<'_, '_> {
         let is_current = found
             .as_ref()
             .is_some_and(|(dir, log)| hosting.check_copy(&self.update.registry.image, id, (*dir, log), self.found));
-        let is_suspect =
-            self.at_startup && found.as_ref().is_none_or(|(_, log)| !is_current || hosting.is_suspect(log));
+        let has_existed =
+            || found.is_some() || self.found.lacks_disk || hosting.has_lost_log(topic.name(), index as i32);
+        let is_restored = || awaits_first_startup(&self.update.registry.image, hosting.node_id) && !has_existed();
+        let is_suspect = self.at_startup
+            && !is_restored()
+            && found.as_ref().is_none_or(|(_, log)| !is_current || hosting.is_suspect(log));
         if let Some((_, log)) = found.as_ref().filter(|_| is_suspect) {
             // Now, because this may write a file, and a later publication must not wait for a disk.
             log.learn_topic_id(topic.id());
@@ -280,8 +285,6 @@ impl Opener<'_, '_> {
             topic.withheld.insert(index, found);
             return;
         }
-        let has_existed =
-            || found.is_some() || self.found.lacks_disk || hosting.has_lost_log(topic.name(), index as i32);
         if partition.replicas.len() == 1 && (self.found.has_other_disks || (is_suspect && has_existed())) {
             let end = found.as_ref().map_or(0, |(_, log)| log.log_end_offset());
             self.found.unreplicated.push((format!("{}-{index}", topic.name()), end));

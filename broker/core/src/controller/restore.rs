@@ -187,6 +187,12 @@ fn placeholder(broker: i32) -> Record {
     Record::BrokerRegistered { broker, registration, unclean: false, defaults }
 }
 
+/// Whether a restore has registered the broker, which has not run since. Internal.
+#[doc(hidden)]
+pub fn awaits_first_startup(image: &Image, broker: i32) -> bool {
+    image.brokers.get(&broker).is_some_and(|it| it.registration.epoch == -1 && it.registration.incarnation.is_nil())
+}
+
 fn access_changes(image: &Image) -> Vec<AccessChange> {
     let access = &image.access;
     let mut changes: Vec<AccessChange> =
