@@ -7,6 +7,8 @@ use jackdaw_storage::{Log, PausedLog};
 pub(super) struct BackupState {
     /// As of the last published metadata.
     pub(super) head: Option<Head>,
+    /// Where the backup ended, if the operator has deleted it.
+    pub(super) deleted: Option<Head>,
     /// The leader epoch for which the backup is being downloaded, and how far that is.
     pub(super) download: Option<(i32, Download)>,
     /// Up to this generation, the backup has records that an unclean election has replaced in the log.
@@ -35,10 +37,10 @@ pub(super) enum Download {
 }
 
 impl BackupState {
-    /// Whether the log needs records or markers from the backup before this broker leads in `epoch`.
-    pub(super) fn needs_download(&self, log: &Log, paused: &PausedLog<'_>, epoch: i32) -> bool {
-        let Some(head) = &self.head else { return self.download_in(epoch).is_some() };
-        let is_continued = !head.is_empty() && !diverges(head, paused.epoch_at(head.end - 1));
+    /// Whether the log lacks records or markers of the backup, even of a deleted one, so that this broker cannot lead yet.
+    pub(super) fn needs_download(&self, log: &Log, paused: &PausedLog<'_>) -> bool {
+        let Some(head) = self.head.as_ref().or(self.deleted.as_ref()) else { return false };
+        let is_continued = head.log_start < head.end && !diverges(head, paused.epoch_at(head.end - 1));
         log.log_end_offset() < head.end || (is_continued && paused.has_open_transaction_before(head.end))
     }
 

@@ -66,7 +66,7 @@ fn step_before_leading(
     epoch: i32,
 ) -> Option<TierStep> {
     // Once records are tiered, leaders follow those, so the log may have another history than a remaining backup.
-    if !head.has_had_records() && backup.needs_download(log, paused, epoch) {
+    if !head.has_had_records() && backup.needs_download(log, paused) {
         return Some(TierStep::DownloadBackup { epoch });
     }
     // The next offsets of a mirror belong to its source, which has the markers.
@@ -102,9 +102,9 @@ impl TieredReplica<'_> {
     /// [`TieredReplica::set_head`], for the partition's backup too.
     pub(crate) fn set_heads(&self, view: &View, tiered: &Tiered) {
         let (id, index, tier) = (self.partition.topic_id(), self.partition.index(), self.partition.tier());
-        let backup = backups::of(tiered, id, index);
-        if backup.is_some() || tier.exists() {
-            tier.with_backup(|state| state.head = backup.cloned());
+        let (backup, deleted) = (backups::of(tiered, id, index), backups::deleted(tiered, id, index));
+        if backup.is_some() || deleted.is_some() || tier.exists() {
+            tier.with_backup(|state| (state.head, state.deleted) = (backup.cloned(), deleted));
         }
         self.set_head(view, tiered.head(id, index));
     }

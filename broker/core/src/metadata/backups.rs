@@ -5,6 +5,9 @@
 //! before which every appended record is in the backup.
 //!
 //! Only the metadata ends a backup. A broker's own default can start one, but may differ between nodes or be lost.
+//!
+//! The head of a backup that the operator has deleted keeps its offsets, negated, and its last leader epoch. A download may
+//! have been in flight, and groups may have offsets up to its end.
 
 use uuid::Uuid;
 
@@ -32,6 +35,12 @@ pub fn of(tiered: &Tiered, topic: Uuid, partition: i32) -> Option<&Head> {
     tiered.head(topic, head_index(partition)).filter(|head| head.end > 0)
 }
 
+/// The offsets and the last leader epoch of a backup that the operator has deleted.
+pub fn deleted(tiered: &Tiered, topic: Uuid, partition: i32) -> Option<Head> {
+    let head = tiered.head(topic, head_index(partition)).filter(|head| head.end < 0)?;
+    Some(Head { log_start: head.log_start.saturating_neg(), end: head.end.saturating_neg(), ..head.clone() })
+}
+
 /// The backups of a topic, with their partitions.
 pub fn of_topic(tiered: &Tiered, topic: Uuid) -> impl Iterator<Item = (i32, &Head)> {
     let heads = tiered.heads_in(topic, i32::MIN..=-1);
@@ -41,6 +50,16 @@ pub fn of_topic(tiered: &Tiered, topic: Uuid) -> impl Iterator<Item = (i32, &Hea
 /// Whether any partition of the topic has a backup.
 pub fn exist(tiered: &Tiered, topic: Uuid) -> bool {
     of_topic(tiered, topic).next().is_some()
+}
+
+/// Whether any partition has a backup.
+pub fn exist_in_cluster(tiered: &Tiered) -> bool {
+    tiered.topics().any(|topic| exist(tiered, topic))
+}
+
+/// The brokers that report restore points: all, while a backup exists.
+pub fn reporters(image: &Image) -> Vec<i32> {
+    if exist_in_cluster(&image.tiered) { image.brokers.keys().copied().collect() } else { Vec::new() }
 }
 
 /// Whether the controller accepts new backups of the topic.
@@ -56,7 +75,8 @@ fn are_ended(image: &Image, topic: &TopicImage) -> bool {
         || schemas::is_managed(&topic.configs)
 }
 
-pub(super) fn flag(configs: &Configs, name: &str) -> Option<bool> {
+/// The value of a boolean setting, if it is set.
+pub fn flag(configs: &Configs, name: &str) -> Option<bool> {
     configs.get(name).map(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
@@ -64,9 +84,20 @@ pub(super) fn flag(configs: &Configs, name: &str) -> Option<bool> {
 pub(super) fn remove_ended(image: &mut Image, changed: Option<Uuid>) {
     for id in changed.map_or_else(|| image.tiered.topics().collect(), |id| vec![id]) {
         if image.topic_by_id(id).is_some_and(|topic| are_ended(image, topic)) {
-            let partitions: Vec<i32> = of_topic(&image.tiered, id).map(|(partition, _)| partition).collect();
-            partitions.into_iter().for_each(|partition| remove(&mut image.tiered, id, partition));
+            // The offsets of a mirror's copy are its source's.
+            let end = if image.mirrors.read_only(id).is_some() { remove } else { delete };
+            let heads = image.tiered.heads_in(id, i32::MIN..=-1);
+            let partitions: Vec<i32> = heads.map(|(index, _)| partition_of(index)).collect();
+            partitions.into_iter().for_each(|partition| end(&mut image.tiered, id, partition));
         }
+    }
+}
+
+/// Like [`remove`], but keeps what [`deleted`] returns.
+fn delete(tiered: &mut Tiered, topic: Uuid, partition: i32) {
+    if let Some(&Head { generation, log_start, end, last_epoch, .. }) = of(tiered, topic, partition) {
+        let head = Head { generation: generation + 1, log_start: -log_start, end: -end, last_epoch, ..Head::default() };
+        tiered.set_head(topic, head_index(partition), head);
     }
 }
 
@@ -82,7 +113,8 @@ pub(super) fn remove_if_tiered(tiered: &mut Tiered, topic: Uuid, partition: i32)
 
 /// Uses a generation, so that no upload in flight can extend the removed backup.
 pub(super) fn remove(tiered: &mut Tiered, topic: Uuid, partition: i32) {
-    if let Some(generation) = of(tiered, topic, partition).map(|head| head.generation + 1) {
+    if let Some(head) = tiered.head(topic, head_index(partition)) {
+        let generation = head.generation + u64::from(head.end > 0);
         tiered.set_head(topic, head_index(partition), Head { generation, ..Head::default() });
     }
 }

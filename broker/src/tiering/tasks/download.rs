@@ -26,7 +26,7 @@ pub(super) async fn step(broker: &Broker, partition: &Arc<Partition>, epoch: i32
         format!(
             "the partition is offline until its backup is downloaded: {error}. If an object is lost, start the former leader, or \
              restore again with --accept-data-loss. As a last resort, set remote.backup.enable=false on the topic, which deletes \
-             the backups of all its partitions, and reset its groups before producers write"
+             the backups of all its partitions"
         )
     });
     partition.tier().with_backup(|state| state.error = result.clone().err());
@@ -72,8 +72,7 @@ impl Downloader<'_> {
         }
         let mut batches = read(remote, view, end.max(head.log_start), usize::MAX).await?;
         if batches.is_empty() {
-            let last = filler(head.end - 1, head.end - 1, head.last_epoch);
-            batches.push(Batch::from_log(Bytes::copy_from_slice(&last))?);
+            batches.push(filler_before(head.end, head.last_epoch)?);
         }
         let is_compacted = has_gaps(end, &batches);
         if is_compacted && download == Download::Continued {
@@ -143,20 +142,31 @@ impl Downloader<'_> {
         self.change(|log| self.write_markers(log, head.end, &aborted)).await
     }
 
-    /// The backup was deleted during the download, so the outcomes of the open transactions are unknown.
+    /// The backup was deleted before the log had all of it, so the outcomes of the open transactions are unknown. The log
+    /// continues at the backup's end, because a group may have an offset up to there, and would skip new records below it.
     async fn give_up(&self) -> Result<()> {
+        let Some(deleted) = self.partition.tier().with_backup(|state| state.deleted.clone()) else { return Ok(()) };
+        // In the new leader epoch, so that a replica with the lost records finds that it diverges.
+        let filler = [filler_before(deleted.end, self.epoch)?];
         self.change(|log| {
-            if self.partition.tier().with_backup(|state| state.download_in(self.epoch)).is_none() {
-                return Ok(());
+            let (end, backup_end) = (log.log_end_offset(), deleted.end);
+            let abort = |producer_id| AbortedTxn {
+                producer_id,
+                first_offset: 0,
+                last_offset: backup_end,
+                last_stable_offset: backup_end,
+            };
+            let aborted: Vec<_> = log.producers().iter().map(|it| abort(it.producer_id)).collect();
+            // The markers come first: after a crash, only a short log is certain to repeat this step.
+            self.write_markers(log, backup_end, &aborted)?;
+            if log.log_end_offset() < backup_end {
+                self.partition.append_as_follower(self.epoch, &filler, self.broker.clock.now_ms())?;
+                log.flush()?;
             }
-            let end = log.log_end_offset();
-            let abort = |producer_id| AbortedTxn { producer_id, first_offset: 0, last_offset: end, last_stable_offset: end };
-            self.write_markers(log, end, &log.producers().iter().map(|it| abort(it.producer_id)).collect::<Vec<_>>())?;
-            self.partition.tier().with_backup(|state| state.download = None);
             tracing::warn!(
-                topic = %self.partition.topic(), partition = self.partition.index(), end,
-                "the backup was deleted during its download: the later records are lost, and open transactions are aborted; \
-                 reset the groups whose offsets are beyond the end, or they skip new records"
+                topic = %self.partition.topic(), partition = self.partition.index(), end, backup_end,
+                "the new leader lacks a part of a deleted backup: those records are lost, open transactions are \
+                 aborted, and the log continues at the backup's end"
             );
             Ok(())
         })
@@ -180,6 +190,11 @@ impl Downloader<'_> {
         };
         Ok(self.partition.on_disk_thread(in_epoch).await?)
     }
+}
+
+/// A batch without records, after which a log ends at `end`.
+fn filler_before(end: i64, leader_epoch: i32) -> Result<Batch> {
+    Ok(Batch::from_log(Bytes::copy_from_slice(&filler(end - 1, end - 1, leader_epoch)))?)
 }
 
 async fn read(remote: &Remote, view: View, offset: i64, max_bytes: usize) -> Result<Vec<Batch>> {

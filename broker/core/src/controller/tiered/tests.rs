@@ -184,3 +184,26 @@ fn a_backup_is_replaced_only_by_the_next_generation_with_no_lower_end() {
     cluster.configure("t", "remote.backup.enable", "true");
     assert_eq!(back_up(&mut cluster, upload(3, 5, 20)), Err(Rejection::StaleGeneration));
 }
+
+#[test]
+fn the_end_of_a_deleted_backup_is_kept_until_another_history_can_replace_it() {
+    let mut cluster = Cluster::of(2);
+    cluster.topic("t", &[&[1, 2]]);
+    let id = cluster.image().topic("t").unwrap().id;
+    let deleted = |image: &Image| backups::deleted(&image.tiered, id, 0).map(|head| head.log_start..head.end);
+    for (generation, end) in [(1, 10), (3, 20)] {
+        cluster.configure("t", "remote.backup.enable", "true");
+        assert_eq!(back_up(&mut cluster, upload(generation, 5, end)), Ok(Some(end)));
+        assert_eq!(deleted(cluster.image()), None);
+        cluster.configure("t", "remote.backup.enable", "false");
+        assert_eq!(deleted(&snapshot::decode(&snapshot::encode(cluster.image())).unwrap()), Some(5..end));
+    }
+    cluster.configure("t", "remote.storage.enable", "true");
+    cluster.apply(&Record::TieredHeadChanged {
+        id,
+        partition: 0,
+        head: advanced(&Head::default(), &upload(1, 5, 8)).unwrap(),
+    });
+    cluster.configure("t", "remote.storage.enable", "false");
+    assert_eq!(deleted(cluster.image()), None);
+}

@@ -8,10 +8,11 @@ use crate::tiered::restore::restore;
 use crate::tiered::support::{fill, read, wait_tiered, wait_unfenced};
 
 fn start(options: ClusterOptions) -> Cluster {
+    let options = options.set("offsets.topic.num.partitions", 1);
     SETTINGS.iter().fold(options, |options, (key, value)| options.set(key, value)).start()
 }
 
-fn leader_other_than(cluster: &Cluster, former: i32) -> (i32, Client) {
+pub(super) fn leader_other_than(cluster: &Cluster, former: i32) -> (i32, Client) {
     let leader = cluster.wait_leader(TABLE, 0, |leader| leader > 0 && leader != former);
     let mut client = cluster.client(leader);
     wait_served(&mut client, TABLE);
@@ -50,7 +51,7 @@ fn a_new_leader_continues_the_backup_and_a_restore_brings_back_all_replicas() {
 }
 
 /// Broker 2 leads the table, and broker 3 follows and may be elected uncleanly.
-fn two_replicas(bucket: &Bucket, configs: &[(&str, &str)]) -> (Cluster, Client) {
+pub(super) fn two_replicas(bucket: &Bucket, configs: &[(&str, &str)]) -> (Cluster, Client) {
     let options = bucket.cluster(1).and_brokers(2).set("log.cleaner.replica.wait.ms", 0);
     let mut cluster = start(options.set("unclean.leader.election.enable", true).set("min.insync.replicas", 1));
     let mut request = requests::create_request(TABLE, -1, configs);
@@ -117,4 +118,48 @@ fn a_backup_that_an_unclean_election_of_a_tiered_partition_has_outdated_replaces
     cluster.start_node(3);
     let (_, mut client) = leader_other_than(&cluster, 2);
     assert_eq!(read(&mut client, TABLE, 0, 12..13)[0].text(), "acknowledged", "{DATA_LOSS}");
+}
+
+#[test]
+fn a_replica_that_was_down_when_the_backup_was_deleted_aborts_its_transactions_and_reuses_no_offset() {
+    let (bucket, mut table) = (Bucket::new(), Table::default());
+    let (mut cluster, mut client) = two_replicas(&bucket, &[(ENABLE, "true"), ("retention.ms", "-1")]);
+    table.put(&mut client, "kept");
+    table.write(&mut client, "aborted", Some("value"), Some(7));
+    cluster.stop(3);
+    table.end(&mut client, 7, false);
+    for key in ["lost", "also lost"] {
+        table.put(&mut client, key);
+    }
+    let end = wait_backed_up(&bucket, &mut client, TABLE);
+    cluster.stop(2);
+    requests::alter_topic(&mut cluster.client(1), TABLE, &[(ENABLE, "false")]);
+    table.truncate(2);
+
+    cluster.start_node(3);
+    let (_, mut client) = leader_other_than(&cluster, 2);
+    assert_eq!(table.put(&mut client, "new"), end);
+    table.check(&mut client);
+    cluster.start_node(2);
+    cluster.wait_isr(TABLE, 0, &[2, 3]);
+    cluster.stop(3);
+    table.check(&mut leader_other_than(&cluster, 3).1);
+}
+
+#[test]
+fn restored_partitions_do_not_wait_for_all_brokers_or_count_as_lost() {
+    let (bucket, mut table) = (Bucket::new(), Table::default());
+    let (mut cluster, mut client) = two_replicas(&bucket, COMPACTED);
+    table.put(&mut client, "key");
+    wait_backed_up(&bucket, &mut client, TABLE);
+    cluster.kill_all(&[1, 2, 3]);
+    (1..=3).for_each(|id| cluster.wipe(id));
+    restore(&bucket, cluster.data_dir(1), &["--config", cluster.config(1).to_str().unwrap(), "--yes"]).expect(0);
+    cluster.start_node(1);
+    requests::alter_topic(&mut cluster.client(1), TABLE, &[("unclean.leader.election.enable", "false")]);
+    cluster.start_node(3);
+    table.check(&mut leader_other_than(&cluster, 2).1);
+    cluster.start_node(2);
+    cluster.wait_isr(TABLE, 0, &[2, 3]);
+    assert!((1..=3).all(|id| !cluster.data_dir(id).join("possible-loss.json").exists()));
 }

@@ -1,16 +1,14 @@
-//! What a restore does with lost defaults, lost objects, a topic that is being tiered, and group offsets.
+//! What a restore does with lost defaults, lost objects, deleted backups, and a topic that is being tiered.
 
-use std::path::Path;
 use std::process::Command;
 
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::commands;
-use serde_json::Value;
 use tempfile::TempDir;
 
 use super::*;
-use crate::tiered::restore::{committed, jackdaw, restore};
-use crate::tiered::support::{EARLIEST, assert_history, fill, listed, wait_tiered};
+use crate::tiered::restore::{jackdaw, restore};
+use crate::tiered::support::{EARLIEST, assert_history, fill, listed, read, wait_tiered};
 
 /// A topic `orders` with a backup that has an object for each of these end offsets.
 fn orders(bucket: &Bucket, ends: &[i64]) -> Broker {
@@ -113,8 +111,14 @@ fn a_download_resumes_after_a_crash_and_ends_when_the_backup_is_disabled() {
     wait_error(client, objects[2].file_name().unwrap().to_str().unwrap());
     assert_ne!(listed(client, "orders", 0, EARLIEST).error_code, 0);
     requests::alter_topic(client, "orders", &[(ENABLE, "false")]);
-    assert_eq!(wait_served(client, "orders"), 6);
+    // A group may have an offset up to the backup's end.
+    assert_eq!(wait_served(client, "orders"), 9);
+    fill(client, "orders", 0, 9..11);
+    let offsets = Vec::from_iter(read(client, "orders", 0, 0..11).iter().map(|record| record.offset));
+    assert_eq!(offsets, [0, 1, 2, 3, 4, 5, 9, 10]);
     assert_history(client, "orders", 0, 0..6);
+    requests::alter_topic(client, "orders", &[(ENABLE, "true")]);
+    assert_eq!(wait_backed_up(&bucket, client, "orders"), 11);
 }
 
 #[test]
@@ -144,28 +148,17 @@ fn a_topic_keeps_its_backup_until_the_tiered_records_reach_as_far() {
 }
 
 #[test]
-fn group_offsets_are_no_newer_than_the_backups() {
+fn a_deleted_backup_aborts_no_transaction_that_is_still_open() {
     let bucket = Bucket::new();
-    let mut old = orders(&bucket, &[10]);
-    let (client, mut table) = (&mut old.client(), Table::default());
-    let offset = |summary: &Value| summary["groups"][0]["offsets"][0]["offset"].as_i64();
-    requests::create_topic_with(client, TABLE, 1, COMPACTED);
-    requests::coordinator(client, "counter");
-    table.put(client, "count");
-    assert_eq!(requests::commit(client, "counter", "orders", 4, ""), 0);
-    wait_backed_up(&bucket, client, TABLE);
-    wait_restorable(&bucket, "the offset", |it| offset(it) == Some(4) && !it["notes"].to_string().contains("counter"));
-
-    // The open transaction keeps the next state out of the backup.
-    table.write(client, "count", Some("lost"), Some(7));
-    assert_eq!(requests::commit(client, "counter", "orders", 9, ""), 0);
-    until("the later offset", || {
-        let latest = restore(&bucket, Path::new("unused"), &["--dry-run", "--json", "--latest-group-offsets"]);
-        offset(&serde_json::from_str(&latest.out).ok()?).filter(|offset| *offset == 9)
-    });
-    old.kill();
-    assert!(restore(&bucket, Path::new("unused"), &["--dry-run"]).out.contains("the later commits of counter"));
-    let (new, _dir) = restored(&bucket, options(&bucket), TABLE);
-    assert_eq!(committed(&mut new.client(), "counter")[0].1, 4);
-    table.check(&mut new.client());
+    let (mut broker, mut client, mut table) = start_with_table(options(&bucket));
+    table.write(&mut client, "trimmed", Some("value"), Some(7));
+    table.start = table.write(&mut client, "kept", Some("value"), Some(7));
+    requests::delete_records(&mut client, TABLE, 0, table.start);
+    wait_restorable(&bucket, "the trim", |it| end_offset(it, TABLE) == Some(table.start));
+    requests::alter_topic(&mut client, TABLE, &[(ENABLE, "false")]);
+    broker.stop();
+    broker.start_again();
+    wait_served(&mut broker.client(), TABLE);
+    table.end(&mut broker.client(), 7, true);
+    table.check(&mut broker.client());
 }
