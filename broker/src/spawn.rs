@@ -36,11 +36,7 @@ pub(crate) fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 's
         };
         Builder::new_current_thread().thread_name("background").on_thread_start(start).build().ok()
     });
-    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
-    match &*POOL {
-        Some(pool) => pool.spawn_blocking(work),
-        None => tokio::task::spawn_blocking(work),
-    }
+    in_pool(POOL.as_ref(), Box::new(work))
 }
 
 /// Like [`blocking`], for work that allocates megabytes. The allocator keeps freed memory for each thread, so such work must
@@ -48,8 +44,12 @@ pub(crate) fn background<T: Send + 'static>(work: impl FnOnce() -> T + Send + 's
 pub(crate) fn allocating<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     static POOL: LazyLock<Option<Runtime>> =
         LazyLock::new(|| Builder::new_current_thread().thread_name("allocating").build().ok());
-    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
-    match &*POOL {
+    in_pool(POOL.as_ref(), Box::new(work))
+}
+
+/// Uses the common pool if `pool` could not be built.
+fn in_pool<T: Send + 'static>(pool: Option<&Runtime>, work: Box<dyn FnOnce() -> T + Send>) -> JoinHandle<T> {
+    match pool {
         Some(pool) => pool.spawn_blocking(work),
         None => tokio::task::spawn_blocking(work),
     }
