@@ -7,7 +7,7 @@
 //! - `cache`: the blocks of records and the decoded metadata in memory; shared downloads.
 //! - `remote`: [`Remote`], the remote part of all partitions: uploads, reads, read-ahead, lookups by time, verification.
 //! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the objects that a restore reads, and garbage collection.
-//! - `schemas`: copies of the Schema Registry's state. `backup_times`: how current each broker's backups are.
+//! - `schemas`: copies of the Schema Registry's state. `restore_point`: up to which time the uploads are complete.
 //! - `diskless`: the shared objects of diskless topics.
 //! - `stamps`, `probe`: the renewals of a claim, and the check of a cluster before it gets the bucket.
 //! - `copy_marker`: recognizes a backup of a node's directory.
@@ -39,8 +39,6 @@
 
 #![warn(missing_docs)]
 
-#[doc(hidden)]
-pub mod backup_times;
 mod cache;
 pub mod checkpoint;
 #[doc(hidden)]
@@ -56,6 +54,8 @@ pub mod owner;
 #[doc(hidden)]
 pub mod probe;
 mod remote;
+#[doc(hidden)]
+pub mod restore_point;
 #[doc(hidden)]
 pub mod schemas;
 #[doc(hidden)]

@@ -21,6 +21,7 @@ use uuid::Uuid;
 use self::partition::{InUse, Object};
 use crate::checkpoint::{CheckpointId, OffsetsId};
 use crate::owner::{self, Fenced};
+use crate::restore_point::{RestorePoints, needed_offsets};
 use crate::store::RETRY_PAUSE;
 use crate::{Error, Kind, ObjectId, PartitionId, Remote, Result, Store, TOPICS_DIR, View, parse_key, topic_dir};
 
@@ -89,7 +90,10 @@ impl Committed {
 #[derive(Debug)]
 pub struct Inventory {
     topics: Vec<Uuid>,
-    offsets: Vec<OffsetsId>,
+    /// Sorted, with the times of their uploads.
+    offsets: Vec<(OffsetsId, i64)>,
+    /// The keys of other garbage.
+    unused: Vec<String>,
 }
 
 /// The garbage as of one version of the metadata.
@@ -122,7 +126,27 @@ impl Inventory {
     /// Lists the bucket.
     pub async fn take(store: &Store) -> Result<Inventory> {
         let topics = store.list_dirs(TOPICS_DIR).await?.iter().filter_map(|name| name.parse().ok()).collect();
-        Ok(Inventory { topics, offsets: OffsetsId::list(store).await? })
+        let mut offsets = OffsetsId::list_with_times(store).await?;
+        offsets.sort_unstable();
+        Ok(Inventory { topics, offsets, unused: Vec::new() })
+    }
+
+    /// Has the scan mark the [`RestorePoints::unused`] objects, and keep the group offsets that a restore of `as_of` or of a later
+    /// checkpoint goes back to. Internal.
+    #[doc(hidden)]
+    pub async fn apply_restore_points(
+        &mut self,
+        points: &RestorePoints<'_>,
+        as_of: CheckpointId,
+        reporters: &[i32],
+    ) -> Result<()> {
+        self.unused = points.unused(reporters).await?.into_iter().map(|object| object.key).collect();
+        if !reporters.is_empty() {
+            let point_ms = points.at(as_of.version).await?.unwrap_or(0);
+            let needed: BTreeSet<OffsetsId> = needed_offsets(&self.offsets, point_ms).collect();
+            self.offsets.retain(|(copy, _)| copy.owner != as_of.owner || !needed.contains(copy));
+        }
+        Ok(())
     }
 
     /// Marks the garbage. `committed` describes the metadata of version `as_of`, in which `__consumer_offsets` has the id
@@ -136,7 +160,8 @@ impl Inventory {
         previous: Option<&Scan>,
         committed: impl Fn(PartitionId) -> Committed,
     ) -> Result<Scan> {
-        let latest = offsets_topic.map(|id| OffsetsId::latest(&self.offsets, id, as_of.owner)).unwrap_or_default();
+        let offsets: Vec<OffsetsId> = self.offsets.into_iter().map(|(copy, _)| copy).collect();
+        let latest = offsets_topic.map(|id| OffsetsId::latest(&offsets, id, as_of.owner)).unwrap_or_default();
         let mut scan = Scan {
             as_of,
             garbage: BTreeSet::new(),
@@ -145,7 +170,8 @@ impl Inventory {
             found: 0,
             unreadable: None,
         };
-        for copy in self.offsets {
+        self.unused.into_iter().for_each(|key| scan.mark(Garbage::Key(key), previous));
+        for copy in offsets {
             if copy.owner <= as_of.owner && latest.get(&copy.partition) != Some(&copy) {
                 scan.mark(Garbage::Key(copy.key()), previous);
             }

@@ -2,7 +2,9 @@
 //! in the bucket lists it, and times are those of the broker's clock.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use jackdaw_broker_core::config::schemas;
@@ -68,6 +70,30 @@ pub(crate) fn loss(broker: &Broker, partition: &Partition) -> Loss {
     if end <= start {
         return Loss::Nothing;
     }
+    let loss = missing_records(tiering, heads, partition, cover, start..end);
+    if &**partition.topic() != CONSUMER_OFFSETS || !backups::exist_in_cluster(heads) {
+        return loss;
+    }
+    // A restore also omits the commits after its restore point.
+    let point_ms = tiering.timelines.restore_point_ms.load(Relaxed);
+    match loss {
+        _ if tiering.timelines.with(partition, |timeline| timeline.is_idle_since(end, point_ms)) => loss,
+        Loss::Nothing | Loss::Since(_) if point_ms == 0 => Loss::Unknown,
+        Loss::Nothing => Loss::Since(point_ms),
+        Loss::Since(since_ms) => Loss::Since(since_ms.min(point_ms)),
+        Loss::Everything | Loss::Unknown => loss,
+    }
+}
+
+/// What the bucket lacks of a log that has these offsets.
+fn missing_records(
+    tiering: &Tiering,
+    heads: &Tiered,
+    partition: &Partition,
+    cover: Cover,
+    offsets: Range<i64>,
+) -> Loss {
+    let Range { start, end } = offsets;
     let Some((safe_end, complete_ms)) = restorable(tiering, heads, partition, cover) else { return Loss::Unknown };
     if end <= safe_end {
         return Loss::Nothing;

@@ -1,7 +1,7 @@
 //! `jackdaw cluster restore`: creates the first data directory of a cluster from the bucket of tiered storage.
 //!
 //! `source` and `schemas` read the bucket, `objects` checks the tiered records, and `contents` combines them.
-//! `rewind` lowers the group offsets to the time of the backups.
+//! `rewind` lowers the group offsets to the restore point.
 //! `target` writes the directory, and `summary` is what the command prints. `confirm` is the last step.
 
 pub(super) mod confirm;
@@ -67,7 +67,7 @@ pub(super) struct RestoreArgs {
     /// Restore even if objects are missing or corrupt; each partition ends at its last intact object
     #[arg(long)]
     accept_data_loss: bool,
-    /// Keep the group offsets that were committed after the backups; stream processors then skip input
+    /// Keep the group offsets that were committed after the restore point; stream processors then skip input
     #[arg(long)]
     latest_group_offsets: bool,
     /// Restore a cluster that had ACLs or an authorizer for nodes without one, which allow all requests
@@ -139,9 +139,9 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     if let Some(reason) = objection(&contents, args, &config).or(unannounced) {
         return Err(after_takeover(failed(reason)));
     }
-    contents.finish(&remote, number, args.without_authorizer).await.map_err(after_takeover)?;
-    let restore = plan(&contents.checkpoint, args, node);
     let owner = Owner { number, token, fenced: false };
+    contents.finish(&remote, owner, args.without_authorizer).await.map_err(after_takeover)?;
+    let restore = plan(&contents.checkpoint, args, node);
     target::write(&args.data_dir, &cluster_id, &restore, owner, &contents, human::now_ms()).map_err(after_takeover)?;
 
     if output.is_json() {

@@ -1,7 +1,8 @@
 //! Keeps the bucket of tiered storage ready for a restore. The active controller uploads checkpoints of the metadata
 //! and checks that the cluster still owns the bucket (`ownership`), and every node confirms that in its own store (`claim`).
 //! `renewal` decides between copies of one cluster, and `advice` explains a fence.
-//! `offsets` uploads the offsets of each group coordinator, and `sweeper` deletes garbage unless there is a `hold`.
+//! `offsets` uploads the offsets of each group coordinator, and `restore_point` the time from before which a restore takes them.
+//! `sweeper` deletes garbage unless there is a `hold`.
 //!
 //! `jackdaw cluster restore` creates the next *owner* number in the store (`tiered/src/owner.rs`), turns the newest
 //! checkpoint into records (`broker/core/src/controller/restore.rs`), and writes them as an import does. All restored
@@ -34,6 +35,7 @@ mod hold;
 mod offsets;
 mod ownership;
 pub(crate) mod renewal;
+mod restore_point;
 mod sweeper;
 
 use std::sync::Arc;
@@ -64,6 +66,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
         hold::mark_directory(&broker, &tiering),
         renewal::run(&broker, &tiering),
         offsets::run(&broker, &tiering),
+        restore_point::run(&broker, &tiering),
         sweeper::run(&broker, &tiering)
     );
 }

@@ -4,18 +4,20 @@ use std::collections::BTreeSet;
 
 use jackdaw_broker_core::config::remote::{DELETION_HOLD, HOLD_NOT_STARTED};
 use jackdaw_broker_core::config::saved::{self, Difference, SavedSettings};
-use jackdaw_broker_core::config::{Config, authorization};
+use jackdaw_broker_core::config::{Config, authorization, schemas};
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::checkpoint::encode_offsets;
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_broker_core::metadata::{backups, tiered};
 use jackdaw_client::{human, pattern};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::Remote;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId};
+use jackdaw_tiered::restore_point::RestorePoints;
 
 use super::objects::{self, Loss, Objects};
 use super::rewind::rewind;
@@ -98,7 +100,7 @@ impl Contents {
 
     /// Completes the metadata after the takeover: the manifests of incomplete partitions, the hold on deletions, and whether
     /// nodes may start without an authorizer.
-    pub(super) async fn finish(&mut self, remote: &Remote, owner: u32, may_be_open: bool) -> Result<(), CliError> {
+    pub(super) async fn finish(&mut self, remote: &Remote, owner: Owner, may_be_open: bool) -> Result<(), CliError> {
         let mut configs = Configs::clone(&self.checkpoint.image.cluster_configs);
         configs.insert(DELETION_HOLD.to_owned(), HOLD_NOT_STARTED.to_string());
         if may_be_open {
@@ -108,13 +110,18 @@ impl Contents {
         }
         let mut records = vec![Record::BrokerConfigsChanged { broker: None, configs }];
         for objects in &self.incomplete {
-            records.push(objects.publish(remote, owner).await?);
+            records.push(objects.publish(remote, owner.number).await?);
         }
         self.apply(&records)?;
         if let Some(schemas) = &self.schemas {
-            schemas.upload(remote.store(), owner).await?;
+            schemas.upload(remote.store(), owner.number).await?;
         }
-        self.upload_offsets(remote, owner).await
+        if backups::exist_in_cluster(&self.checkpoint.image.tiered) {
+            // The restored offsets count as committed before this time, so a second restore keeps them.
+            let (points, time_ms) = (RestorePoints::of(remote.store(), owner.number, owner.token), human::now_ms() + 1);
+            points.raise(0, time_ms, time_ms).await.map_err(failed)?;
+        }
+        self.upload_offsets(remote, owner.number).await
     }
 
     /// Supersedes the old cluster's group offsets. They may be beyond the restored ends, so with them a second restore would
@@ -156,22 +163,25 @@ impl Contents {
         records
     }
 
-    /// Names the topics whose lost records the rewind of the group offsets does not account for.
+    /// Names the topics whose lost records the restore point does not account for.
     fn note_skipped_input(&mut self) {
         let image = &self.checkpoint.image;
-        if self.offsets.values().all(Vec::is_empty) || !image.topics().any(|it| backups::exist(&image.tiered, it.id)) {
-            return;
-        }
-        let restore = Restore { image, node: 0, brokers: &[] };
-        let others =
-            restore.topics().filter(|it| tiered::is_enabled(&it.configs) || !backups::exist(&image.tiered, it.id));
+        let has_backups = backups::exist_in_cluster(&image.tiered);
+        let is_covered = |topic: &TopicImage| {
+            if tiered::is_enabled(&topic.configs) {
+                has_backups && backups::flag(&topic.configs, "remote.log.copy.disable") != Some(true)
+            } else {
+                backups::exist(&image.tiered, topic.id) || schemas::is_managed(&topic.configs)
+            }
+        };
+        let others = Restore { image, node: 0, brokers: &[] }.topics().filter(|topic| !is_covered(topic));
         let names: BTreeSet<&str> = others.map(|it| &*it.name).chain(self.losses().map(|it| &*it.topic)).collect();
-        let names =
-            if names.is_empty() { String::new() } else { format!("to {}, or ", pattern::some(&Vec::from_iter(names))) };
-        self.notes.push(format!(
-            "a group may skip input whose results are lost if it wrote those {names}to a partition whose leader had just \
-             changed: reset it to an earlier time"
-        ));
+        if !names.is_empty() && !self.offsets.values().all(Vec::is_empty) {
+            self.notes.push(format!(
+                "a group may skip input whose results are lost if it wrote those to {}: reset it to an earlier time",
+                pattern::some(&Vec::from_iter(names))
+            ));
+        }
     }
 
     fn note_unknown(&mut self, known_brokers: usize) {

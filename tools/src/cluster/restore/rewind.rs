@@ -1,7 +1,7 @@
-//! Lowers the group offsets to the time up to which all backups are complete. With later ones, a stream processor would skip
-//! input whose results are lost.
+//! Lowers the group offsets to the checkpoint's restore point. With later ones, a stream processor would skip input whose results
+//! are lost.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 use futures_util::future::try_join_all;
 use jackdaw_broker_core::controller::restore::Restore;
@@ -9,7 +9,6 @@ use jackdaw_broker_core::group::records::{OffsetValue, Record};
 use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_client::{human, pattern};
-use jackdaw_tiered::backup_times::BackupTimes;
 use jackdaw_tiered::checkpoint::OffsetsId;
 use jackdaw_tiered::{Error, Store};
 
@@ -21,99 +20,74 @@ pub(super) async fn rewind(
     checkpoint: &Checkpoint,
     offsets: &mut GroupOffsets,
 ) -> Result<Vec<String>, Error> {
-    let (Some(topic), Some(time_ms)) =
-        (checkpoint.image.topic(CONSUMER_OFFSETS), complete_ms(store, checkpoint).await?)
-    else {
+    let image = &checkpoint.image;
+    let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| backups::exist_in_cluster(&image.tiered)) else {
         return Ok(Vec::new());
     };
-    let mut copies = OffsetsId::list_with_times(store).await?;
+    let point_ms = checkpoint.restore_points(store).at(checkpoint.id.version).await?.filter(|ms| *ms > 0);
+    let time_ms = point_ms.unwrap_or(i64::MIN);
+    let mut copies = OffsetsId::list(store).await?;
     // The offsets of an earlier owner may be those of other records.
-    copies.retain(|(id, _)| id.topic_id == topic.id && id.owner == checkpoint.id.owner);
+    copies.retain(|id| point_ms.is_some() && id.topic_id == topic.id && id.owner == checkpoint.id.owner);
     copies.sort_unstable();
     let active = later_groups(offsets, time_ms);
     let rewinds = offsets.iter_mut().map(|(partition, records)| {
-        let newest_first = copies.iter().rev().filter(|(id, _)| id.partition == *partition).copied().collect();
+        let newest_first = copies.iter().rev().filter(|id| id.partition == *partition).copied().collect();
         rewind_partition(store, records, newest_first, time_ms)
     });
     try_join_all(rewinds).await?;
+    let restarted = later_groups(offsets, time_ms);
     raise_to_log_start(checkpoint, offsets, &active);
-    let too_late = later_groups(offsets, time_ms);
 
     let names = |groups: &BTreeSet<String>| pattern::some(&groups.iter().map(String::as_str).collect::<Vec<_>>());
-    let time = if time_ms > 0 { human::time_text(time_ms) } else { "an unknown time".to_owned() };
+    let time = point_ms.map_or_else(|| "an unknown time".to_owned(), human::time_text);
     let mut notes = Vec::new();
     if !active.is_empty() {
         notes.push(format!(
-            "the backups are complete up to {time}, so the later commits of {} are not restored. These groups may process \
+            "the uploads are complete up to {time}, so the later commits of {} are not restored. These groups may process \
              records twice; for exact results, reset such a Streams application (docs/restore.md#stream-processors)",
             names(&active)
         ));
     }
-    if !too_late.is_empty() {
+    if !restarted.is_empty() {
         notes.push(format!(
-            "the bucket has no offsets of {} from before that time, so these groups get their oldest ones, and may skip input \
-             whose results are lost: reset them to an earlier time",
-            names(&too_late)
+            "the bucket lacks offsets of {} from before that time, so these groups read those partitions again from the log \
+             start offset. To avoid that, reset them before they start, or pass --latest-group-offsets",
+            names(&restarted)
         ));
     }
     Ok(notes)
 }
 
-/// The time before which every appended record is in the backups; none if there are no backups.
-async fn complete_ms(store: &Store, checkpoint: &Checkpoint) -> Result<Option<i64>, Error> {
-    let image = &checkpoint.image;
-    // For each leader, what the heads of its backups prove.
-    let mut leaders = BTreeMap::<i32, Option<i64>>::new();
-    for topic in image.topics() {
-        for (index, partition) in (0..).zip(&topic.partitions) {
-            let head_ms = backups::of(&image.tiered, topic.id, index).map(|head| head.uploaded_ms);
-            let may_have_led = |id: &&i32| **id == partition.leader || (partition.leader < 0 && head_ms.is_some());
-            for id in partition.replicas.iter().filter(may_have_led) {
-                let oldest = leaders.entry(*id).or_default();
-                *oldest = head_ms.into_iter().chain(*oldest).min();
-            }
-        }
-    }
-    if leaders.values().all(Option::is_none) {
-        return Ok(None);
-    }
-    let times = try_join_all(leaders.keys().map(|id| BackupTimes::get(store, checkpoint.id.owner, *id))).await?;
-    Ok(times
-        .iter()
-        .zip(leaders.values())
-        .filter_map(|(times, oldest)| times.at(checkpoint.id.version).or(*oldest))
-        .min())
-}
-
-/// Replaces each offset that was committed after `time_ms` with its value at that time, or else with its oldest one.
+/// Replaces each offset that was committed after `time_ms` with its value at that time. Without one, it becomes 0 and keeps its
+/// later time: where the group began is unknown, and `auto.offset.reset` could skip records.
 async fn rewind_partition(
     store: &Store,
     records: &mut [Record],
-    newest_first: Vec<(OffsetsId, i64)>,
+    newest_first: Vec<OffsetsId>,
     time_ms: i64,
 ) -> Result<(), Error> {
-    for (id, uploaded_ms) in newest_first {
+    for id in newest_first {
         if !records.iter().any(|record| is_later(record, time_ms)) {
             break;
         }
-        let mut earlier: HashMap<_, _> = match source::offsets_copy(store, id).await {
+        let earlier: HashMap<_, _> = match source::offsets_copy(store, id).await {
             Err(Error::NotFound { .. } | Error::Corrupt { .. }) => continue,
             copy => copy?.into_iter().map(|record| (record.key(), record)).collect(),
         };
         for record in records.iter_mut().filter(|record| is_later(record, time_ms)) {
-            let before = earlier.remove(&record.key());
-            let Record::Offset { value: current, .. } = record else { continue };
-            match (before.as_ref().and_then(value), &*current) {
+            if let Some(before) = earlier.get(&record.key()).and_then(value)
+                && let Record::Offset { value: Some(later), .. } = record
+                && before.commit_timestamp_ms <= later.commit_timestamp_ms
+            {
                 // After a reset of the group, the earlier offset is the higher one.
-                (Some(before), Some(later)) if before.commit_timestamp_ms <= later.commit_timestamp_ms => {
-                    *current = Some(OffsetValue { offset: before.offset.min(later.offset), ..before.clone() });
-                }
-                // Where the group began is unknown, and auto.offset.reset could skip records.
-                (None, Some(later)) if uploaded_ms <= time_ms => {
-                    *current = Some(OffsetValue { offset: 0, commit_timestamp_ms: i64::MIN, ..later.clone() });
-                }
-                _ => {}
+                *later = OffsetValue { offset: before.offset.min(later.offset), ..before.clone() };
             }
+        }
+    }
+    for record in records.iter_mut().filter(|record| is_later(record, time_ms)) {
+        if let Record::Offset { value: Some(later), .. } = record {
+            later.offset = 0;
         }
     }
     Ok(())

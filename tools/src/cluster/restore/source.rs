@@ -11,6 +11,7 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::{backups, checkpoint, snapshot};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
+use jackdaw_tiered::restore_point::RestorePoints;
 use jackdaw_tiered::{Error, Remote, Store, owner};
 
 /// How often a read starts over because the sweeper of a running cluster has deleted a listed object.
@@ -26,6 +27,13 @@ pub(crate) struct Checkpoint {
     pub(super) is_abandoned: bool,
     /// All checkpoints in the bucket with their times, oldest first.
     pub(super) available: Vec<(CheckpointId, i64)>,
+}
+
+impl Checkpoint {
+    /// The restore points of the cluster that wrote it.
+    pub(crate) fn restore_points<'a>(&self, store: &'a Store) -> RestorePoints<'a> {
+        RestorePoints::of(store, self.id.owner, self.image.tiered.owner.token)
+    }
 }
 
 /// Committed offsets by their partition of `__consumer_offsets`.

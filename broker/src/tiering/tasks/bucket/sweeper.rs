@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_broker_core::metadata::stamps;
+use jackdaw_broker_core::metadata::{backups, stamps};
 use jackdaw_tiered::PartitionId;
 use jackdaw_tiered::checkpoint::CheckpointId;
+use jackdaw_tiered::restore_point::RestorePoints;
 use jackdaw_tiered::sweep::{Committed, Inventory, Scan, Swept};
 
 use super::{POLL, checkpoint_interval, may_delete, renewal};
@@ -72,7 +73,7 @@ enum SweepError {
 async fn round(broker: &Arc<Broker>, tiering: &Tiering, previous: Option<&Scan>) -> Result<Option<Scan>, SweepError> {
     let store = tiering.remote.store();
     let newest = CheckpointId::list(store).await?.pop();
-    let inventory = Inventory::take(store).await?;
+    let mut inventory = Inventory::take(store).await?;
     // A deposed controller would take a topic that its successor has created for a deleted one.
     if !broker.topics.quorum().is_confirmed().await {
         return Ok(None);
@@ -83,6 +84,8 @@ async fn round(broker: &Arc<Broker>, tiering: &Tiering, previous: Option<&Scan>)
     if let Some((newest, _)) = newest.filter(|(id, _)| id.owner == as_of.owner && id.version > image.version) {
         return Err(SweepError::RolledBack(newest));
     }
+    let points = RestorePoints::of(store, owner.number, owner.token);
+    inventory.apply_restore_points(&points, as_of, &backups::reporters(&image)).await?;
     let offsets_topic = image.topic(CONSUMER_OFFSETS).map(|topic| topic.id);
     let mut scan = inventory.scan(&tiering.remote, as_of, offsets_topic, previous, |id| committed(&image, id)).await?;
     if scan.backlog() > 0 {

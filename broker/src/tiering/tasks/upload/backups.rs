@@ -19,11 +19,6 @@ mod update;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_broker_core::metadata::tiered::Owner;
-use jackdaw_broker_core::metadata::{backups, stamps};
-use jackdaw_tiered::Error;
-use jackdaw_tiered::backup_times::BackupTimes;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
@@ -32,9 +27,8 @@ use super::partition::Shared;
 use crate::partition::Partition;
 use crate::spawn;
 use crate::tiering::checkpoints::BACKUP_JOB;
-use crate::tiering::coverage::{self, Cover};
+use crate::tiering::coverage;
 use crate::tiering::heads::MAX_PARTITIONS;
-use crate::tiering::tasks::bucket::renewal;
 use update::{CHECK_MS, Updater};
 
 /// A tick visits every covered partition, so its period grows with their number, up to `remote.log.manager.task.interval.ms`.
@@ -44,11 +38,7 @@ const TICK_MS_PER_PARTITION: u64 = 5;
 /// Runs until its task is dropped.
 pub(super) async fn run(shared: Arc<Shared>) {
     if shared.broker.cluster.roles().broker {
-        tokio::join!(
-            schedule(&shared),
-            upload_times(&shared),
-            coverage::watch_checkpoints(&shared.broker, &shared.tiering)
-        );
+        tokio::join!(schedule(&shared), coverage::watch_checkpoints(&shared.broker, &shared.tiering));
     }
 }
 
@@ -102,43 +92,4 @@ fn is_due(partition: &Partition, now_ms: i64) -> bool {
             || (!head.is_empty() && state.checked.is_none_or(|(_, at_ms)| at_ms + CHECK_MS <= now_ms))
             || (head.end > 0 && state.is_diverged(&head))
     })
-}
-
-async fn upload_times(shared: &Shared) {
-    let mut times = None;
-    loop {
-        shared.broker.pause(Duration::from_millis(shared.broker.config().remote.checkpoint_interval_ms)).await;
-        let result = upload_time(shared, &mut times).await.map_err(|error| error.to_string());
-        shared.tiering.checkpoints.record("upload the time of the backups", result);
-    }
-}
-
-async fn upload_time(shared: &Shared, times: &mut Option<(Owner, BackupTimes)>) -> Result<(), Error> {
-    let Shared { broker, tiering, .. } = shared;
-    let (now_ms, registry, store) = (broker.clock.now_ms(), broker.topics.registry(), tiering.remote.store());
-    let (image, owner) = (&registry.image, registry.image.tiered.owner);
-    if !tiering.checkpoints.is_confirmed(owner) || !image.tiered.topics().any(|id| backups::exist(&image.tiered, id)) {
-        return Ok(());
-    }
-    let time_ms = broker.blocking(|| {
-        let topics = registry.topics().filter(|topic| Cover::of(image, topic) == Some(Cover::Backup));
-        let led = topics.flat_map(|topic| topic.partitions()).filter(|partition| partition.is_leader());
-        led.filter_map(|partition| incomplete_since(shared, image, partition)).fold(now_ms, i64::min)
-    });
-    // A restore would take the times of a copy of the cluster for the owner's.
-    if renewal::is_behind(broker, store, owner).await? {
-        return Ok(());
-    }
-    let known = match times.take().filter(|(of, _)| *of == owner) {
-        Some(known) => known,
-        None => (owner, BackupTimes::get(store, owner.number, broker.node_id()).await?),
-    };
-    times.insert(known).1.put(store, stamps::content_version(image), time_ms).await
-}
-
-/// Since when the backup in `image` lacks records, or 0 if that is unknown; none if it has all.
-fn incomplete_since(shared: &Shared, image: &Image, partition: &Partition) -> Option<i64> {
-    let head = backups::of(&image.tiered, partition.topic_id(), partition.index()).cloned().unwrap_or_default();
-    let sampled = || shared.tiering.timelines.with(partition, |timeline| timeline.before(head.end));
-    (head.end < partition.log().log_end_offset()).then(|| sampled().unwrap_or(0).max(head.uploaded_ms))
 }
