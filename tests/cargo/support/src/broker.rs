@@ -1,6 +1,6 @@
 //! The built `jackdaw` binary as a child process.
 
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
@@ -146,7 +146,7 @@ pub struct Broker {
     child: Child,
     address: SocketAddr,
     said: Arc<Mutex<String>>,
-    readers: Vec<JoinHandle<()>>,
+    reader: Option<JoinHandle<()>>,
     _scratch: Option<TempDir>,
 }
 
@@ -162,8 +162,8 @@ impl Broker {
             (None, Some(scratch)) => scratch.path().join("data"),
             (None, None) => unreachable!("one of both is set above"),
         };
-        let (child, address, said, readers) = launch(&options, &data_dir);
-        Broker { options, data_dir, child, address, said, readers, _scratch: scratch }
+        let (child, address, said, reader) = launch(&options, &data_dir);
+        Broker { options, data_dir, child, address, said, reader, _scratch: scratch }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -237,7 +237,7 @@ impl Broker {
         let deadline = Instant::now() + PATIENCE;
         loop {
             if let Some(status) = self.child.try_wait().unwrap() {
-                self.readers.drain(..).for_each(|reader| reader.join().unwrap());
+                self.reader.take().into_iter().for_each(|reader| reader.join().unwrap());
                 return status;
             }
             assert!(Instant::now() < deadline, "the broker did not stop:\n{}", self.said());
@@ -249,7 +249,7 @@ impl Broker {
     pub fn kill(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
-        self.readers.drain(..).for_each(|reader| reader.join().unwrap());
+        self.reader.take().into_iter().for_each(|reader| reader.join().unwrap());
     }
 
     pub fn signal(&self, signal: Signal) {
@@ -260,7 +260,7 @@ impl Broker {
     /// Starts again on the same data directory, after [`Broker::stop`] or [`Broker::kill`]. The port may differ.
     pub fn start_again(&mut self) {
         assert!(!self.is_running(), "the broker still runs");
-        (self.child, self.address, self.said, self.readers) = launch(&self.options, &self.data_dir);
+        (self.child, self.address, self.said, self.reader) = launch(&self.options, &self.data_dir);
     }
 
     /// The same with other settings.
@@ -280,23 +280,20 @@ impl Drop for Broker {
     }
 }
 
-type Launched = (Child, SocketAddr, Arc<Mutex<String>>, Vec<JoinHandle<()>>);
+type Launched = (Child, SocketAddr, Arc<Mutex<String>>, Option<JoinHandle<()>>);
 
 /// Starts the process and waits for its line `ready: listening on PLAINTEXT://127.0.0.1:PORT`.
 fn launch(options: &Options, data_dir: &Path) -> Launched {
-    let mut child =
-        options.command(data_dir).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the broker can be run");
     let said = Arc::new(Mutex::new(String::new()));
-    let (stdout, stderr) = (child.stdout.take().unwrap(), child.stderr.take().unwrap());
-    let readers = vec![collect(stdout, said.clone()), collect(stderr, said.clone())];
+    let (mut child, reader) = spawn_collecting(options.command(data_dir), said.clone());
     let deadline = Instant::now() + PATIENCE;
     loop {
         let ready = ready_address(&said.lock().unwrap());
         if let Some(address) = ready {
-            return (child, address, said, readers);
+            return (child, address, said, reader);
         }
         if let Some(status) = child.try_wait().unwrap() {
-            readers.into_iter().for_each(|reader| reader.join().unwrap());
+            reader.into_iter().for_each(|reader| reader.join().unwrap());
             panic!("the broker ended at start ({status}):\n{}", said.lock().unwrap());
         }
         assert!(Instant::now() < deadline, "the broker did not get ready:\n{}", said.lock().unwrap());
@@ -309,13 +306,17 @@ fn ready_address(said: &str) -> Option<SocketAddr> {
     line.split("PLAINTEXT://").nth(1)?.split([',', ' ']).next()?.trim().parse().ok()
 }
 
-pub(crate) fn collect(stream: impl Read + Send + 'static, into: Arc<Mutex<String>>) -> JoinHandle<()> {
-    std::thread::spawn(move || {
+/// Both streams share a pipe, so the text has all earlier log lines once it has the ready line.
+pub(crate) fn spawn_collecting(mut command: Command, into: Arc<Mutex<String>>) -> (Child, Option<JoinHandle<()>>) {
+    let (stream, writer) = std::io::pipe().unwrap();
+    let child = command.stdout(writer.try_clone().unwrap()).stderr(writer).spawn().expect("the broker can be run");
+    let reader = std::thread::spawn(move || {
         for line in BufReader::new(stream).lines() {
             let Ok(line) = line else { return };
             let mut text = into.lock().unwrap();
             text.push_str(&line);
             text.push('\n');
         }
-    })
+    });
+    (child, Some(reader))
 }

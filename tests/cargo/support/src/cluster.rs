@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::broker::{binary, collect, repository};
+use crate::broker::{binary, repository, spawn_collecting};
 use crate::ports::PortBlock;
 use crate::wire::Client;
 
@@ -158,7 +158,7 @@ struct Node {
     internal: SocketAddr,
     child: Option<Child>,
     said: Arc<Mutex<String>>,
-    readers: Vec<JoinHandle<()>>,
+    reader: Option<JoinHandle<()>>,
 }
 
 impl Node {
@@ -206,7 +206,7 @@ impl Node {
             internal,
             child: None,
             said: Arc::default(),
-            readers: Vec::new(),
+            reader: None,
         }
     }
 
@@ -221,7 +221,7 @@ impl Node {
     /// Reaps the process, which has ended.
     fn reap(&mut self) -> Option<ExitStatus> {
         let status = self.child.take().map(|mut child| child.wait().unwrap());
-        self.readers.drain(..).for_each(|reader| reader.join().unwrap());
+        self.reader.take().into_iter().for_each(|reader| reader.join().unwrap());
         status
     }
 }
@@ -309,21 +309,11 @@ impl Cluster {
         let (binary, arguments, environment) = (self.binary.clone(), self.arguments.clone(), self.environment.clone());
         let node = self.node_mut(id);
         assert!(!node.is_running(), "node {id} runs already");
-        let mut child = Command::new(binary)
-            .arg("serve")
-            .arg("--config")
-            .arg(&node.config)
-            .args(arguments)
-            .envs(environment)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .expect("the broker can be run");
+        let mut command = Command::new(binary);
+        command.arg("serve").arg("--config").arg(&node.config).args(arguments).envs(environment).stdin(Stdio::null());
         node.said = Arc::default();
-        let (stdout, stderr) = (child.stdout.take().unwrap(), child.stderr.take().unwrap());
-        node.readers = vec![collect(stdout, node.said.clone()), collect(stderr, node.said.clone())];
-        node.child = Some(child);
+        let (child, reader) = spawn_collecting(command, node.said.clone());
+        (node.child, node.reader) = (Some(child), reader);
     }
 
     /// Sets an environment variable for the nodes that are launched from now on.
