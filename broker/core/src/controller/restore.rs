@@ -109,13 +109,15 @@ impl<'a> Restore<'a> {
         self.brokers.iter().copied().cycle().skip(turn % count).take(before.len().min(count)).collect()
     }
 
-    /// All replicas are equally empty, so all are eligible, and the first broker that starts leads.
+    /// All replicas are equally empty, so all are eligible, and the first broker that starts leads. With a backup, only the
+    /// first is: the others would stay eligible after its download, although the backup can be deleted before they have copied it.
     fn add_topic(&self, topic: &TopicImage, assignments: Vec<Vec<i32>>, records: &mut Vec<Record>) {
         let (name, id, configs) = (topic.name.to_string(), topic.id, topic.configs.clone());
         records.push(Record::TopicCreated { name, id, assignments: assignments.clone(), configs });
         for ((partition, before), replicas) in (0..).zip(&topic.partitions).zip(assignments) {
+            let eligible = if backups::of(&self.image.tiered, id, partition).is_some() { 1 } else { replicas.len() };
             let state = PartitionState {
-                elr: replicas.clone(),
+                elr: replicas.iter().copied().take(eligible).collect(),
                 replicas,
                 leader: PartitionImage::NO_LEADER,
                 leader_epoch: before.leader_epoch.saturating_add(LEADER_EPOCH_MARGIN),

@@ -9,6 +9,8 @@
 //! The head of a backup that the operator has deleted keeps its offsets, negated, and its last leader epoch. A download may
 //! have been in flight, and groups may have offsets up to its end.
 
+use std::sync::Arc;
+
 use uuid::Uuid;
 
 use super::image::{Configs, Image, TopicImage};
@@ -83,19 +85,26 @@ pub fn flag(configs: &Configs, name: &str) -> Option<bool> {
 /// Removes the backups that a change of this topic, or else of the cluster's settings, has ended.
 pub(super) fn remove_ended(image: &mut Image, changed: Option<Uuid>) {
     for id in changed.map_or_else(|| image.tiered.topics().collect(), |id| vec![id]) {
-        if image.topic_by_id(id).is_some_and(|topic| are_ended(image, topic)) {
+        let is_ended = |topic: &&Arc<TopicImage>| {
+            image.tiered.heads_in(id, i32::MIN..=-1).next().is_some() && are_ended(image, topic)
+        };
+        let Some(topic) = image.topic_by_id(id).filter(is_ended).cloned() else { continue };
+        for (index, partition) in (0..).zip(&topic.partitions) {
             // The offsets of a mirror's copy are its source's.
-            let end = if image.mirrors.read_only(id).is_some() { remove } else { delete };
-            let heads = image.tiered.heads_in(id, i32::MIN..=-1);
-            let partitions: Vec<i32> = heads.map(|(index, _)| partition_of(index)).collect();
-            partitions.into_iter().for_each(|partition| end(&mut image.tiered, id, partition));
+            if image.mirrors.read_only(id).is_some() {
+                remove(&mut image.tiered, id, index);
+            } else {
+                delete(&mut image.tiered, id, index, partition.leader_epoch);
+            }
         }
     }
 }
 
 /// Like [`remove`], but keeps what [`deleted`] returns.
-fn delete(tiered: &mut Tiered, topic: Uuid, partition: i32) {
+fn delete(tiered: &mut Tiered, topic: Uuid, partition: i32, leader_epoch: i32) {
     if let Some(&Head { generation, log_start, end, last_epoch, .. }) = of(tiered, topic, partition) {
+        // After a restore with lost objects, only this bound is known.
+        let last_epoch = if last_epoch < 0 { leader_epoch - 1 } else { last_epoch };
         let head = Head { generation: generation + 1, log_start: -log_start, end: -end, last_epoch, ..Head::default() };
         tiered.set_head(topic, head_index(partition), head);
     }

@@ -72,7 +72,7 @@ impl Downloader<'_> {
         }
         let mut batches = read(remote, view, end.max(head.log_start), usize::MAX).await?;
         if batches.is_empty() {
-            batches.push(filler_before(head.end, head.last_epoch)?);
+            batches.push(filler_before(head.end, head.last_epoch));
         }
         let is_compacted = has_gaps(end, &batches);
         if is_compacted && download == Download::Continued {
@@ -146,8 +146,6 @@ impl Downloader<'_> {
     /// continues at the backup's end, because a group may have an offset up to there, and would skip new records below it.
     async fn give_up(&self) -> Result<()> {
         let Some(deleted) = self.partition.tier().with_backup(|state| state.deleted.clone()) else { return Ok(()) };
-        // In the new leader epoch, so that a replica with the lost records finds that it diverges.
-        let filler = [filler_before(deleted.end, self.epoch)?];
         self.change(|log| {
             let (end, backup_end) = (log.log_end_offset(), deleted.end);
             let abort = |producer_id| AbortedTxn {
@@ -156,17 +154,25 @@ impl Downloader<'_> {
                 last_offset: backup_end,
                 last_stable_offset: backup_end,
             };
-            let aborted: Vec<_> = log.producers().iter().map(|it| abort(it.producer_id)).collect();
+            let producers = log.producers();
+            // A leader of an earlier release may have continued the short log, and its transactions are not decided.
+            let is_later = |first: i64| end < backup_end && log.epoch_at(first) > Some(deleted.last_epoch);
             // The markers come first: after a crash, only a short log is certain to repeat this step.
-            self.write_markers(log, backup_end, &aborted)?;
-            if log.log_end_offset() < backup_end {
-                self.partition.append_as_follower(self.epoch, &filler, self.broker.clock.now_ms())?;
-                log.flush()?;
+            if !producers.iter().filter_map(|it| it.txn_start_offset).any(is_later) {
+                self.write_markers(log, backup_end, &Vec::from_iter(producers.iter().map(|it| abort(it.producer_id))))?;
             }
+            // The new leader epoch begins before the gap, so that a replica with the lost records truncates them all.
+            for next in [backup_end.min(end + 1), backup_end] {
+                if log.log_end_offset() < next {
+                    let filler = [filler_before(next, self.epoch)];
+                    self.partition.append_as_follower(self.epoch, &filler, self.broker.clock.now_ms())?;
+                }
+            }
+            log.flush()?;
             tracing::warn!(
                 topic = %self.partition.topic(), partition = self.partition.index(), end, backup_end,
-                "the new leader lacks a part of a deleted backup: those records are lost, open transactions are \
-                 aborted, and the log continues at the backup's end"
+                "the new leader lacks records or transaction markers of a deleted backup: aborted its open transactions, and \
+                 continuing at the backup's end"
             );
             Ok(())
         })
@@ -193,8 +199,8 @@ impl Downloader<'_> {
 }
 
 /// A batch without records, after which a log ends at `end`.
-fn filler_before(end: i64, leader_epoch: i32) -> Result<Batch> {
-    Ok(Batch::from_log(Bytes::copy_from_slice(&filler(end - 1, end - 1, leader_epoch)))?)
+fn filler_before(end: i64, leader_epoch: i32) -> Batch {
+    Batch::from_log(Bytes::copy_from_slice(&filler(end - 1, end - 1, leader_epoch))).expect("a filler is a valid batch")
 }
 
 async fn read(remote: &Remote, view: View, offset: i64, max_bytes: usize) -> Result<Vec<Batch>> {

@@ -121,13 +121,25 @@ fn a_backup_that_an_unclean_election_of_a_tiered_partition_has_outdated_replaces
 }
 
 #[test]
-fn a_replica_that_was_down_when_the_backup_was_deleted_aborts_its_transactions_and_reuses_no_offset() {
+fn a_replica_that_was_down_when_the_backup_was_deleted_aborts_its_transactions() {
+    elect_short_replica_after_deletion(Some(7));
+}
+
+#[test]
+fn the_replicas_agree_on_the_gap_that_a_deleted_backup_leaves() {
+    elect_short_replica_after_deletion(None);
+}
+
+/// `producer` writes the replica's last record.
+fn elect_short_replica_after_deletion(producer: Option<i64>) {
     let (bucket, mut table) = (Bucket::new(), Table::default());
     let (mut cluster, mut client) = two_replicas(&bucket, &[(ENABLE, "true"), ("retention.ms", "-1")]);
     table.put(&mut client, "kept");
-    table.write(&mut client, "aborted", Some("value"), Some(7));
+    table.write(&mut client, "last", Some("value"), producer);
     cluster.stop(3);
-    table.end(&mut client, 7, false);
+    if let Some(id) = producer {
+        table.end(&mut client, id, false);
+    }
     for key in ["lost", "also lost"] {
         table.put(&mut client, key);
     }
@@ -147,7 +159,7 @@ fn a_replica_that_was_down_when_the_backup_was_deleted_aborts_its_transactions_a
 }
 
 #[test]
-fn restored_partitions_do_not_wait_for_all_brokers_or_count_as_lost() {
+fn a_restored_partition_needs_only_its_first_replica_and_no_empty_one_succeeds_it() {
     let (bucket, mut table) = (Bucket::new(), Table::default());
     let (mut cluster, mut client) = two_replicas(&bucket, COMPACTED);
     table.put(&mut client, "key");
@@ -156,10 +168,18 @@ fn restored_partitions_do_not_wait_for_all_brokers_or_count_as_lost() {
     (1..=3).for_each(|id| cluster.wipe(id));
     restore(&bucket, cluster.data_dir(1), &["--config", cluster.config(1).to_str().unwrap(), "--yes"]).expect(0);
     cluster.start_node(1);
-    requests::alter_topic(&mut cluster.client(1), TABLE, &[("unclean.leader.election.enable", "false")]);
+    let clean = [("unclean.leader.election.enable", "false"), ("min.insync.replicas", "2")];
+    requests::alter_topic(&mut cluster.client(1), TABLE, &clean);
+    cluster.start_node(2);
+    table.check(&mut leader_other_than(&cluster, 3).1);
+
+    // Broker 2 now has the only copy.
+    requests::alter_topic(&mut cluster.client(1), TABLE, &[(ENABLE, "false")]);
+    cluster.stop(2);
     cluster.start_node(3);
-    table.check(&mut leader_other_than(&cluster, 2).1);
+    wait_unfenced(&mut cluster.client(1), 3);
     cluster.start_node(2);
     cluster.wait_isr(TABLE, 0, &[2, 3]);
+    table.check(&mut leader_other_than(&cluster, 0).1);
     assert!((1..=3).all(|id| !cluster.data_dir(id).join("possible-loss.json").exists()));
 }
