@@ -27,6 +27,10 @@ use crate::replication::leader_offsets::{ByPartition, Leaders, led_here};
 /// The time that a broker of this cluster has to respond, which may include a copy of offsets.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// How long a promotion waits for the copy to apply the source's latest deletions.
+const DELETIONS_TIMEOUT: Duration = Duration::from_secs(3);
+const DELETIONS_POLL: Duration = Duration::from_millis(100);
+
 /// The most partitions that one warning lists.
 const MAX_LISTED: usize = 100;
 
@@ -155,6 +159,7 @@ impl Promotion {
         let mut findings = Findings { incomplete, ..Findings::default() };
         let names: Vec<Arc<str>> = metadata.topics.keys().cloned().collect();
         let (starts, settings) = try_join(source.starts(&metadata), read_settings(broker, source, &names)).await?;
+        self.await_deletions(broker, local_starts.clone(), &starts, &mut findings).await;
         for (topic, _) in &self.topics {
             let Some(starts) = starts.get(&topic.name) else { continue };
             self.compare_starts(topic, &local_starts, starts, &mut findings);
@@ -212,6 +217,35 @@ impl Promotion {
         let leaders = Leaders { broker, connection: Channel::broker, timeout: BROKER_TIMEOUT };
         starts.extend(leaders.log_start_offsets(remote).await);
         starts
+    }
+
+    /// Waits until the local logs start no earlier than the source's, because a stopped topic no longer follows those.
+    async fn await_deletions(
+        &self,
+        broker: &Broker,
+        mut local: ByPartition<i64>,
+        source: &Ends,
+        findings: &mut Findings,
+    ) {
+        let first_behind = |local: &ByPartition<i64>, topic: &TopicImage| {
+            let mut starts = (0..).zip(source.get(&topic.name)?.iter().copied());
+            starts.find(|(index, theirs)| local.get(&(topic.id, *index)).is_some_and(|ours| ours < theirs))
+        };
+        let deadline = broker.clock.monotonic() + DELETIONS_TIMEOUT;
+        while broker.clock.monotonic() < deadline && self.topics.iter().any(|it| first_behind(&local, &it.0).is_some())
+        {
+            tokio::time::sleep(DELETIONS_POLL).await;
+            local.extend(self.local_starts(broker).await);
+        }
+        for (topic, _) in &self.topics {
+            if let Some((index, offset)) = first_behind(&local, topic) {
+                let warning = format!(
+                    "the copy has records that the source has deleted, first below offset {offset} of partition {index}: \
+                     `jackdaw topic trim` deletes them after the promotion"
+                );
+                findings.warn(&topic.name, warning);
+            }
+        }
     }
 
     /// Finds the records below the local log start that the source has. Only a failback may lack any: those that this

@@ -95,8 +95,8 @@ fn discard_from(led: &Led, offset: i64, reason: impl FnOnce() -> String) -> Resu
         Ok(false) => {}
         Ok(true) => {
             let reason = format!(
-                "partition {index} has offsets {offset} to {} that the source does not have, and tiered records cannot be \
-                 truncated; `jackdaw mirror rewind` copies the topic again and keeps no copy of its tiered records, and \
+                "partition {index} has offsets {offset} to {} that the source does not have, and a tiered partition cannot \
+                 be truncated that far; `jackdaw mirror rewind` copies the topic again and keeps no copy of its tiered records, and \
                  `jackdaw mirror failover` keeps it",
                 end - 1
             );

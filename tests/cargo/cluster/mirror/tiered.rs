@@ -88,7 +88,6 @@ fn a_migration_keeps_the_history_in_the_bucket_and_deletes_what_the_source_delet
     // The hold keeps the sweeper from applying the next deletion before the restart.
     hold_deletions_until(&mut client, i64::MAX);
     requests::delete_records(&mut source.client(), "events", 0, 25);
-    until("the log start offset", || (listed(&mut client, "events", 0, EARLIEST).offset == 25).then_some(()));
     mirror.alter(&request("promote"));
     mirror.wait_state("events", "stopped");
     mirror.stop();
