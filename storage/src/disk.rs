@@ -413,6 +413,14 @@ impl Disk {
         Ok(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
     }
 
+    /// When a file was created. It is the last modification if that is earlier, or if the file system does not record it.
+    pub(crate) fn created_ms(&self, path: &Path) -> Result<i64, StorageError> {
+        let created = fs::metadata(path).and_then(|meta| meta.created()).ok();
+        let since = created.and_then(|created| created.duration_since(std::time::UNIX_EPOCH).ok());
+        let created_ms = since.and_then(|since| i64::try_from(since.as_millis()).ok()).filter(|ms| *ms > 0);
+        Ok(self.modified_ms(path)?.min(created_ms.unwrap_or(i64::MAX)))
+    }
+
     /// Removes a file; one that is not there is fine.
     pub(crate) fn remove_file(&self, path: &Path) -> Result<(), StorageError> {
         self.change(Operation::Remove, path, || self.remove_if_there(path))

@@ -179,6 +179,8 @@ pub(crate) struct Writer {
     first_timestamp: Option<i64>,
     /// When the first append since opening saw the active segment, for batches without timestamps.
     first_append_ms: Option<i64>,
+    /// The active segment had records at opening, which `first_append_ms` does not cover yet.
+    has_earlier_appends: bool,
     /// Ended since the last flush, with the files to write and to sync.
     pub(crate) sealed: Vec<Arc<SealedFiles>>,
     /// The next segment's file, made beforehand.
@@ -212,6 +214,7 @@ impl Writer {
             since_index,
             first_timestamp: None,
             first_append_ms: None,
+            has_earlier_appends: end.size > 0,
             sealed: Vec::new(),
             prepared: None,
             next_asked: false,

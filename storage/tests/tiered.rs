@@ -163,6 +163,20 @@ fn the_active_segment_becomes_uploadable_at_the_upload_age() {
     assert_eq!(log.segment_count(), 2);
 }
 
+#[test]
+fn an_append_after_a_restart_does_not_reset_the_upload_age() {
+    let (temp, config) = (fast_temp(), LogConfig { segment_ms: i64::MAX, ..tiny() });
+    let dir = open(temp.path(), &config);
+    append(&create(&dir, &config), &batch(&["a"])).unwrap();
+    drop(dir);
+    let dir = open(temp.path(), &config);
+    let (log, later_ms) = (dir.logs().remove(0), std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64 + 2000);
+    log.append(&[Append { batch: &batch(&["b"]), leader_epoch: 0, origin: Origin::Client }], later_ms, &mut Vec::new());
+    log.set_high_watermark(2);
+    log.set_tiering(Some(Tiering { upload_age_ms: 1000, ..KEEP }));
+    assert_eq!((dir.upload_candidates(later_ms).len(), log.uploadable_end()), (1, 2));
+}
+
 fn assert_restarted(log: &Log) {
     assert_eq!((log.log_start_offset(), log.local_start_offset(), log.log_end_offset()), (3, 25, 25));
     assert_eq!((log.high_watermark(), log.epoch_at(3), log.epoch_end_offset(1)), (25, Some(0), Some((1, 20))));

@@ -216,7 +216,7 @@ impl Log {
         writer.reserved = reserved;
         writer.since_index = 0;
         writer.first_timestamp = None;
-        writer.first_append_ms = None;
+        (writer.first_append_ms, writer.has_earlier_appends) = (None, false);
         writer.next_asked = false;
         self.untended.store(true, Ordering::Release);
         self.queue_for_sketches();
