@@ -69,6 +69,9 @@ pub(crate) fn check(
             Err(error) => complaints.push(format!("{what} failed: {error}")),
         }
     }
+    if !restored.is_sorted_by_key(|it| it.end_offset) {
+        complaints.push(loss::mark(format!("a later restore has fewer offsets of {TOPIC}-0 than an earlier one")));
+    }
     if restored.last().is_none_or(|last| last.end_offset < end) {
         complaints.push(format!("the last restore does not reach offset {end} of {TOPIC}-0"));
     }

@@ -79,8 +79,8 @@ pub(super) fn check_orphans(trial: &mut Trial) -> Outcome {
         let count = |line: &str| serde_json::from_str::<Value>(line).ok()?["unreferenced_objects"].as_u64();
         unreferenced = trial.shell.run(&verify)?.stdout.lines().find_map(count);
         diskless = diskless_objects(trial)?;
-        let is_fenced = cluster.logs()?.contains("this cluster is fenced");
-        Ok(is_fenced || (unreferenced, diskless) == (Some(0), 0))
+        Ok((unreferenced, diskless) == (Some(0), 0)
+            || trial.run(trial.active, "doctor")?.stdout.contains("[tiering-fenced]"))
     })?;
     match unreferenced {
         _ if is_swept => Ok(()),
