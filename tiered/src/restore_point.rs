@@ -23,8 +23,8 @@ const HISTORY_MAGIC: [u8; 4] = *b"JDBT";
 const REPORT_MAGIC: [u8; 4] = *b"JDRR";
 /// More than the checkpoints that the sweeper keeps by default.
 const MAX_ENTRIES: usize = 256;
-/// After the restore point, the sweeper keeps one copy of the group offsets for each such period.
-const KEPT_PERIOD_MS: i64 = 3_600_000;
+/// After the restore point, the kept copies of the group offsets are at most their age divided by this apart.
+pub const AGE_PER_GAP: i64 = 8;
 /// The times of objects are by the store's clock, and may be rounded down to seconds.
 const CLOCK_MARGIN_MS: i64 = 5_000;
 
@@ -66,9 +66,11 @@ impl<'a> RestorePoints<'a> {
 
     /// The restore point of the checkpoint of this version, if it is known.
     pub async fn at(&self, version: u64) -> Result<Option<i64>> {
-        if let Some(time_ms) = time_at(&self.history(&self.key).await?, version) {
-            return Ok(Some(time_ms));
-        }
+        Ok(time_at(&self.history(&self.key).await?, version))
+    }
+
+    /// What an earlier release has recorded instead. It accounts for neither tiered topics nor changes of leader.
+    pub async fn estimate_at(&self, version: u64) -> Result<Option<i64>> {
         let mut times = Vec::new();
         for object in self.store.list(EARLIER_DIR).await?.iter().filter(|it| owner_in(&it.key) == Some(self.owner)) {
             times.push(time_at(&self.history(&object.key).await?, version));
@@ -167,8 +169,11 @@ fn owner_in(key: &str) -> Option<u32> {
 /// with the times of their uploads.
 pub(crate) fn needed_offsets(sorted: &[(OffsetsId, i64)], point_ms: i64) -> impl Iterator<Item = OffsetsId> {
     let series = |id: &OffsetsId| (id.topic_id, id.partition, id.owner);
+    let newest_ms = sorted.iter().map(|(_, time_ms)| *time_ms).max().unwrap_or(0);
     sorted.iter().zip(sorted.iter().skip(1)).filter_map(move |((copy, from_ms), (next, until_ms))| {
-        let ends_period = from_ms / KEPT_PERIOD_MS != until_ms / KEPT_PERIOD_MS;
+        // A power of two, so that the copies for longer periods are among those that were kept before.
+        let period_ms = 1 << ((newest_ms - until_ms) / (AGE_PER_GAP + 1)).max(1).ilog2();
+        let ends_period = from_ms / period_ms != until_ms / period_ms;
         let is_needed = until_ms + CLOCK_MARGIN_MS > point_ms && (*from_ms <= point_ms || ends_period);
         (series(copy) == series(next) && is_needed).then_some(*copy)
     })

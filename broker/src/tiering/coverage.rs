@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use jackdaw_broker_core::config::schemas;
@@ -13,6 +12,7 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::{Head, Tiered};
 use jackdaw_broker_core::metadata::{backups, stamps};
 use jackdaw_tiered::checkpoint::CheckpointId;
+use jackdaw_tiered::restore_point::AGE_PER_GAP;
 
 use super::Tiering;
 use crate::broker::Broker;
@@ -71,18 +71,30 @@ pub(crate) fn loss(broker: &Broker, partition: &Partition) -> Loss {
         return Loss::Nothing;
     }
     let loss = missing_records(tiering, heads, partition, cover, start..end);
-    if &**partition.topic() != CONSUMER_OFFSETS || !backups::exist_in_cluster(heads) {
+    if !follows_restore_point(&registry.image, partition.topic()) {
         return loss;
     }
-    // A restore also omits the commits after its restore point.
-    let point_ms = tiering.timelines.restore_point_ms.load(Relaxed);
+    let Some(point_ms) = *tiering.timelines.restore_point_ms.lock() else { return Loss::Unknown };
+    let now_ms = broker.clock.now_ms();
+    let rewound_ms = now_ms.saturating_sub(offsets_age_ms(broker, now_ms - point_ms));
     match loss {
-        _ if tiering.timelines.with(partition, |timeline| timeline.is_idle_since(end, point_ms)) => loss,
-        Loss::Nothing | Loss::Since(_) if point_ms == 0 => Loss::Unknown,
-        Loss::Nothing => Loss::Since(point_ms),
-        Loss::Since(since_ms) => Loss::Since(since_ms.min(point_ms)),
+        _ if point_ms == 0 => Loss::Everything,
+        _ if tiering.timelines.with(partition, |timeline| timeline.copied_ms < point_ms) => loss,
+        Loss::Nothing => Loss::Since(rewound_ms),
+        Loss::Since(since_ms) => Loss::Since(since_ms.min(rewound_ms)),
         Loss::Everything | Loss::Unknown => loss,
     }
+}
+
+/// Whether a restore takes the topic's state from before the restore point.
+pub(crate) fn follows_restore_point(image: &Image, topic: &str) -> bool {
+    topic == CONSUMER_OFFSETS && backups::exist_in_cluster(&image.tiered)
+}
+
+/// The greatest age of the last copy of group offsets before a restore point of this age.
+pub(crate) fn offsets_age_ms(broker: &Broker, point_age_ms: i64) -> i64 {
+    let interval_ms = broker.config().remote.checkpoint_interval_ms;
+    point_age_ms.saturating_add(point_age_ms / AGE_PER_GAP).saturating_add_unsigned(interval_ms)
 }
 
 /// What the bucket lacks of a log that has these offsets.

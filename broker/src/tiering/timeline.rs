@@ -1,7 +1,6 @@
 //! When the records of the led partitions were appended, by the broker's clock, and how many of them a restore would find.
 
 use std::collections::HashMap;
-use std::sync::atomic::AtomicI64;
 
 use jackdaw_broker_core::metadata::tiered::Tiered;
 use parking_lot::Mutex;
@@ -17,17 +16,14 @@ pub(super) struct Timeline {
     pub(super) leader_epoch: i32,
     /// For group offsets and schemas, which have no head: the end offset of this leader's last copy.
     pub(super) copied_end: Option<i64>,
+    /// For group offsets: the time of that copy.
+    pub(super) copied_ms: i64,
     samples: Vec<(i64, i64)>,
-    /// The time of the first sample with the latest end offset.
-    changed_ms: i64,
 }
 
 impl Timeline {
     /// Adds a sample. The older the samples are, the fewer are kept, and the first always is.
     pub(super) fn add(&mut self, end: i64, now_ms: i64) {
-        if !self.ends_at(end) {
-            self.changed_ms = now_ms;
-        }
         self.samples.retain(|sample| sample.0 < end);
         self.samples.push((end, now_ms));
         if self.samples.len() > MAX_SAMPLES {
@@ -43,15 +39,6 @@ impl Timeline {
         self.samples.drain(..self.samples.partition_point(|sample| sample.0 <= offset).saturating_sub(1));
     }
 
-    /// Whether the log is known to have ended at `end` since before `time_ms`.
-    pub(super) fn is_idle_since(&self, end: i64, time_ms: i64) -> bool {
-        self.ends_at(end) && self.changed_ms < time_ms
-    }
-
-    fn ends_at(&self, end: i64) -> bool {
-        self.samples.last().is_some_and(|sample| sample.0 == end)
-    }
-
     /// The latest known time before which no record at or above `offset` was appended.
     pub(super) fn before(&self, offset: i64) -> Option<i64> {
         self.samples.iter().rfind(|sample| sample.0 <= offset).map(|sample| sample.1)
@@ -64,8 +51,8 @@ pub(crate) struct Timelines {
     partitions: Mutex<HashMap<(Uuid, i32), Timeline>>,
     /// Heads that the newest checkpoint has reached.
     pub(super) checkpointed: Mutex<Option<Tiered>>,
-    /// The restore point that the newest checkpoint has reached; 0 if it is unknown.
-    pub(super) restore_point_ms: AtomicI64,
+    /// The restore point that it has reached, once this broker has read that; 0 if it has none.
+    pub(super) restore_point_ms: Mutex<Option<i64>>,
 }
 
 impl Timelines {

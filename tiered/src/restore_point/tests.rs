@@ -36,11 +36,23 @@ async fn the_objects_of_earlier_owners_and_removed_brokers_are_unused() {
 }
 
 #[test]
-fn the_offsets_at_the_restore_point_and_at_each_later_hour_are_needed() {
+fn few_copies_of_offsets_are_kept_and_one_is_close_to_each_later_restore_point() {
+    const MINUTE: i64 = 60_000;
+    const WEEK: i64 = 7 * 24 * 60;
     let copy = |minute| OffsetsId { topic_id: TOKEN, partition: 0, owner: 0, leader_epoch: 0, end_offset: minute };
-    let copies = Vec::from_iter((0..200).map(|minute| (copy(minute), minute * 60_000)));
-    let needed = |point_ms| Vec::from_iter(needed_offsets(&copies, point_ms).map(|it| it.end_offset));
-    assert_eq!(needed(70 * 60_000 + 30_000), [70, 119, 179]);
-    assert_eq!(needed(130 * 60_000 + 500), [129, 130, 179]);
-    assert!(needed(200 * 60_000).is_empty());
+    let mut kept = Vec::new();
+    for minute in 0..=WEEK {
+        kept.push((copy(minute), minute * MINUTE));
+        if minute % 60 == 0 {
+            let needed = Vec::from_iter(needed_offsets(&kept, 10 * MINUTE + 500));
+            kept.retain(|(id, _)| needed.contains(id) || *id == copy(minute));
+        }
+    }
+    assert_eq!([kept[0].0, kept[1].0], [copy(9), copy(10)]);
+    assert!(kept.len() < 200, "{}", kept.len());
+    for point in 10..WEEK {
+        let before = kept.iter().rfind(|(id, _)| id.end_offset <= point).unwrap().0.end_offset;
+        assert!(point - before <= (WEEK - point) / AGE_PER_GAP + 1, "{point} goes back to {before}");
+    }
+    assert_eq!(needed_offsets(&kept, (WEEK + 1) * MINUTE).count(), 0);
 }

@@ -15,6 +15,8 @@ use crate::topics::{Registry, Topic};
 const LOSS: &str = "jackdaw_restore_loss_seconds";
 const TARGET: &str = "jackdaw_restore_loss_target_seconds";
 const UNKNOWN: &str = "jackdaw_restore_unknown_partitions";
+/// A leader reports, the controller combines the reports, and a broker reads the result, each once in a checkpoint interval.
+const RESTORE_POINT_STEPS: u64 = 3;
 
 struct Row {
     /// The greatest that is known.
@@ -41,7 +43,8 @@ fn read(broker: &Broker, hosted: &Registry) -> Vec<(Labels, Row)> {
     let (node, is_reporter) = (broker.node_id(), reports_for_cluster(broker, &hosted.image));
     let reports = |it: &&PartitionImage| it.leader == node || (is_reporter && it.leader == PartitionImage::NO_LEADER);
     let mut rows = Vec::new();
-    for image in hosted.image.topics().filter(|image| !is_internal(&image.name)) {
+    let has_series = |name: &str| !is_internal(name) || coverage::follows_restore_point(&hosted.image, name);
+    for image in hosted.image.topics().filter(|image| has_series(&image.name)) {
         let reported = image.partitions.iter().filter(reports).count();
         if reported == 0 {
             continue;
@@ -76,8 +79,14 @@ pub(crate) fn known_losses(broker: &Broker, topic: &Topic) -> Vec<PartitionLoss>
 
 /// The loss that a topic's settings allow while the store is available; none if nothing bounds it.
 pub(crate) fn target_ms(broker: &Broker, topic: &Topic) -> Option<i64> {
-    let (config, store) = (&topic.config, &broker.config().remote);
-    let age_ms = match Cover::of(&broker.topics.image(), topic)? {
+    let (config, store, registry) = (&topic.config, &broker.config().remote, broker.topics.registry());
+    if coverage::follows_restore_point(&registry.image, topic.name()) {
+        let others = registry.topics().filter(|other| other.name() != topic.name());
+        let slowest_ms = others.filter_map(|other| target_ms(broker, other)).max()?;
+        let delay_ms = store.checkpoint_interval_ms.saturating_mul(RESTORE_POINT_STEPS);
+        return Some(coverage::offsets_age_ms(broker, slowest_ms.saturating_add_unsigned(delay_ms)));
+    }
+    let age_ms = match Cover::of(&registry.image, topic)? {
         Cover::Tiering => Some(config.remote.upload_max_age_ms).filter(|ms| *ms >= 0 && !config.remote.copy_disabled),
         Cover::Backup => Some(config.backup_interval_ms),
         Cover::Copies => None,

@@ -28,6 +28,8 @@ use super::source::{self, ATTEMPTS, Checkpoint, GroupOffsets, failed};
 pub(super) struct Contents {
     pub(super) checkpoint: Checkpoint,
     pub(super) offsets: GroupOffsets,
+    /// In milliseconds since the epoch; none without backups, or before their first uploads are complete.
+    pub(super) restore_point_ms: Option<i64>,
     pub(super) schemas: Option<Schemas>,
     /// The static settings that differ from those of the old brokers.
     pub(super) settings: Vec<Difference>,
@@ -49,7 +51,9 @@ impl Contents {
         let store = remote.store();
         let (checkpoint, incomplete) = checked_checkpoint(remote, wanted, checked).await?;
         let brokers = source::settings(store, &checkpoint).await?;
+        let point_ms = checkpoint.restore_points(store).at(checkpoint.id.version).await.map_err(failed)?;
         let mut contents = Contents {
+            restore_point_ms: point_ms.filter(|_| backups::exist_in_cluster(&checkpoint.image.tiered)),
             offsets: source::group_offsets(store, &checkpoint, wanted.is_some()).await?,
             schemas: Schemas::read(store, &checkpoint).await?,
             settings: saved::differences(&brokers, config),
@@ -74,7 +78,9 @@ impl Contents {
         contents.note_skipped_input();
         contents.apply(&records)?;
         if !keeps_latest_offsets {
-            contents.notes.extend(rewind(store, &contents.checkpoint, &mut contents.offsets).await.map_err(failed)?);
+            contents
+                .notes
+                .extend(rewind(store, &contents.checkpoint, point_ms, &mut contents.offsets).await.map_err(failed)?);
         }
         let restore = Restore { image: &contents.checkpoint.image, node: config.node_id, brokers: &[] };
         let now_ms = human::now_ms();
@@ -181,6 +187,14 @@ impl Contents {
                 "a group may skip input whose results are lost if it wrote those to {}: reset it to an earlier time",
                 pattern::some(&Vec::from_iter(names))
             ));
+        }
+        let is_compacted =
+            |topic: &TopicImage| topic.configs.get("cleanup.policy").is_some_and(|it| it.contains("compact"));
+        if image.topics().any(|topic| is_compacted(topic) && backups::exist(&image.tiered, topic.id)) {
+            self.notes.push(
+                "topics end at different times, so the offsets of Kafka Connect's source connectors can be ahead of their lost \
+                 output: reset them before the connectors start (docs/restore.md#kafka-connect)".to_owned(),
+            );
         }
     }
 

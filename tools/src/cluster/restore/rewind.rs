@@ -14,53 +14,80 @@ use jackdaw_tiered::{Error, Store};
 
 use super::source::{self, Checkpoint, GroupOffsets};
 
+/// The groups whose offsets a rewind has lowered.
+#[derive(Default)]
+struct Rewound {
+    all: BTreeSet<String>,
+    /// Those without an earlier offset of a partition.
+    restarted: BTreeSet<String>,
+    /// Those whose earlier offset is below the log start offset, each with that topic.
+    overtaken: BTreeSet<String>,
+}
+
 /// Returns the notes for the operator. Without backups, it changes nothing.
 pub(super) async fn rewind(
     store: &Store,
     checkpoint: &Checkpoint,
+    mut point_ms: Option<i64>,
     offsets: &mut GroupOffsets,
 ) -> Result<Vec<String>, Error> {
     let image = &checkpoint.image;
     let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| backups::exist_in_cluster(&image.tiered)) else {
         return Ok(Vec::new());
     };
-    let point_ms = checkpoint.restore_points(store).at(checkpoint.id.version).await?.filter(|ms| *ms > 0);
-    let time_ms = point_ms.unwrap_or(i64::MIN);
+    let mut notes = Vec::new();
+    if point_ms.is_none() {
+        point_ms = checkpoint.restore_points(store).estimate_at(checkpoint.id.version).await?.filter(|ms| *ms > 0);
+        notes.extend(point_ms.map(|_| {
+            "an earlier release has recorded the time of the backups, so a group may skip input whose results are lost if it \
+             wrote those to a tiered topic, or to a partition whose leader had just changed: reset it to an earlier time"
+                .to_owned()
+        }));
+    }
+    let (time_ms, latest) = (point_ms.unwrap_or(i64::MIN), offsets.clone());
     let mut copies = OffsetsId::list(store).await?;
     // The offsets of an earlier owner may be those of other records.
     copies.retain(|id| point_ms.is_some() && id.topic_id == topic.id && id.owner == checkpoint.id.owner);
     copies.sort_unstable();
-    let active = later_groups(offsets, time_ms);
     let rewinds = offsets.iter_mut().map(|(partition, records)| {
         let newest_first = copies.iter().rev().filter(|id| id.partition == *partition).copied().collect();
         rewind_partition(store, records, newest_first, time_ms)
     });
     try_join_all(rewinds).await?;
-    let restarted = later_groups(offsets, time_ms);
-    raise_to_log_start(checkpoint, offsets, &active);
-
-    let names = |groups: &BTreeSet<String>| pattern::some(&groups.iter().map(String::as_str).collect::<Vec<_>>());
-    let time = point_ms.map_or_else(|| "an unknown time".to_owned(), human::time_text);
-    let mut notes = Vec::new();
-    if !active.is_empty() {
-        notes.push(format!(
-            "the uploads are complete up to {time}, so the later commits of {} are not restored. These groups may process \
-             records twice; for exact results, reset such a Streams application (docs/restore.md#stream-processors)",
-            names(&active)
-        ));
-    }
-    if !restarted.is_empty() {
-        notes.push(format!(
-            "the bucket lacks offsets of {} from before that time, so these groups read those partitions again from the log \
-             start offset. To avoid that, reset them before they start, or pass --latest-group-offsets",
-            names(&restarted)
-        ));
-    }
+    notes.extend(raise_to_log_start(checkpoint, offsets, &latest, time_ms).notes(point_ms));
     Ok(notes)
 }
 
-/// Replaces each offset that was committed after `time_ms` with its value at that time. Without one, it becomes 0 and keeps its
-/// later time: where the group began is unknown, and `auto.offset.reset` could skip records.
+impl Rewound {
+    fn notes(&self, point_ms: Option<i64>) -> impl Iterator<Item = String> + use<> {
+        let names = |groups: &BTreeSet<String>| {
+            (!groups.is_empty()).then(|| pattern::some(&groups.iter().map(String::as_str).collect::<Vec<_>>()))
+        };
+        let all = names(&self.all).zip(point_ms.map(human::time_text)).map(|(names, time)| {
+            format!(
+                "the uploads are complete up to {time}, so the later commits of {names} are not restored. These groups may process \
+                 records twice; for exact results, reset such a Streams application (docs/restore.md#stream-processors)"
+            )
+        });
+        let restarted = names(&self.restarted).map(|names| {
+            let missing = if point_ms.is_some() { "offsets from before that time" } else { "a restore point" };
+            format!(
+                "the bucket lacks {missing}, so these groups read again from the log start offset: {names}. To avoid that, reset \
+                 them before they start, or pass --latest-group-offsets"
+            )
+        });
+        let overtaken = names(&self.overtaken).map(|names| {
+            format!(
+                "these groups cannot repeat input whose results may be lost, because it was deleted: {names}. Reset such a Streams \
+                 application, which then fills its repartition topics again"
+            )
+        });
+        [all, restarted, overtaken].into_iter().flatten()
+    }
+}
+
+/// Replaces each offset that was copied after `time_ms` with its value in the last earlier copy. Without one, it becomes 0
+/// and keeps its later time: where the group began is unknown, and `auto.offset.reset` could skip records.
 async fn rewind_partition(
     store: &Store,
     records: &mut [Record],
@@ -78,6 +105,7 @@ async fn rewind_partition(
         for record in records.iter_mut().filter(|record| is_later(record, time_ms)) {
             if let Some(before) = earlier.get(&record.key()).and_then(value)
                 && let Record::Offset { value: Some(later), .. } = record
+                && !before.is_of_another(Some(later.topic_id))
                 && before.commit_timestamp_ms <= later.commit_timestamp_ms
             {
                 // After a reset of the group, the earlier offset is the higher one.
@@ -93,16 +121,32 @@ async fn rewind_partition(
     Ok(())
 }
 
-/// Raises the rewound offsets to the log start offset, below which auto.offset.reset would apply.
-fn raise_to_log_start(checkpoint: &Checkpoint, offsets: &mut GroupOffsets, groups: &BTreeSet<String>) {
-    let restore = Restore { image: &checkpoint.image, node: 0, brokers: &[] };
-    for record in offsets.values_mut().flatten() {
-        if let Record::Offset { group, topic, partition: partition @ 0.., value: Some(value) } = record
-            && let Some(topic) = checkpoint.image.topic(topic).filter(|_| groups.contains(&**group))
+/// Raises the rewound offsets to the log start offset, below which auto.offset.reset would apply. `latest` has the same
+/// records before the rewind.
+fn raise_to_log_start(
+    checkpoint: &Checkpoint,
+    offsets: &mut GroupOffsets,
+    latest: &GroupOffsets,
+    time_ms: i64,
+) -> Rewound {
+    let (restore, mut rewound) = (Restore { image: &checkpoint.image, node: 0, brokers: &[] }, Rewound::default());
+    for (record, latest) in offsets.values_mut().flatten().zip(latest.values().flatten()) {
+        let is_restarted = is_later(record, time_ms);
+        if let Record::Offset { group, topic, partition: partition @ 0.., value: Some(earlier) } = record
+            && value(latest).is_some_and(|latest| earlier.offset < latest.offset)
+            && let Some(known) = checkpoint.image.topic(topic)
         {
-            value.offset = value.offset.max(restore.offsets(topic, *partition).0);
+            let log_start = restore.offsets(known, *partition).0;
+            rewound.all.insert(group.to_string());
+            if is_restarted {
+                rewound.restarted.insert(group.to_string());
+            } else if earlier.offset < log_start {
+                rewound.overtaken.insert(format!("{group} in {topic}"));
+            }
+            earlier.offset = earlier.offset.max(log_start);
         }
     }
+    rewound
 }
 
 fn value(record: &Record) -> Option<&OffsetValue> {
@@ -111,11 +155,4 @@ fn value(record: &Record) -> Option<&OffsetValue> {
 
 fn is_later(record: &Record, time_ms: i64) -> bool {
     value(record).is_some_and(|value| value.commit_timestamp_ms >= time_ms)
-}
-
-fn later_groups(offsets: &GroupOffsets, time_ms: i64) -> BTreeSet<String> {
-    let later = offsets.values().flatten().filter(|record| is_later(record, time_ms));
-    later
-        .filter_map(|record| if let Record::Offset { group, .. } = record { Some(group.to_string()) } else { None })
-        .collect()
 }

@@ -26,6 +26,7 @@ pub(super) struct Summary {
     checkpoint: String,
     metadata_version: u64,
     checkpoint_time_ms: i64,
+    restore_point_ms: Option<i64>,
     /// What `--checkpoint` can select, oldest first.
     checkpoints: Vec<Available>,
     brokers: Vec<i32>,
@@ -127,6 +128,7 @@ impl Summary {
             checkpoint: checkpoint.id.to_string(),
             metadata_version: checkpoint.id.version,
             checkpoint_time_ms: checkpoint.time_ms,
+            restore_point_ms: contents.restore_point_ms,
             checkpoints: available
                 .map(|(id, time_ms)| Available { checkpoint: id.to_string(), time_ms: *time_ms })
                 .collect(),
@@ -152,6 +154,9 @@ impl Summary {
         let time = jiff::Timestamp::from_millisecond(self.checkpoint_time_ms).unwrap_or_default();
         output::line(&output::visible(&format!("cluster     {}", self.cluster_id)))?;
         output::line(&format!("checkpoint  {}, uploaded at {time:.0}", self.checkpoint))?;
+        if let Some(point) = self.restore_point_ms.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok()) {
+            output::line(&format!("uploads     complete up to {point:.0}, the restore point"))?;
+        }
         output::line(&format!("brokers     {}", id_list(&self.brokers)))?;
         output::line(&format!("groups      {}", self.groups.len()))?;
         output::line(&format!("ACLs        {}", self.acls))?;

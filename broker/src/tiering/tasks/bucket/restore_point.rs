@@ -3,8 +3,6 @@
 
 mod tracker;
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use futures_util::future::try_join_all;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::{backups, stamps};
@@ -28,7 +26,7 @@ pub(super) async fn run(broker: &Broker, tiering: &Tiering) {
         let is_needed = tiering.checkpoints.is_confirmed(owner) && backups::exist_in_cluster(&image.tiered);
         if has_other_owner || !is_needed {
             tracker = Tracker::default();
-            tiering.timelines.restore_point_ms.store(0, Relaxed);
+            *tiering.timelines.restore_point_ms.lock() = None;
         }
         let result = if is_needed { round(broker, tiering, &image, &mut tracker).await } else { Ok(()) };
         tiering.checkpoints.record("update the restore point", result.map_err(|error| error.to_string()));
@@ -58,7 +56,7 @@ async fn round(broker: &Broker, tiering: &Tiering, image: &Image, tracker: &mut 
     }
     if is_broker && let Some((newest, _)) = CheckpointId::list(store).await?.pop() {
         let time_ms = points.at(newest.version).await?.filter(|_| newest.owner == owner.number);
-        tiering.timelines.restore_point_ms.store(time_ms.unwrap_or(0), Relaxed);
+        *tiering.timelines.restore_point_ms.lock() = time_ms.or(Some(0));
     }
     Ok(())
 }

@@ -59,7 +59,8 @@ fn stored_backups_are_continued_with_their_data_directory_and_restored_without_i
         assert_eq!(transactions::end(&mut upgraded.client(), TABLE, 9, false), 0);
         wait_backed_up(&continued, &mut upgraded.client(), TABLE);
 
-        wait_restorable(&bucket, "the group", is_complete);
+        let summary = wait_restorable(&bucket, "the group", is_complete);
+        assert_eq!(summary["restore_point_ms"].is_null(), summary["notes"].to_string().contains("an earlier release"));
         let (new, _dir) = restored(&bucket, options(&bucket), TABLE);
         Table::default().write(&mut new.client(), "new", Some("new"), None);
         let visible = jackdaw(&new, &["consume", TABLE, "--from-beginning", "--exit"]);

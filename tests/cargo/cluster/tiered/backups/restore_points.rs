@@ -1,7 +1,10 @@
 //! A restore takes the group offsets from before the first record that it loses. The group `counter` reads the table.
 
 use std::path::Path;
+use std::time::UNIX_EPOCH;
 
+use jackdaw_test_support::producer::{Producer, Protocol};
+use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use serde_json::Value;
 
 use super::leaders::{leader_other_than, two_replicas};
@@ -17,6 +20,10 @@ fn offset(summary: &Value) -> Option<i64> {
 fn commit(bucket: &Bucket, coordinator: &mut Client, next: i64) {
     requests::coordinator(coordinator, "counter");
     assert_eq!(requests::commit(coordinator, "counter", TABLE, next, ""), 0);
+    wait_uploaded(bucket, next);
+}
+
+fn wait_uploaded(bucket: &Bucket, next: i64) {
     until("the upload of the offset", || {
         let latest = restore(bucket, Path::new("unused"), &["--dry-run", "--json", "--latest-group-offsets"]);
         offset(&serde_json::from_str(&latest.out).ok()?).filter(|offset| *offset == next)
@@ -64,7 +71,7 @@ fn group_offsets_are_no_newer_than_the_backups_even_in_a_second_restore() {
 fn group_offsets_wait_for_tiered_output_and_the_sweeper_keeps_those_of_the_restore_point() {
     let bucket = Bucket::new();
     let (broker, mut client, mut table) =
-        start_with_group(&bucket, options(&bucket).set("remote.log.sweep.grace.ms", 100));
+        start_with_group(&bucket, options(&bucket).set(LISTENER.0, LISTENER.1).set("remote.log.sweep.grace.ms", 100));
     let loses = |what: &str| jackdaw(&broker, &["topic", "describe", "__consumer_offsets"]).contains(what);
     requests::create_topic_with(&mut client, "output", 1, TIERED);
     fill(&mut client, "output", 0, 0..1);
@@ -75,6 +82,10 @@ fn group_offsets_wait_for_tiered_output_and_the_sweeper_keeps_those_of_the_resto
     until("the sweeper", || manifests.iter().all(|path| !path.exists()).then_some(()));
     assert_eq!(offset(&wait_restorable(&bucket, "anything", |_| true)), Some(4));
     assert!(loses("would lose the last"));
+
+    let series =
+        |name| Scrape::of(&broker.said()).get(&format!(r#"jackdaw_restore_{name}{{topic="__consumer_offsets"}}"#));
+    assert!(series("loss_seconds") > Some(0.0) && series("loss_target_seconds") > Some(3600.0));
 
     requests::alter_topic(&mut client, "output", &[("remote.upload.max.age.ms", "100")]);
     broker.wait_for("the restore point", || loses("would lose nothing"));
@@ -111,7 +122,7 @@ fn without_a_restore_point_groups_resume_at_the_log_start_offset_and_the_next_ow
     old.stop();
     let earlier = objects_in(&bucket, "restore-points/0-");
     std::fs::write(&earlier[0], "corrupt").unwrap();
-    assert!(restore(&bucket, Path::new("unused"), &["--dry-run"]).out.contains("the bucket lacks offsets of counter"));
+    assert!(restore(&bucket, Path::new("unused"), &["--dry-run"]).out.contains("from the log start offset: counter"));
 
     let (new, _dir) = restored(&bucket, options(&bucket).set("remote.log.sweep.grace.ms", 100), TABLE);
     assert_eq!(committed(&mut new.client(), "counter")[0].1, 2);
@@ -119,4 +130,38 @@ fn without_a_restore_point_groups_resume_at_the_log_start_offset_and_the_next_ow
     let report = PathBuf::from(format!("{}-1", earlier[0].display()));
     assert!(earlier.contains(&report));
     until("the sweeper", || (!earlier[0].exists() && !report.exists()).then_some(()));
+}
+
+#[test]
+fn the_offsets_of_a_transaction_are_not_restored_without_its_later_output() {
+    let bucket = Bucket::new();
+    let (_broker, mut client, _) = start_with_group(&bucket, options(&bucket));
+    let mut producer = Producer::begin(&mut client, "processor", Protocol::Old, 600_000);
+    assert_eq!(producer.commit_offset(&mut client, "counter", TABLE, 9), 0);
+    let sent_ms = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
+    requests::create_topic_with(&mut client, "output", 1, TIERED);
+    wait_restorable(&bucket, "a later restore point", |it| it["restore_point_ms"].as_i64() > Some(sent_ms));
+
+    assert_eq!((producer.write(&mut client, "output", "result"), producer.end(&mut client, true)), (0, 0));
+    wait_uploaded(&bucket, 9);
+    assert_eq!(offset(&wait_restorable(&bucket, "anything", |_| true)), Some(4));
+}
+
+#[test]
+fn deleted_input_is_reported_and_recreated_input_is_read_from_its_start() {
+    let bucket = Bucket::new();
+    let (_broker, mut client, mut table) = start_with_group(&bucket, options(&bucket));
+    requests::create_topic_with(&mut client, "output", 1, TIERED);
+    fill(&mut client, "output", 0, 0..1);
+    commit(&bucket, &mut client, 9);
+    requests::delete_records(&mut client, TABLE, 0, 6);
+    let notes = wait_restorable(&bucket, "the trim", |it| offset(it) == Some(6))["notes"].to_string();
+    assert!(notes.contains("because it was deleted: counter in table") && notes.contains("Kafka Connect"), "{notes}");
+
+    requests::delete_topic(&mut client, TABLE);
+    requests::create_topic_with(&mut client, TABLE, 1, COMPACTED);
+    table.put(&mut client, "key");
+    wait_backed_up(&bucket, &mut client, TABLE);
+    commit(&bucket, &mut client, 1);
+    assert_eq!(offset(&wait_restorable(&bucket, "anything", |_| true)), Some(0));
 }
