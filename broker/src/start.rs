@@ -449,6 +449,11 @@ impl Running {
             tasks.push(spawn::task(crate::schemas::backup::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(crate::diskless::uploader::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(crate::diskless::sweeper::run(broker.clone(), tiering.clone())));
+        } else if !broker.topics.image().tiered.owner.token.is_nil() {
+            tracing::warn!(
+                "the cluster has used an object store, but this node lacks remote.log.storage.url: it uploads nothing, deletes \
+                 no object, and ignores diskless.enable"
+            );
         }
         tasks.push(spawn::task(crate::schemas::follower::run(broker.clone())));
         tasks.push(spawn::task(sketches::run(broker.clone())));

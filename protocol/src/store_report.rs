@@ -27,6 +27,10 @@ crate::structs! {
         diskless_error: Option<StrBytes> = None,
         /// Why shared objects are not deleted.
         sweep_error: Option<StrBytes> = None,
+        /// Whether it sends all records directly until a probe of the store succeeds.
+        is_suspended: bool [tag 0],
+        /// `log.diskless.enable` as 0 or 1; -1 if it is unknown.
+        diskless_default: i8 [tag 1] = -1,
     }
     pub struct TopicReport {
         name: StrBytes,

@@ -16,7 +16,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 
 pub use self::download::Download;
 pub use self::object::{Pointer, SharedObject};
-pub use self::sweep::Sweeper;
+pub use self::sweep::{SweepCheck, Sweeper};
 use crate::error::Result;
 use crate::store::{Store, StoreConfig};
 

@@ -38,7 +38,7 @@ impl<T> UploadQueue<T> {
         }
     }
 
-    pub(super) fn is_suspended(&self) -> bool {
+    pub(crate) fn is_suspended(&self) -> bool {
         self.is_suspended.load(Relaxed)
     }
 

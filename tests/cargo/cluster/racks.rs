@@ -103,6 +103,20 @@ fn the_doctor_reports_a_fallback_while_it_lasts() {
     cluster.create_topic("t", 1, 3, &[("diskless.enable", "true")]);
     wait_for_pointers(&cluster, "t");
     s3.inject(Op::Put, "diskless", Fault::Down);
+    cluster.produce("t", 0, &Batch::of(["record"]));
+    cluster.wait_for("the finding", |cluster| doctor(cluster).contains("[diskless-fallback]").then_some(()));
+    assert!(crossed(&cluster, "t")[4] > 0);
+    for counter in ["fallback_bytes", "upload_errors"] {
+        assert!(sum(&cluster, &format!("jackdaw_diskless_{counter}_total")) > 0, "{counter}");
+    }
+    s3.heal();
+    cluster.wait_for("no finding", |cluster| {
+        wait_for_pointers(cluster, "t");
+        (!doctor(cluster).contains("[diskless-")).then_some(())
+    });
+
+    // Only the rate shows that the followers' failures continue.
+    s3.inject(Op::Get, "diskless", Fault::Down);
     cluster.wait_for("the finding", |cluster| {
         let output = std::thread::scope(|scope| {
             let doctor = scope.spawn(|| doctor(cluster));
@@ -113,11 +127,6 @@ fn the_doctor_reports_a_fallback_while_it_lasts() {
         });
         output.contains("[diskless-fallback]").then_some(())
     });
-    assert!(crossed(&cluster, "t")[4] > 0);
-    for counter in ["fallback_bytes", "upload_errors"] {
-        assert!(sum(&cluster, &format!("jackdaw_diskless_{counter}_total")) > 0, "{counter}");
-    }
-    assert!(!doctor(&cluster).contains("[diskless-"), "without writes, nothing falls back");
 }
 
 #[test]

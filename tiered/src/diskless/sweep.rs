@@ -2,12 +2,13 @@
 //! and no clocks are compared.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use uuid::Uuid;
 
 use super::object::{DIR, key};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::store::Store;
 
 /// Bounds the memory of a scan. Later scans find the rest.
@@ -16,6 +17,9 @@ const MAX_LISTED: usize = 200_000;
 const CONCURRENT_DELETES: usize = 16;
 /// A round starts no more deletions after this many failures in a row.
 const MAX_FAILURES: usize = 2 * CONCURRENT_DELETES;
+/// A deletion takes two rounds, and a new controller begins again.
+const OVERDUE_ROUNDS: u32 = 5;
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The objects that the last scan has left.
 #[derive(Default)]
@@ -49,9 +53,39 @@ impl Sweeper {
         while self.listed.len() < MAX_LISTED
             && let Some(listed) = keys.recv().await.transpose()?
         {
-            let id = listed.rsplit('/').next().and_then(|name| name.parse().ok());
-            self.listed.extend(id.filter(|id| key(*id) == listed));
+            self.listed.extend(id_of(&listed));
         }
         result
     }
+}
+
+/// Detects from a broker that shared objects are not deleted, whatever the cause on the active controller.
+#[derive(Default)]
+pub struct SweepCheck {
+    /// The key of one object, and the rounds since it was listed.
+    sample: Option<(String, u32)>,
+}
+
+impl SweepCheck {
+    /// Runs as often as the sweeper. Returns the key of an object that should have been deleted.
+    pub async fn round(&mut self, store: &Store) -> Result<Option<String>> {
+        if let Some((sample, rounds)) = &mut self.sample {
+            *rounds = rounds.saturating_add(1);
+            if *rounds < OVERDUE_ROUNDS {
+                return Ok(None);
+            }
+            match store.get_within(sample, 0..1, CHECK_TIMEOUT).await {
+                Err(Error::NotFound { .. }) => self.sample = None,
+                found => return found.map(|_| Some(sample.clone())),
+            }
+        }
+        let first = store.stream_keys(DIR.to_owned()).recv().await.transpose()?;
+        self.sample = first.filter(|listed| id_of(listed).is_some()).map(|listed| (listed, 0));
+        Ok(None)
+    }
+}
+
+/// The id in the key of a shared object; none for any other key.
+fn id_of(listed: &str) -> Option<Uuid> {
+    listed.rsplit('/').next()?.parse().ok().filter(|id| key(*id) == listed)
 }

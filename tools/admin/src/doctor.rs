@@ -45,7 +45,8 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
 ];
 
 fn object_store(facts: &Facts) -> Vec<Finding> {
-    tiering::findings(facts).into_iter().chain(diskless::fallback(facts)).chain(diskless::deletion(facts)).collect()
+    let diskless = [diskless::fallback(facts), diskless::defaults(facts), diskless::deletion(facts)];
+    tiering::findings(facts).into_iter().chain(diskless.into_iter().flatten()).collect()
 }
 
 /// Gathers the facts and runs all checks.
@@ -69,7 +70,7 @@ fn examine(facts: &Facts) -> Diagnosis {
     }
     diagnosis.findings.sort_by_key(|finding| finding.severity);
     diagnosis.advice.extend(savings::advice(facts));
-    let topics = facts.topics.values().filter(|topic| !topic.internal);
+    let topics = facts.topics.values().filter(|topic| !topic.internal || facts.tiering.has_backup_target(&topic.name));
     diagnosis.restore = topics.filter_map(|topic| Some((topic.name.clone(), facts.tiering.loss(topic)?))).collect();
     diagnosis
 }

@@ -19,7 +19,7 @@ use find::{Found, GroupType};
 use lag::GroupLag;
 
 /// The topic that stores the groups.
-const CONSUMER_OFFSETS: &str = "__consumer_offsets";
+pub(crate) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 
 /// The groups that the principal may describe, by name.
 #[derive(Debug, Clone, Default, Serialize)]

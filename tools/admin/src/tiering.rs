@@ -133,6 +133,11 @@ impl Tiering {
         self.has_store.then(|| self.coverage.of(topic))
     }
 
+    /// Whether the topic has a backup, or is `__consumer_offsets` in a cluster with backups.
+    pub(crate) fn has_backup_target(&self, topic: &str) -> bool {
+        self.reports.values().flat_map(|it| &it.topics).any(|it| it.name.as_str() == topic && it.backup_target_ms >= 0)
+    }
+
     /// Why followers of diskless topics may have to fetch directly.
     pub(crate) fn fallback_cause(&self) -> Option<String> {
         let lacking = self.without_store.first().filter(|_| self.has_store);

@@ -26,6 +26,9 @@ pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit:
         report.uploaded_objects = stats.uploaded_objects.load(Ordering::Relaxed).cast_signed();
         report.fallback_bytes = stats.fallback_bytes.load(Ordering::Relaxed).cast_signed();
         report.diskless_error = stats.error(broker.clock.monotonic()).as_deref().map(wire);
+        report.is_suspended = broker.topics.view().uploads.is_suspended();
+        report.diskless_default =
+            broker.config().get("log.diskless.enable").is_some_and(|it| it.trim().eq_ignore_ascii_case("true")).into();
         report.sweep_error = stats.sweep_error.lock().as_deref().map(wire);
     }
     if broker.tiering.is_some() || broker.clients.rack.is_some() {

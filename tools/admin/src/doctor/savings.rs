@@ -16,6 +16,10 @@ const PER_GB: f64 = 0.02;
 const PER_MILLION_PUTS: f64 = 5.0;
 const PER_MILLION_GETS: f64 = 0.4;
 const MONTH_MS: f64 = 30.0 * 86_400_000.0;
+/// A shorter uptime counts as this long, so that one burst after a startup does not stand for a month.
+const MIN_PERIOD_MS: f64 = 600_000.0;
+/// A topic that gains fewer dollars a month is not worth its slower writes.
+const MIN_GAIN: f64 = 1.0;
 /// A shared object is closed early at this size.
 const OBJECT_BYTES: f64 = 8.0 * 1024.0 * 1024.0;
 
@@ -24,7 +28,8 @@ pub(super) fn advice(facts: &Facts) -> Option<Finding> {
     let racks: BTreeSet<_> = facts.status.nodes.iter().filter_map(|node| node.rack.as_ref()).collect();
     let gains = gains(&reports, reports.len().div_ceil(racks.len().max(1)));
     let total: f64 = gains.iter().map(|(_, dollars)| dollars).sum();
-    let (best, _) = gains.first().filter(|_| total >= 1.0)?;
+    // A broker without the store reports diskless topics as classic ones.
+    let (best, _) = gains.first().filter(|_| !facts.tiering.has_store || facts.tiering.without_store.is_empty())?;
     let listed: Vec<String> = gains.iter().map(|(name, dollars)| format!("{name} ${dollars:.0}")).collect();
     let listed = pattern::some(&listed.iter().map(String::as_str).collect::<Vec<_>>());
     let period = human::duration(reports.iter().map(|report| report.uptime_ms).min()?);
@@ -63,10 +68,10 @@ fn gains<'a>(reports: &[&'a StoreReport], brokers_per_rack: usize) -> Vec<(&'a s
             let cost = idle_intervals.max(bytes / OBJECT_BYTES) * per_object;
             for topic in report.topics.iter().filter(is_chosen) {
                 let gain = topic.avoidable_bytes as f64 / 1e9 * PER_GB - cost * topic.bytes_in as f64 / bytes;
-                *gains.entry(topic.name.as_str()).or_insert(0.0) += gain * MONTH_MS / uptime_ms;
+                *gains.entry(topic.name.as_str()).or_insert(0.0) += gain * MONTH_MS / uptime_ms.max(MIN_PERIOD_MS);
             }
         }
-        let mut gains: Vec<(&str, f64)> = gains.into_iter().filter(|(_, dollars)| *dollars > 0.0).collect();
+        let mut gains: Vec<(&str, f64)> = gains.into_iter().filter(|(_, dollars)| *dollars >= MIN_GAIN).collect();
         if gains.len() == chosen.len() {
             gains.sort_by(|one, other| other.1.total_cmp(&one.1));
             return gains;

@@ -184,6 +184,18 @@ fn each_fault_has_one_finding_whose_command_parses() {
         }),
         ("backup-overdue", |facts| losing(facts, 2 * DAY).backup_target_ms = DAY),
         ("diskless-fallback", |facts| (facts.fallback_rate, report(facts).diskless_error) = (1, Some(text("denied")))),
+        ("diskless-fallback", |facts| {
+            (report(facts).is_suspended, report(facts).diskless_error) = (true, Some(text("denied")))
+        }),
+        ("diskless-defaults-differ", |facts| {
+            report(facts).diskless_default = 1;
+            facts.tiering.reports.entry(1).or_default().diskless_default = 0;
+        }),
+        ("tiering-without-store", |facts| (facts.tiering.has_store, facts.tiering.without_store) = (true, vec![1])),
+        ("restore-point-overdue", |facts| {
+            let topic = losing(facts, 2 * DAY);
+            (topic.name, topic.backup_target_ms) = (text("__consumer_offsets"), DAY);
+        }),
         ("diskless-deletion-failing", |facts| report(facts).sweep_error = Some(text("denied"))),
         ("tiering-checkpoint-failing", |facts| facts.tiering.checkpoint_error = Some("denied".to_owned())),
         ("tiering-store-failing", |facts| facts.tiering.store_errors = [(1, "denied".to_owned())].into()),

@@ -7,6 +7,7 @@ use jackdaw_protocol::store_report::{LOSES_EVERYTHING, TopicReport};
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
+use crate::groups::CONSUMER_OFFSETS;
 use crate::tiering::{TieredTopic, Tiering};
 
 /// The lag from which uploads are reported, as in the alert `JackdawTieredUploadsLagging`.
@@ -17,6 +18,7 @@ const DISK_FILLS: &str = "Segments that are not uploaded are never deleted, so t
                           bucket would lack their records.";
 pub(super) const CHECK_STORE: &str =
     "Check the object store, the network, and the credentials and permissions of the nodes.";
+const ADD_STORE: &str = "Give it the same remote.log.storage settings as the other nodes, and restart it.";
 const REPLACE_LOG: &str =
     "Make another replica the leader, or repair the file as damage-report.txt in the log directory describes.";
 pub(super) const SHOW_LOG: &str = "sudo journalctl -u jackdaw -p warning -n 50";
@@ -27,10 +29,15 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     let found = fenced(tiering).or_else(|| without_store(tiering)).or_else(|| failing(tiering));
     match found {
         Some(finding) => vec![finding],
-        None => [lagging(tiering), backups(tiering), checkpoint(tiering).or_else(|| store(tiering))]
-            .into_iter()
-            .flatten()
-            .collect(),
+        None => [
+            lagging(tiering),
+            partial_store(tiering),
+            backups(tiering).or_else(|| restore_point(tiering)),
+            checkpoint(tiering).or_else(|| store(tiering)),
+        ]
+        .into_iter()
+        .flatten()
+        .collect(),
     }
 }
 
@@ -67,8 +74,20 @@ fn without_store(tiering: &Tiering) -> Option<Finding> {
         Finding::new(Severity::Critical, "tiering-without-store", format!("broker {broker} has no object store"))
             .with_evidence(format!("it lacks remote.log.storage.url, and {topic} is tiered"))
             .with_consequence("It can neither upload nor read the tiered records of the partitions that it leads.")
-            .with_fix("Give it the same remote.log.storage settings as the other nodes, and restart it.")
+            .with_fix(ADD_STORE)
             .with_command(describe(topic));
+    Some(finding)
+}
+
+/// Without tiered topics, that broker can still serve all records.
+fn partial_store(tiering: &Tiering) -> Option<Finding> {
+    let broker = tiering.without_store.first().filter(|_| tiering.has_store)?;
+    let finding =
+        Finding::new(Severity::Warning, "tiering-without-store", format!("broker {broker} has no object store"))
+            .with_evidence("it lacks remote.log.storage.url, which other brokers have")
+            .with_consequence("It uploads no backups and no group offsets, and it ignores diskless.enable.")
+            .with_fix(ADD_STORE)
+            .with_command(SHOW_LOG);
     Some(finding)
 }
 
@@ -98,15 +117,33 @@ fn lagging(tiering: &Tiering) -> Option<Finding> {
     Some(finding)
 }
 
-/// Only for topics with `remote.backup.enable`: to leave a topic uncovered is a valid choice.
-fn backups(tiering: &Tiering) -> Option<Finding> {
+/// The topics that would lose more than their backups allow, with that loss. To leave a topic uncovered is a valid choice.
+fn overdue(tiering: &Tiering) -> BTreeMap<&str, i64> {
     let overdue_ms = |topic: &TopicReport| {
         // A first backup may take long. If it fails, `checkpoint` reports that.
         let loss_ms = topic.partitions.iter().map(|it| it.loss_ms).filter(|ms| *ms != LOSES_EVERYTHING).max()?;
         (loss_ms.saturating_sub(topic.backup_target_ms) as f64 > MAX_LAG_SECONDS * 1000.0).then_some(loss_ms)
     };
     let topics = tiering.reports.values().flat_map(|report| &report.topics).filter(|it| it.backup_target_ms >= 0);
-    let overdue: BTreeMap<_, _> = topics.filter_map(|topic| Some((topic.name.as_str(), overdue_ms(topic)?))).collect();
+    topics.filter_map(|topic| Some((topic.name.as_str(), overdue_ms(topic)?))).collect()
+}
+
+fn restore_point(tiering: &Tiering) -> Option<Finding> {
+    let loss_ms = overdue(tiering).remove(CONSUMER_OFFSETS)?;
+    let finding = Finding::new(Severity::Warning, "restore-point-overdue", "the restore point is overdue")
+        .with_evidence(format!("a restore would lose the last {} of the groups' commits", human::duration(loss_ms)))
+        .with_consequence("After a restore from the bucket, all groups would process those records again.")
+        .with_fix(
+            "It waits for the tiered or backed-up topic that would lose the most, and for offline partitions. Check that \
+             topic's remote.upload.max.age.ms and its open transactions.",
+        )
+        .with_command(describe(CONSUMER_OFFSETS));
+    Some(finding)
+}
+
+fn backups(tiering: &Tiering) -> Option<Finding> {
+    let mut overdue = overdue(tiering);
+    overdue.remove(CONSUMER_OFFSETS);
     let ((name, loss_ms), names) = (overdue.first_key_value()?, overdue.keys().copied().collect::<Vec<_>>());
     let summary = format!("backups of {} are overdue", pattern::some(&names));
     let finding = Finding::new(Severity::Warning, "backup-overdue", summary)

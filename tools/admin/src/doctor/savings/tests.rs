@@ -38,3 +38,9 @@ fn only_the_topics_of_one_broker_share_its_requests() {
     // Without b, which loses on its other broker, a pays for the objects alone.
     assert_eq!(dollars(&[&broker(&[("a", 0.4), ("b", 0.5)]), &broker(&[("b", 0.01)])]), "");
 }
+
+#[test]
+fn neither_a_tiny_topic_nor_a_burst_after_startup_is_advised() {
+    assert_eq!(dollars(&[&broker(&[("large", 1.0), ("tiny", 0.001)])]), "large 44");
+    assert_eq!(dollars(&[&broker(&[("burst", 0.005)]).with_uptime_ms(2000)]), "");
+}
