@@ -143,7 +143,10 @@ impl Promotion {
     async fn read_source(&self, broker: &Broker, source: &Source) -> Result<(Ends, Findings), SourceError> {
         // These follow the source's, so they are read first.
         let local_starts = self.local_starts(broker).await;
-        let (metadata, mut incomplete) = self.compare_topics(source).await?;
+        let (metadata, incomplete) = self.compare_topics(source).await?;
+        let (mut findings, starts) = (Findings { incomplete, ..Findings::default() }, source.starts(&metadata).await?);
+        // Before the end offsets are read, so that a write during the wait prevents the promotion.
+        self.await_deletions(broker, local_starts.clone(), &starts, &mut findings).await;
         let (ends, stable) = try_join(
             source.ends(&metadata, Isolation::ReadUncommitted),
             source.ends(&metadata, Isolation::ReadCommitted),
@@ -153,13 +156,11 @@ impl Promotion {
             let mut pairs = stable.iter().zip(ends.get(name).into_iter().flatten()).enumerate();
             if let Some((index, (offset, _))) = pairs.find(|(_, (stable, end))| stable < end) {
                 let reason = format!("partition {index} has an open transaction at the source, from offset {offset}");
-                incomplete.insert(name.to_string(), reason);
+                findings.incomplete.insert(name.to_string(), reason);
             }
         }
-        let mut findings = Findings { incomplete, ..Findings::default() };
         let names: Vec<Arc<str>> = metadata.topics.keys().cloned().collect();
-        let (starts, settings) = try_join(source.starts(&metadata), read_settings(broker, source, &names)).await?;
-        self.await_deletions(broker, local_starts.clone(), &starts, &mut findings).await;
+        let settings = read_settings(broker, source, &names).await?;
         for (topic, _) in &self.topics {
             let Some(starts) = starts.get(&topic.name) else { continue };
             self.compare_starts(topic, &local_starts, starts, &mut findings);
