@@ -157,10 +157,11 @@ impl Downloader<'_> {
             let producers = log.producers();
             // A leader of an earlier release may have continued the short log, and its transactions are not decided.
             let is_later = |first: i64| end < backup_end && log.epoch_at(first) > Some(deleted.last_epoch);
+            let later = producers.iter().filter_map(|it| it.txn_start_offset).filter(|first| is_later(*first)).min();
+            let aborted: Vec<_> = producers.iter().map(|it| abort(it.producer_id)).collect();
             // The markers come first: after a crash, only a short log is certain to repeat this step.
-            if !producers.iter().filter_map(|it| it.txn_start_offset).any(is_later) {
-                self.write_markers(log, backup_end, &Vec::from_iter(producers.iter().map(|it| abort(it.producer_id))))?;
-            }
+            self.write_markers(log, later.unwrap_or(backup_end), &aborted)?;
+            let aborted_transactions = log.log_end_offset() - end;
             // The new leader epoch begins before the gap, so that a replica with the lost records truncates them all.
             for next in [backup_end.min(end + 1), backup_end] {
                 if log.log_end_offset() < next {
@@ -170,9 +171,8 @@ impl Downloader<'_> {
             }
             log.flush()?;
             tracing::warn!(
-                topic = %self.partition.topic(), partition = self.partition.index(), end, backup_end,
-                "the new leader lacks records or transaction markers of a deleted backup: aborted its open transactions, and \
-                 continuing at the backup's end"
+                topic = %self.partition.topic(), partition = self.partition.index(), end, backup_end, aborted_transactions,
+                "the new leader lacks records or transaction markers of a deleted backup: continuing after the backup's end"
             );
             Ok(())
         })
