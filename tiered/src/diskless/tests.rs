@@ -50,8 +50,11 @@ fn a_changed_or_short_response_fails_the_download() {
 #[tokio::test]
 async fn an_object_that_outlives_five_rounds_is_reported_until_it_is_deleted() {
     let s3 = crate::mock::MockS3::start().unwrap();
-    let (store, key, mut check) =
-        (Store::open(&s3.config()).unwrap(), object::key(uuid::Uuid::nil()), SweepCheck::default());
+    let (store, key, mut check) = (
+        crate::Store::open(&s3.config()).unwrap(),
+        super::object::key(uuid::Uuid::nil()),
+        super::SweepCheck::default(),
+    );
     store.put(&key, "object".into()).await.unwrap();
     for round in 0..7 {
         assert_eq!(check.round(&store).await.unwrap().as_ref(), (round >= 5).then_some(&key));

@@ -11,7 +11,10 @@ pub(super) fn fallback(facts: &Facts) -> Option<Finding> {
     let is_suspended = facts.tiering.reports.values().any(|it| it.is_suspended && it.diskless_error.is_some());
     let cause = facts.tiering.fallback_cause().filter(|_| is_suspended || facts.fallback_rate > 0)?;
     let finding = Finding::new(Severity::Warning, "diskless-fallback", "diskless topics are replicated directly")
-        .with_evidence(format!("leaders send {}/s to their followers; {cause}", HumanBytes(facts.fallback_rate)))
+        .with_evidence(match facts.fallback_rate {
+            0 => format!("uploads are suspended until a probe succeeds after a write; {cause}"),
+            rate => format!("leaders send {}/s to their followers; {cause}", HumanBytes(rate)),
+        })
         .with_consequence("No record is at risk, but the traffic between racks is that of classic topics.")
         .with_fix(CHECK_STORE)
         .with_command(SHOW_LOG);
