@@ -4,7 +4,6 @@
 use std::collections::HashSet;
 
 use futures_util::{StreamExt, stream};
-use jackdaw_broker_core::metadata::backups;
 use jackdaw_log_tools::bucket::{Audit, Depth, RemotePartition};
 use jackdaw_log_tools::verify::remote::RemoteArgs;
 use jackdaw_terminal::output::CliError;
@@ -37,8 +36,7 @@ async fn audit(bucket: &Store, cluster_id: Option<&str>, depth: Depth) -> Result
     let (cluster_id, store) = source::open_cluster(bucket, cluster_id).await?;
     let mut unreferenced = store.list(TOPICS_DIR).await.map_err(|error| CliError::Failed(error.to_string()))?;
     let (checkpoint, remote) = (source::checkpoint(&store, None).await?, Remote::new(store, CACHE_BYTES));
-    let reporters = backups::reporters(&checkpoint.image);
-    unreferenced.extend(checkpoint.restore_points(remote.store()).unused(&reporters).await.map_err(source::failed)?);
+    unreferenced.extend(checkpoint.unused_restore_points(remote.store()).await?);
     let (mut partitions, mut checked) = (check(&remote, &checkpoint, depth, |_| true).await, checkpoint.id);
     for _ in 0..RECHECKS {
         let lacks_object = |it: &&RemotePartition| it.problems.iter().any(|it| matches!(it, Error::NotFound { .. }));

@@ -169,7 +169,7 @@ impl Contents {
         records
     }
 
-    /// Names the topics whose lost records the restore point does not account for.
+    /// Notes the lost output that the restore point does not account for.
     fn note_skipped_input(&mut self) {
         let image = &self.checkpoint.image;
         let has_backups = backups::exist_in_cluster(&image.tiered);
@@ -192,8 +192,9 @@ impl Contents {
             |topic: &TopicImage| topic.configs.get("cleanup.policy").is_some_and(|it| it.contains("compact"));
         if image.topics().any(|topic| is_compacted(topic) && backups::exist(&image.tiered, topic.id)) {
             self.notes.push(
-                "topics end at different times, so the offsets of Kafka Connect's source connectors can be ahead of their lost \
-                 output: reset them before the connectors start (docs/restore.md#kafka-connect)".to_owned(),
+                "if you run Kafka Connect, the offsets of its source connectors can be ahead of their lost \
+                 output: reset them before the connectors start (docs/restore.md#kafka-connect)"
+                    .to_owned(),
             );
         }
     }
@@ -202,6 +203,12 @@ impl Contents {
         let image = &self.checkpoint.image;
         if self.checkpoint.is_abandoned {
             self.notes.push("this checkpoint is of a cluster whose data was abandoned".to_owned());
+        }
+        if image.brokers.len() > 1 && backups::exist_in_cluster(&image.tiered) {
+            self.notes.push(
+                "a partition with a backup waits for its first replica; if that broker is missing, `jackdaw topic elect --unclean` \
+                 loses nothing that the backup has".to_owned(),
+            );
         }
         if image.topic(SHARE_GROUP_STATE).is_some() {
             self.notes.push("share groups are not restored, and by default skip the restored records: before their members start, run \

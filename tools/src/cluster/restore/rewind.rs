@@ -65,12 +65,13 @@ impl Rewound {
         };
         let all = names(&self.all).zip(point_ms.map(human::time_text)).map(|(names, time)| {
             format!(
-                "the uploads are complete up to {time}, so the later commits of {names} are not restored. These groups may process \
-                 records twice; for exact results, reset such a Streams application (docs/restore.md#stream-processors)"
+                "the uploads are complete up to {time}, so the commits of {names} that were copied later are not restored. These \
+                 groups may process records twice; for exact results, reset such a Streams application \
+                 (docs/restore.md#stream-processors)"
             )
         });
         let restarted = names(&self.restarted).map(|names| {
-            let missing = if point_ms.is_some() { "offsets from before that time" } else { "a restore point" };
+            let missing = if point_ms.is_some() { "intact offsets from before that time" } else { "a restore point" };
             format!(
                 "the bucket lacks {missing}, so these groups read again from the log start offset: {names}. To avoid that, reset \
                  them before they start, or pass --latest-group-offsets"
@@ -78,8 +79,8 @@ impl Rewound {
         });
         let overtaken = names(&self.overtaken).map(|names| {
             format!(
-                "these groups cannot repeat input whose results may be lost, because it was deleted: {names}. Reset such a Streams \
-                 application, which then fills its repartition topics again"
+                "these groups may be unable to repeat input whose results are lost, because it was deleted: {names}. Reset such a \
+                 Streams application, which then fills its repartition topics again"
             )
         });
         [all, restarted, overtaken].into_iter().flatten()
@@ -140,7 +141,8 @@ fn raise_to_log_start(
             rewound.all.insert(group.to_string());
             if is_restarted {
                 rewound.restarted.insert(group.to_string());
-            } else if earlier.offset < log_start {
+            }
+            if earlier.offset < log_start {
                 rewound.overtaken.insert(format!("{group} in {topic}"));
             }
             earlier.offset = earlier.offset.max(log_start);

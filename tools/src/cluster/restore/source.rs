@@ -12,7 +12,7 @@ use jackdaw_broker_core::metadata::{backups, checkpoint, snapshot};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
 use jackdaw_tiered::restore_point::RestorePoints;
-use jackdaw_tiered::{Error, Remote, Store, owner};
+use jackdaw_tiered::{Error, Listed, Remote, Store, owner};
 
 /// How often a read starts over because the sweeper of a running cluster has deleted a listed object.
 pub(super) const ATTEMPTS: usize = 5;
@@ -31,8 +31,13 @@ pub(crate) struct Checkpoint {
 
 impl Checkpoint {
     /// The restore points of the cluster that wrote it.
-    pub(crate) fn restore_points<'a>(&self, store: &'a Store) -> RestorePoints<'a> {
+    pub(super) fn restore_points<'a>(&self, store: &'a Store) -> RestorePoints<'a> {
         RestorePoints::of(store, self.id.owner, self.image.tiered.owner.token)
+    }
+
+    /// The objects of restore points that the sweeper has yet to delete.
+    pub(crate) async fn unused_restore_points(&self, store: &Store) -> Result<Vec<Listed>, CliError> {
+        self.restore_points(store).unused(&backups::reporters(&self.image)).await.map_err(failed)
     }
 }
 

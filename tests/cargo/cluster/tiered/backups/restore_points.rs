@@ -59,9 +59,10 @@ fn group_offsets_are_no_newer_than_the_backups_even_in_a_second_restore() {
     table.write(&mut client, "count", Some("lost"), Some(7));
     commit(&bucket, &mut client, 9);
     old.kill();
-    assert!(restore(&bucket, Path::new("unused"), &["--dry-run"]).out.contains("the later commits of counter"));
-    // It uploads only the checkpoint of its startup.
-    let (new, _dir) = restored(&bucket, options(&bucket).set("remote.log.checkpoint.interval.ms", 600_000), TABLE);
+    let dir = tempfile::TempDir::new().unwrap();
+    assert!(restore(&bucket, dir.path(), &["--yes"]).expect(0).out.contains("the commits of counter"));
+    assert_eq!(objects_in(&bucket, "restore-points/1-").len(), 1);
+    let new = options(&bucket).data_dir(dir.path()).set("remote.log.checkpoint.interval.ms", 600_000).start();
     assert_eq!(committed(&mut new.client(), "counter")[0].1, 4);
     table.check(&mut new.client());
     assert_eq!(offset(&wait_restorable(&bucket, "the new owner", |it| it["owner"] == 1)), Some(4));
@@ -164,4 +165,22 @@ fn deleted_input_is_reported_and_recreated_input_is_read_from_its_start() {
     wait_backed_up(&bucket, &mut client, TABLE);
     commit(&bucket, &mut client, 1);
     assert_eq!(offset(&wait_restorable(&bucket, "anything", |_| true)), Some(0));
+}
+
+#[test]
+fn an_idle_group_needs_no_earlier_copy_even_after_a_restart() {
+    let bucket = Bucket::new();
+    let (mut broker, mut client, _) =
+        start_with_group(&bucket, options(&bucket).set("offsets.topic.num.partitions", 1));
+    requests::create_topic_with(&mut client, "output", 1, TIERED);
+    fill(&mut client, "output", 0, 0..1);
+    broker.stop();
+    let earlier = objects_in(&bucket, "/offsets/");
+    broker.start_again();
+    let client = &mut broker.client();
+    requests::coordinator(client, "other");
+    assert_eq!(requests::commit(client, "other", TABLE, 1, ""), 0);
+    wait_restorable(&bucket, "the other group", |it| it["groups"][1].is_object());
+    earlier.iter().for_each(|path| std::fs::remove_file(path).unwrap());
+    assert_eq!(offset(&wait_restorable(&bucket, "anything", |_| true)), Some(4));
 }
