@@ -134,7 +134,7 @@ fn raise_to_log_start(
     for (record, latest) in offsets.values_mut().flatten().zip(latest.values().flatten()) {
         let is_restarted = is_later(record, time_ms);
         if let Record::Offset { group, topic, partition: partition @ 0.., value: Some(earlier) } = record
-            && value(latest).is_some_and(|latest| earlier.offset < latest.offset)
+            && value(latest).is_some_and(|latest| earlier.offset < latest.offset || earlier.metadata != latest.metadata)
             && let Some(known) = checkpoint.image.topic(topic)
         {
             let log_start = restore.offsets(known, *partition).0;

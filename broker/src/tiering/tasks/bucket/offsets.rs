@@ -1,8 +1,7 @@
 //! Uploads the committed offsets of the groups that this broker coordinates: one object for each partition of
 //! `__consumer_offsets` that has changed.
 //!
-//! Each offset gets the time of the first copy with its value. Its own time can precede the output of its transaction, and old
-//! clients choose it.
+//! Each offset gets the time of the first copy with its value. Its own time can precede the output of its transaction.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -98,7 +97,7 @@ fn encode(mut records: Vec<Record>, earlier: Option<Bytes>, now_ms: i64) -> Vec<
         let Record::Offset { value: Some(value), .. } = record else { continue };
         value.commit_timestamp_ms = match before {
             Some(Record::Offset { value: Some(same), .. })
-                if (same.topic_id, same.offset) == (value.topic_id, value.offset) =>
+                if (same.topic_id, same.offset, &same.metadata) == (value.topic_id, value.offset, &value.metadata) =>
             {
                 same.commit_timestamp_ms.min(now_ms)
             }

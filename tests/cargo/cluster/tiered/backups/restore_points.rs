@@ -184,3 +184,15 @@ fn an_idle_group_needs_no_earlier_copy_even_after_a_restart() {
     earlier.iter().for_each(|path| std::fs::remove_file(path).unwrap());
     assert_eq!(offset(&wait_restorable(&bucket, "anything", |_| true)), Some(4));
 }
+
+#[test]
+fn the_metadata_of_an_unchanged_offset_is_no_newer_than_the_restore_point() {
+    let bucket = Bucket::new();
+    let (mut old, mut client, mut table) = start_with_group(&bucket, options(&bucket));
+    table.write(&mut client, "count", Some("lost"), Some(7));
+    assert_eq!(requests::commit(&mut client, "counter", TABLE, 4, "later"), 0);
+    wait_restorable(&bucket, "a note", |it| it["notes"].to_string().contains("the commits of counter"));
+    old.kill();
+    let (new, _dir) = restored(&bucket, options(&bucket), TABLE);
+    assert_eq!(committed(&mut new.client(), "counter"), [(TABLE.to_owned(), 4, String::new())]);
+}
