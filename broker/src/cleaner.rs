@@ -4,6 +4,8 @@
 //! `log.cleaner.backoff.ms`, and starts up to `log.cleaner.threads` workers when there is. A worker goes on until nothing
 //! is due. `storage` knows what a round of compaction is.
 
+mod copied_offsets;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -13,13 +15,14 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::metadata::names;
+use jackdaw_broker_core::metadata::{backups, names};
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
 
 use crate::partition::{Flusher, RemovalLimits};
 use crate::spawn;
 use crate::topics::Topics;
+use copied_offsets::CopiedOffsets;
 
 /// The longest sleep of the throttle before it looks around again.
 const NAP: Duration = Duration::from_millis(20);
@@ -60,6 +63,7 @@ pub struct Cleaner {
     pub(crate) flushers: Vec<Arc<Flusher>>,
     /// Knows the other replicas of each log. Without it, no log has any.
     topics: Option<Arc<Topics>>,
+    pub(crate) copied_offsets: CopiedOffsets,
     work: Mutex<Work>,
     ended: Condvar,
     stopping: AtomicBool,
@@ -144,6 +148,7 @@ impl Cleaner {
             clock,
             flushers,
             topics: None,
+            copied_offsets: CopiedOffsets::default(),
             work: Mutex::default(),
             ended: Condvar::new(),
             stopping: AtomicBool::new(false),
@@ -180,6 +185,13 @@ impl Cleaner {
         let topics = self.topics.as_ref().filter(|_| self.config.load().remote.url.is_some())?;
         let partition = topics.partition(log.topic(), log.partition());
         Some(partition.and_then(|partition| partition.tier().copying_from()).unwrap_or(i64::MAX))
+    }
+
+    /// Whether the cluster uploads its group offsets with their resets.
+    fn copies_resets(&self) -> bool {
+        let image =
+            self.topics.as_ref().filter(|_| self.config.load().remote.url.is_some()).map(|topics| topics.image());
+        image.is_some_and(|image| !image.tiered.owner.fenced && backups::exist_in_cluster(&image.tiered))
     }
 
     /// Takes the place of a worker, if there is one left.
@@ -228,7 +240,12 @@ impl Cleaner {
                 if self.is_to_be_left_alone(&log, tried) || is_held && !names::is_internal(log.topic()) {
                     continue;
                 }
-                let dirty = match log.compaction_candidate(now_ms) {
+                let candidate = if log.topic() == names::CONSUMER_OFFSETS && self.copies_resets() {
+                    self.copied_offsets.compaction_candidate(&log, now_ms)
+                } else {
+                    log.compaction_candidate(now_ms)
+                };
+                let dirty = match candidate {
                     Ok(Some(dirty)) => dirty,
                     Ok(None) => continue,
                     Err(error) => {

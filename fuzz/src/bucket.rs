@@ -1,6 +1,7 @@
 //! The objects of tiered storage: manifests, segments with their producer snapshots, checkpoints, and keys.
 
 use bytes::Bytes;
+use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
 use jackdaw_broker_core::metadata::{checkpoint, snapshot};
 use jackdaw_protocol::crc::crc32c;
 use jackdaw_protocol::records::Codec;
@@ -36,6 +37,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         join(PRODUCERS, &[producers]),
         join(METADATA, &[checkpoint::encode(&groups::image())]),
         join(OFFSETS, &[checkpoint::encode_offsets(&groups::classic_records())]),
+        join(OFFSETS, &[OffsetsCopy::initial(groups::classic_records()).encode()]),
         join(KEY, &[partition.key(Kind::Segment, ID)]),
     ]
 }
@@ -76,6 +78,11 @@ pub(crate) fn run(input: &[u8]) {
             let Ok(records) = checkpoint::decode_offsets(bytes) else { return };
             let again = checkpoint::decode_offsets(&checkpoint::encode_offsets(&records));
             assert_eq!(again.map(|again| again.len()), Ok(records.len()));
+            let Ok(copy) = OffsetsCopy::decode(bytes) else { return };
+            assert_eq!(
+                OffsetsCopy::decode(&copy.encode()).map(|again| again.records().count()),
+                Ok(copy.records().count())
+            );
         }
         (KEY, [bytes]) => {
             // The sweeper must not mistake a foreign object for one of ours.

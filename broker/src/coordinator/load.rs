@@ -1,5 +1,7 @@
 //! A machine from its partition: everything in the log, applied in order.
 
+use std::ops::Range;
+
 use jackdaw_protocol::records::{Batch, ControlRecord, ControlType, Record, records};
 use jackdaw_storage::{Log, ReadError, StorageError};
 
@@ -12,7 +14,7 @@ const DECOMPRESSED_CAP: usize = 128 << 20;
 
 /// Why a partition cannot be loaded.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum LoadError {
+pub(crate) enum LoadError {
     /// The log cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
@@ -37,13 +39,23 @@ impl LoadError {
 pub(super) fn load<M: Machine>(log: &Log) -> Result<M, LoadError> {
     let end = log.log_end_offset();
     let mut machine = M::written_up_to(end);
-    let mut offset = log.log_start_offset();
+    each_batch(log, log.log_start_offset()..end, &mut |batch| machine.apply(batch))?;
+    Ok(machine)
+}
+
+/// Passes the batches with these offsets to `apply`, in order.
+pub(crate) fn each_batch(
+    log: &Log,
+    offsets: Range<i64>,
+    apply: &mut dyn FnMut(&Batch) -> Result<(), String>,
+) -> Result<(), LoadError> {
+    let Range { start: mut offset, end } = offsets;
     while offset < end {
         let batches = log.read_copy(offset, READ_BYTES, end)?;
         let before = offset;
         for batch in Batch::split_all(batches) {
             let batch = batch.map_err(|error| LoadError::Batch { offset, reason: error.to_string() })?;
-            machine.apply(&batch).map_err(|reason| LoadError::Batch { offset, reason })?;
+            apply(&batch).map_err(|reason| LoadError::Batch { offset, reason })?;
             offset = batch.header().last_offset() + 1;
         }
         if offset == before {
@@ -51,7 +63,7 @@ pub(super) fn load<M: Machine>(log: &Log) -> Result<M, LoadError> {
             break;
         }
     }
-    Ok(machine)
+    Ok(())
 }
 
 /// What a batch holds.

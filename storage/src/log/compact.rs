@@ -33,6 +33,17 @@ impl Log {
     /// moved, or has nothing but its active segment. Cheap but for `min.compaction.lag.ms` and
     /// `max.compaction.lag.ms`, which look at the dirty segments.
     pub fn compaction_candidate(&self, now_ms: i64) -> Result<Option<Dirty>, StorageError> {
+        self.compaction_candidate_with_lag(now_ms, i64::MAX, 0)
+    }
+
+    /// Internal. [`Log::compaction_candidate`] with a minimum compaction lag of at least `lag_ms` for the records from `offset` on.
+    #[doc(hidden)]
+    pub fn compaction_candidate_with_lag(
+        &self,
+        now_ms: i64,
+        offset: i64,
+        lag_ms: i64,
+    ) -> Result<Option<Dirty>, StorageError> {
         let config = self.config.load();
         if !config.compact || self.damage.is_some() || self.is_moved() || self.segment_count() < 2 {
             return Ok(None);
@@ -45,13 +56,12 @@ impl Log {
         let dirty =
             if first_dirty >= active.base() { &[][..] } else { &sealed[plan::holder_of(&facts, first_dirty)..] };
         let mut lagging = None;
-        if config.min_compaction_lag_ms > 0 {
-            let youngest = now_ms.saturating_sub(config.min_compaction_lag_ms);
-            for segment in dirty {
-                if segment.surely_newest_ms(youngest.saturating_add(1))? > youngest {
-                    lagging = Some(segment.base());
-                    break;
-                }
+        for segment in dirty {
+            let lag_ms = config.min_compaction_lag_ms.max(if segment.end().offset > offset { lag_ms } else { 0 });
+            let youngest = now_ms.saturating_sub(lag_ms);
+            if lag_ms > 0 && segment.surely_newest_ms(youngest.saturating_add(1))? > youngest {
+                lagging = Some(segment.base());
+                break;
             }
         }
         let mut found = plan::dirty(&facts, active.base(), &bounds, lagging);

@@ -1,5 +1,8 @@
 //! What a cluster stores in its bucket for a restore: the metadata without secrets, and the offsets of groups. Pure.
 
+#[doc(hidden)]
+pub mod offsets;
+
 use std::sync::Arc;
 
 use jackdaw_protocol::wire::{Reader, Writer};

@@ -4,6 +4,7 @@ mod compaction;
 mod format;
 mod leaders;
 mod model;
+mod resets;
 mod restore_points;
 mod restores;
 mod table;

@@ -7,7 +7,7 @@ use jackdaw_broker_core::config::saved::{self, Difference, SavedSettings};
 use jackdaw_broker_core::config::{Config, authorization, schemas};
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::catalog::Catalog;
-use jackdaw_broker_core::metadata::checkpoint::encode_offsets;
+use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use jackdaw_broker_core::metadata::record::Record;
@@ -52,9 +52,10 @@ impl Contents {
         let (checkpoint, incomplete) = checked_checkpoint(remote, wanted, checked).await?;
         let brokers = source::settings(store, &checkpoint).await?;
         let point_ms = checkpoint.restore_points(store).at(checkpoint.id.version).await.map_err(failed)?;
+        let copies = source::group_offsets(store, &checkpoint, wanted.is_some()).await?;
         let mut contents = Contents {
             restore_point_ms: point_ms.filter(|_| backups::exist_in_cluster(&checkpoint.image.tiered)),
-            offsets: source::group_offsets(store, &checkpoint, wanted.is_some()).await?,
+            offsets: copies.iter().map(|(id, copy)| (id.partition, copy.records().collect())).collect(),
             schemas: Schemas::read(store, &checkpoint).await?,
             settings: saved::differences(&brokers, config),
             needs_authorizer: !checkpoint.image.access.acls.is_empty()
@@ -78,9 +79,8 @@ impl Contents {
         contents.note_skipped_input();
         contents.apply(&records)?;
         if !keeps_latest_offsets {
-            contents
-                .notes
-                .extend(rewind(store, &contents.checkpoint, point_ms, &mut contents.offsets).await.map_err(failed)?);
+            let notes = rewind(store, &contents.checkpoint, point_ms, &copies, &mut contents.offsets).await;
+            contents.notes.extend(notes.map_err(failed)?);
         }
         let restore = Restore { image: &contents.checkpoint.image, node: config.node_id, brokers: &[] };
         let now_ms = human::now_ms();
@@ -135,9 +135,9 @@ impl Contents {
     async fn upload_offsets(&self, remote: &Remote, owner: u32) -> Result<(), CliError> {
         let Some(topic) = self.checkpoint.image.topic(CONSUMER_OFFSETS) else { return Ok(()) };
         for partition in (0..).take(topic.partitions.len()) {
-            let records = self.offsets.get(&partition).map_or(&[][..], Vec::as_slice);
+            let copy = OffsetsCopy::initial(self.offsets.get(&partition).into_iter().flatten().cloned());
             let id = OffsetsId { topic_id: topic.id, partition, owner, leader_epoch: 0, end_offset: 0 };
-            id.put(remote.store(), &encode_offsets(records)).await.map_err(failed)?;
+            id.put(remote.store(), &copy.encode()).await.map_err(failed)?;
         }
         Ok(())
     }

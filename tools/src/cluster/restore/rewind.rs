@@ -1,12 +1,14 @@
 //! Lowers the group offsets to the checkpoint's restore point. With later ones, a stream processor would skip input whose results
 //! are lost.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::group::records::{OffsetValue, Record};
 use jackdaw_broker_core::metadata::backups;
+use jackdaw_broker_core::metadata::checkpoint::offsets::{OffsetsCopy, needs_earlier_copy};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_client::{human, pattern};
 use jackdaw_tiered::checkpoint::OffsetsId;
@@ -14,21 +16,28 @@ use jackdaw_tiered::{Error, Store};
 
 use super::source::{self, Checkpoint, GroupOffsets};
 
-/// The groups whose offsets a rewind has lowered.
+/// The groups that the notes name.
 #[derive(Default)]
 struct Rewound {
+    /// Those that lose commits.
     all: BTreeSet<String>,
     /// Those without an earlier offset of a partition.
     restarted: BTreeSet<String>,
     /// Those whose earlier offset is below the log start offset, each with that topic.
     overtaken: BTreeSet<String>,
+    /// Those that have committed a lower offset since the restore point.
+    reset: BTreeSet<String>,
+    /// Those for which that is unknown.
+    unchecked: BTreeSet<String>,
 }
 
-/// Returns the notes for the operator. Without backups, it changes nothing.
+/// Rewinds the `offsets`, which are those of the `sources` in the same order, and returns the notes for the operator. Without backups,
+/// it changes nothing.
 pub(super) async fn rewind(
     store: &Store,
     checkpoint: &Checkpoint,
     mut point_ms: Option<i64>,
+    sources: &[(OffsetsId, OffsetsCopy)],
     offsets: &mut GroupOffsets,
 ) -> Result<Vec<String>, Error> {
     let image = &checkpoint.image;
@@ -49,12 +58,17 @@ pub(super) async fn rewind(
     // The offsets of an earlier owner may be those of other records.
     copies.retain(|id| point_ms.is_some() && id.topic_id == topic.id && id.owner == checkpoint.id.owner);
     copies.sort_unstable();
-    let rewinds = offsets.iter_mut().map(|(partition, records)| {
-        let newest_first = copies.iter().rev().filter(|id| id.partition == *partition).copied().collect();
-        rewind_partition(store, records, newest_first, time_ms)
+    let rewinds = offsets.values_mut().zip(sources).map(|(records, (source, copy))| {
+        let earlier = copies.iter().filter(|id| id.partition == source.partition && *id < source).copied().collect();
+        rewind_partition(store, records, copy, earlier, time_ms)
     });
-    try_join_all(rewinds).await?;
-    notes.extend(raise_to_log_start(checkpoint, offsets, &latest, time_ms).notes(point_ms));
+    let reset = try_join_all(rewinds).await?.into_iter().flatten().collect();
+    let incomplete = offsets.values().zip(sources).filter(|(_, (_, copy))| copy.resets_since_ms >= Some(time_ms));
+    let advanced = incomplete.flat_map(|(records, _)| records).filter(|it| value(it).is_some_and(|it| it.offset > 0));
+    let unchecked = advanced.map(|record| record.group().to_string()).collect();
+    notes.extend(
+        Rewound { reset, unchecked, ..raise_to_log_start(checkpoint, offsets, &latest, time_ms) }.notes(point_ms),
+    );
     Ok(notes)
 }
 
@@ -83,43 +97,49 @@ impl Rewound {
                  Streams application, which then fills its repartition topics again"
             )
         });
-        [all, restarted, overtaken].into_iter().flatten()
+        let reset = names(&self.reset).zip(point_ms).map(|(names, _)| {
+            format!(
+                "these groups were reset after the restore point, and resume at their lowest commit: {names}. If a consumer used \
+                 seek() to start below that commit, reset its group to that offset"
+            )
+        });
+        let unchecked = names(&self.unchecked).zip(point_ms.map(human::time_text)).map(|(names, time)| {
+            format!("the bucket does not show whether these groups were reset after {time}: {names}. If one was, reset it again")
+        });
+        [all, restarted, overtaken, reset, unchecked].into_iter().flatten()
     }
 }
 
-/// Replaces each offset that was copied after `time_ms` with its value in the last earlier copy. Without one, it becomes 0
-/// and keeps its later time: where the group began is unknown, and `auto.offset.reset` could skip records.
+/// Lowers each offset to its lowest value since `time_ms`, and returns the groups that were reset. If the group had none, or the
+/// sorted `earlier` copies end too soon, the offset becomes 0 and keeps its later time: `auto.offset.reset` could skip records.
 async fn rewind_partition(
     store: &Store,
     records: &mut [Record],
-    newest_first: Vec<OffsetsId>,
+    source: &OffsetsCopy,
+    mut earlier: Vec<OffsetsId>,
     time_ms: i64,
-) -> Result<(), Error> {
-    for id in newest_first {
-        if !records.iter().any(|record| is_later(record, time_ms)) {
-            break;
-        }
-        let earlier: HashMap<_, _> = match source::offsets_copy(store, id).await {
-            Err(Error::NotFound { .. } | Error::Corrupt { .. }) => continue,
-            copy => copy?.into_iter().map(|record| (record.key(), record)).collect(),
-        };
-        for record in records.iter_mut().filter(|record| is_later(record, time_ms)) {
-            if let Some(before) = earlier.get(&record.key()).and_then(value)
-                && let Record::Offset { value: Some(later), .. } = record
-                && !before.is_of_another(Some(later.topic_id))
-                && before.commit_timestamp_ms <= later.commit_timestamp_ms
-            {
-                // After a reset of the group, the earlier offset is the higher one.
-                *later = OffsetValue { offset: before.offset.min(later.offset), ..before.clone() };
+) -> Result<BTreeSet<String>, Error> {
+    let mut reset = BTreeSet::new();
+    let mut apply = |copy: &OffsetsCopy, records: &mut [Record]| {
+        for record in records.iter_mut().filter(|record| needs_earlier_copy(record, time_ms)) {
+            if copy.rewind(record, time_ms) {
+                reset.insert(record.group().to_string());
             }
+        }
+    };
+    apply(source, records);
+    while let Some(id) = earlier.pop().filter(|_| records.iter().any(|record| needs_earlier_copy(record, time_ms))) {
+        match source::offsets_copy(store, id).await {
+            Err(Error::NotFound { .. } | Error::Corrupt { .. }) => {}
+            copy => apply(&copy?, records),
         }
     }
     for record in records.iter_mut().filter(|record| is_later(record, time_ms)) {
         if let Record::Offset { value: Some(later), .. } = record {
-            later.offset = 0;
+            (later.offset, later.metadata) = (0, Arc::default());
         }
     }
-    Ok(())
+    Ok(reset)
 }
 
 /// Raises the rewound offsets to the log start offset, below which auto.offset.reset would apply. `latest` has the same

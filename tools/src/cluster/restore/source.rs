@@ -1,14 +1,15 @@
 //! Reads the checkpoints, group offsets and broker settings of a cluster from its bucket.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 use jackdaw_broker::tiering::view;
 use jackdaw_broker_core::config::saved::SavedSettings;
 use jackdaw_broker_core::group::records::Record;
+use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_broker_core::metadata::{backups, checkpoint, snapshot};
+use jackdaw_broker_core::metadata::{backups, snapshot};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
 use jackdaw_tiered::restore_point::RestorePoints;
@@ -172,8 +173,8 @@ pub(super) async fn group_offsets(
     store: &Store,
     checkpoint: &Checkpoint,
     selected: bool,
-) -> Result<GroupOffsets, CliError> {
-    let Some(topic) = checkpoint.image.topic(CONSUMER_OFFSETS) else { return Ok(GroupOffsets::new()) };
+) -> Result<Vec<(OffsetsId, OffsetsCopy)>, CliError> {
+    let Some(topic) = checkpoint.image.topic(CONSUMER_OFFSETS) else { return Ok(Vec::new()) };
     let is_earlier = selected && checkpoint.available.last().is_some_and(|(newest, _)| *newest != checkpoint.id);
     let as_of_ms = if is_earlier { checkpoint.time_ms } else { i64::MAX };
     let mut attempt = 1;
@@ -185,7 +186,7 @@ pub(super) async fn group_offsets(
         copies.sort_unstable();
         let partitions = copies.chunk_by(|one, other| one.0.partition == other.0.partition);
         match try_join_all(partitions.map(|copies| partition_offsets(store, copies, as_of_ms))).await {
-            Ok(offsets) => return Ok(offsets.into_iter().collect()),
+            Ok(offsets) => return Ok(offsets),
             Err(Error::NotFound { .. }) if attempt < ATTEMPTS => attempt += 1,
             Err(error @ Error::Corrupt { .. }) => {
                 return Err(failed(format!("{error}: delete that object to restore without the group offsets in it")));
@@ -195,9 +196,9 @@ pub(super) async fn group_offsets(
     }
 }
 
-pub(super) async fn offsets_copy(store: &Store, id: OffsetsId) -> Result<Vec<Record>, Error> {
-    let records = checkpoint::decode_offsets(&id.get(store).await?);
-    records.map_err(|error| Error::Invalid(format!("cannot parse {}: {error}", id.key())))
+pub(super) async fn offsets_copy(store: &Store, id: OffsetsId) -> Result<OffsetsCopy, Error> {
+    let copy = OffsetsCopy::decode(&id.get(store).await?);
+    copy.map_err(|error| Error::Invalid(format!("cannot parse {}: {error}", id.key())))
 }
 
 /// Merges the ordered `copies` of one partition, from the last one before `as_of_ms` on. The first value of an offset applies.
@@ -205,13 +206,15 @@ async fn partition_offsets(
     store: &Store,
     copies: &[(OffsetsId, i64)],
     as_of_ms: i64,
-) -> Result<(i32, Vec<Record>), Error> {
+) -> Result<(OffsetsId, OffsetsCopy), Error> {
     let first = copies.iter().rposition(|(_, time_ms)| *time_ms < as_of_ms).unwrap_or(0);
-    let (mut keys, mut merged) = (HashSet::new(), Vec::new());
-    for (id, _) in &copies[first..] {
-        merged.extend(offsets_copy(store, *id).await?.into_iter().filter(|record| keys.insert(record.key())));
+    let (id, time_ms) = copies[first];
+    let mut merged = offsets_copy(store, id).await?;
+    merged.resets_since_ms.get_or_insert(time_ms);
+    for (later, _) in &copies[first + 1..] {
+        merged.add_new_offsets(offsets_copy(store, *later).await?);
     }
-    Ok((copies[0].0.partition, merged))
+    Ok((id, merged))
 }
 
 /// The number of offsets of a topic that are tiered or in a backup.

@@ -1,108 +1,125 @@
 //! Uploads the committed offsets of the groups that this broker coordinates: one object for each partition of
 //! `__consumer_offsets` that has changed.
 //!
-//! Each offset gets the time of the first copy with its value. Its own time can precede the output of its transaction.
+//! Each copy continues the preceding one with the commits in between (`scan`). It depends only on the bucket and the log, so a new
+//! coordinator can do so too. For that, the cleaner of every replica waits for the copies.
 
-use std::collections::HashMap;
+mod scan;
+
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use bytes::Bytes;
-use jackdaw_broker_core::group::records::Record;
-use jackdaw_broker_core::metadata::checkpoint;
+use jackdaw_broker_core::metadata::backups;
+use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_tiered::Store;
+use jackdaw_tiered::Error;
 use jackdaw_tiered::checkpoint::OffsetsId;
 
 use super::{checkpoint_interval, renewal};
 use crate::broker::Broker;
+use crate::partition::Partition;
 use crate::spawn;
 use crate::tiering::Tiering;
+use scan::Snapshot;
+
+type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Result<T, E>;
 
 pub(super) async fn run(broker: &Arc<Broker>, tiering: &Tiering) {
-    let mut uploaded = HashMap::new();
+    let mut uploader = Uploader { broker, tiering, uploaded: HashMap::new(), deferred: HashSet::new(), listed: None };
     loop {
         tokio::time::sleep(checkpoint_interval(broker)).await;
-        let result = upload(broker, tiering, &mut uploaded).await;
-        tiering.checkpoints.record("upload group offsets", result);
+        let result = uploader.round().await;
+        uploader.listed = None;
+        tiering.checkpoints.record("upload group offsets", result.map_err(|error| error.to_string()));
     }
 }
 
-/// `uploaded` has the last upload of each partition.
-async fn upload(broker: &Arc<Broker>, tiering: &Tiering, uploaded: &mut HashMap<i32, OffsetsId>) -> Result<(), String> {
-    let image = broker.topics.image();
-    let owner = image.tiered.owner;
-    let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| tiering.checkpoints.is_confirmed(owner)) else {
-        return Ok(());
-    };
-    let (topic_id, store, mut is_checked, mut listed) = (topic.id, tiering.remote.store(), false, None);
-    for (partition, state) in (0..).zip(&topic.partitions) {
-        if state.leader != broker.node_id() {
-            continue;
-        }
-        let (groups, previous) = (broker.groups.clone(), uploaded.get(&partition).copied());
-        let copy = move || {
-            let name = |leader_epoch, end_offset| {
-                let id = OffsetsId { topic_id, partition, owner: owner.number, leader_epoch, end_offset };
-                (Some(id) != previous).then_some(id)
-            };
-            groups.offset_records(partition, name)
+struct Uploader<'a> {
+    broker: &'a Arc<Broker>,
+    tiering: &'a Tiering,
+    /// The last upload of each partition.
+    uploaded: HashMap<i32, OffsetsId>,
+    /// The partitions whose upload has waited a round for the preceding copy. It waits no longer, because that may never be readable.
+    deferred: HashSet<i32>,
+    /// The copies in the bucket, once this round has listed them.
+    listed: Option<Vec<OffsetsId>>,
+}
+
+impl Uploader<'_> {
+    async fn round(&mut self) -> Result<()> {
+        let (broker, tiering, image) = (self.broker, self.tiering, self.broker.topics.image());
+        let (owner, store) = (image.tiered.owner, tiering.remote.store());
+        let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| tiering.checkpoints.is_confirmed(owner)) else {
+            return Ok(());
         };
-        if let Some((id, records)) = spawn::blocking(copy).await.map_err(|error| error.to_string())? {
-            let now_ms = broker.clock.now_ms();
+        let has_backups = backups::exist_in_cluster(&image.tiered);
+        let point_ms = has_backups.then(|| tiering.timelines.restore_point_ms.lock().unwrap_or(0));
+        let (mut is_checked, mut result) = (false, Ok(()));
+        for (index, _) in (0..).zip(&topic.partitions).filter(|(_, state)| state.leader == broker.node_id()) {
+            let Some(partition) = broker.topics.partition_by_id(topic.id, index) else { continue };
+            let Some(snapshot) = self.snapshot(&partition, owner.number).await? else { continue };
             // A restore would take the offsets of a copy of the cluster for the owner's.
-            if !std::mem::replace(&mut is_checked, true)
-                && renewal::is_behind(broker, store, owner).await.map_err(|error| error.to_string())?
-            {
+            if !std::mem::replace(&mut is_checked, true) && renewal::is_behind(broker, store, owner).await? {
                 return Ok(());
             }
-            // Without it, the offsets only get a later time.
-            let earlier = preceding(store, id, previous, &mut listed).await;
-            let offsets =
-                spawn::blocking(move || encode(records, earlier, now_ms)).await.map_err(|error| error.to_string())?;
-            id.put(store, &offsets).await.map_err(|error| error.to_string())?;
-            uploaded.insert(partition, id);
-            if let Some(led) = broker.topics.partition_by_id(topic_id, partition) {
-                tiering.timelines.with(&led, |timeline| timeline.copied_ms = now_ms);
-                tiering.timelines.set_copied(&led, id.leader_epoch, id.end_offset);
-            }
+            let preceding = match self.preceding(snapshot.id).await {
+                Err(error) if has_backups && self.deferred.insert(index) => {
+                    result = Err(error);
+                    continue;
+                }
+                Err(error) if has_backups => {
+                    scan::warn_of_unknown_resets(snapshot.id, &error.to_string());
+                    None
+                }
+                preceding => preceding.unwrap_or_default(),
+            };
+            let (id, time_ms, led) = (snapshot.id, snapshot.time_ms, partition.clone());
+            let copy = spawn::blocking(move || scan::copy(&led.log(), snapshot, preceding, point_ms).encode()).await?;
+            id.put(store, &copy).await?;
+            self.uploaded.insert(index, id);
+            self.deferred.remove(&index);
+            tiering.timelines.with(&partition, |timeline| timeline.copied_ms = time_ms);
+            tiering.timelines.set_copied(&partition, id.leader_epoch, id.end_offset);
         }
-    }
-    Ok(())
-}
-
-/// Downloads the copy before `id`. `own` is this broker's last one, and `listed` caches the bucket's for one round.
-async fn preceding(
-    store: &Store,
-    id: OffsetsId,
-    own: Option<OffsetsId>,
-    listed: &mut Option<Vec<OffsetsId>>,
-) -> Option<Bytes> {
-    let mut found = own.filter(|own| OffsetsId { end_offset: id.end_offset, ..*own } == id);
-    if found.is_none() {
-        if listed.is_none() {
-            *listed = Some(OffsetsId::list(store).await.unwrap_or_default());
+        if broker.cleaner.copied_offsets.take_request() {
+            let latest = OffsetsId::latest(self.list().await?, topic.id, owner.number).into_values();
+            let ends = latest.filter(|id| id.owner == owner.number).map(|id| (id.partition, id.end_offset));
+            broker.cleaner.copied_offsets.set_ends(ends.collect());
         }
-        let series = OffsetsId { leader_epoch: i32::MIN, ..id }..=id;
-        found = listed.iter().flatten().copied().filter(|copy| series.contains(copy)).max();
+        result
     }
-    found?.get(store).await.ok()
-}
 
-/// Encodes the offsets. Those that the `earlier` copy has too keep their times, so an idle group needs no older copy.
-fn encode(mut records: Vec<Record>, earlier: Option<Bytes>, now_ms: i64) -> Vec<u8> {
-    let earlier = earlier.and_then(|bytes| checkpoint::decode_offsets(&bytes).ok()).unwrap_or_default();
-    let earlier: HashMap<_, _> = earlier.into_iter().map(|record| (record.key(), record)).collect();
-    for record in &mut records {
-        let before = earlier.get(&record.key());
-        let Record::Offset { value: Some(value), .. } = record else { continue };
-        value.commit_timestamp_ms = match before {
-            Some(Record::Offset { value: Some(same), .. })
-                if (same.topic_id, same.offset, &same.metadata) == (value.topic_id, value.offset, &value.metadata) =>
-            {
-                same.commit_timestamp_ms.min(now_ms)
-            }
-            _ => now_ms,
+    /// None if the partition is unchanged, or not loaded.
+    async fn snapshot(&self, led: &Partition, owner: u32) -> Result<Option<Snapshot>> {
+        let (topic_id, partition, last_stable_offset) = (led.topic_id(), led.index(), led.log().last_stable_offset());
+        let (groups, previous) = (self.broker.groups.clone(), self.uploaded.get(&partition).copied());
+        let name = move |leader_epoch, end_offset| {
+            let id = OffsetsId { topic_id, partition, owner, leader_epoch, end_offset };
+            (Some(id) != previous).then_some(id)
         };
+        let found = spawn::blocking(move || groups.offset_records(partition, name)).await?;
+        Ok(found.map(|(id, records)| Snapshot { id, records, last_stable_offset, time_ms: self.broker.clock.now_ms() }))
     }
-    checkpoint::encode_offsets(&records)
+
+    /// Downloads this owner's last copy up to `id`, if it has one.
+    async fn preceding(&mut self, id: OffsetsId) -> Result<Option<(OffsetsId, OffsetsCopy)>> {
+        // After a failure, the bucket may have a later upload whose response was lost.
+        let own = self.uploaded.remove(&id.partition);
+        let mut found = own.filter(|own| OffsetsId { end_offset: id.end_offset, ..*own } == id);
+        if found.is_none() {
+            let series = OffsetsId { leader_epoch: i32::MIN, ..id }..=id;
+            found = self.list().await?.iter().copied().filter(|copy| series.contains(copy)).max();
+        }
+        let Some(found) = found else { return Ok(None) };
+        let bytes = found.get(self.tiering.remote.store()).await?;
+        let copy = spawn::blocking(move || OffsetsCopy::decode(&bytes)).await?;
+        Ok(Some((found, copy.map_err(|error| format!("cannot parse {}: {error}", found.key()))?)))
+    }
+
+    async fn list(&mut self) -> Result<&[OffsetsId], Error> {
+        if self.listed.is_none() {
+            self.listed = Some(OffsetsId::list(self.tiering.remote.store()).await?);
+        }
+        Ok(self.listed.as_deref().unwrap_or_default())
+    }
 }

@@ -7,7 +7,7 @@ use super::*;
 use crate::tiered::restore::restore;
 use crate::tiered::support::{fill, read, wait_tiered, wait_unfenced};
 
-fn start(options: ClusterOptions) -> Cluster {
+pub(super) fn start(options: ClusterOptions) -> Cluster {
     let options = options.set("offsets.topic.num.partitions", 1);
     SETTINGS.iter().fold(options, |options, (key, value)| options.set(key, value)).start()
 }

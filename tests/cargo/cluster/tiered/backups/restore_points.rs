@@ -12,32 +12,32 @@ use super::*;
 use crate::tiered::restore::{committed, jackdaw, restore};
 use crate::tiered::support::{TIERED, fill};
 
-fn offset(summary: &Value) -> Option<i64> {
+pub(super) fn offset(summary: &Value) -> Option<i64> {
     summary["groups"][0]["offsets"][0]["offset"].as_i64()
 }
 
 /// Commits an offset, and waits until the bucket has it.
-fn commit(bucket: &Bucket, coordinator: &mut Client, next: i64) {
+pub(super) fn commit(bucket: &Bucket, coordinator: &mut Client, next: i64) {
     requests::coordinator(coordinator, "counter");
     assert_eq!(requests::commit(coordinator, "counter", TABLE, next, ""), 0);
     wait_uploaded(bucket, next);
 }
 
-fn wait_uploaded(bucket: &Bucket, next: i64) {
+pub(super) fn wait_uploaded(bucket: &Bucket, next: i64) {
     until("the upload of the offset", || {
         let latest = restore(bucket, Path::new("unused"), &["--dry-run", "--json", "--latest-group-offsets"]);
         offset(&serde_json::from_str(&latest.out).ok()?).filter(|offset| *offset == next)
     });
 }
 
-fn wait_offset(bucket: &Bucket, expected: i64) {
+pub(super) fn wait_offset(bucket: &Bucket, expected: i64) {
     wait_restorable(bucket, "the offset", |it| {
         offset(it) == Some(expected) && !it["notes"].to_string().contains("counter")
     });
 }
 
 /// Ten records, of which a restore has the group at offset 4.
-fn start_with_group(bucket: &Bucket, options: Options) -> (Broker, Client, Table) {
+pub(super) fn start_with_group(bucket: &Bucket, options: Options) -> (Broker, Client, Table) {
     let (broker, mut client, mut table) = start_with_table(options);
     for key in 0..10 {
         table.put(&mut client, &key.to_string());
@@ -47,7 +47,7 @@ fn start_with_group(bucket: &Bucket, options: Options) -> (Broker, Client, Table
     (broker, client, table)
 }
 
-fn objects_in(bucket: &Bucket, prefix: &str) -> Vec<PathBuf> {
+pub(super) fn objects_in(bucket: &Bucket, prefix: &str) -> Vec<PathBuf> {
     bucket.objects().into_iter().filter(|path| path.to_str().unwrap().contains(prefix)).collect()
 }
 

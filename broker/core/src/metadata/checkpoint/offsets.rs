@@ -1,0 +1,165 @@
+//! One copy of the group offsets in a partition of `__consumer_offsets`. Pure. Internal.
+//!
+//! A restore needs the lowest value that each offset has had since the restore point. The sweeper deletes most copies, and a group can
+//! be reset and catch up between two of them. So each copy lists the *resets* since the restore point, which `builder` finds in the log.
+//!
+//! The encoding extends that of [`encode_offsets`](super::encode_offsets) with key types that its decoder skips:
+//!
+//! ```text
+//! key                        value
+//! -1                         format: int16, resets_since_ms: int64, scan_from: int64
+//! -2, then an offset's key   a reset of that offset, which precedes it
+//! ```
+
+mod builder;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jackdaw_protocol::wire::{Reader, Writer};
+
+use crate::group::GroupId;
+use crate::group::records::{OffsetValue, Record, RecordError};
+pub use builder::Builder;
+
+const HEADER_KEY: [u8; 2] = (-1i16).to_be_bytes();
+const RESET_KEY: [u8; 2] = (-2i16).to_be_bytes();
+/// Format 1 has neither a header nor resets.
+const FORMAT: i16 = 2;
+
+/// Group, topic and partition.
+type Key = (GroupId, Arc<str>, i32);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Entry {
+    /// Its time is that of the first copy since its last change. The commit's own can precede the output of its transaction.
+    value: OffsetValue,
+    /// Rising in offset and time. Each has the time of the first copy after it, and a negative offset if the group had none.
+    resets: Vec<OffsetValue>,
+}
+
+impl Entry {
+    /// An offset that the preceding copy lacks.
+    fn first(value: OffsetValue) -> Entry {
+        Entry { resets: vec![absent(&value)], value }
+    }
+}
+
+/// The contents of one object.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OffsetsCopy {
+    entries: BTreeMap<Key, Entry>,
+    /// It lists all resets after this time. None in format 1.
+    pub resets_since_ms: Option<i64>,
+    /// No open transaction that may reset an offset begins before this offset of the log. None in format 1.
+    pub scan_from: Option<i64>,
+}
+
+impl OffsetsCopy {
+    /// The offsets with which a cluster begins.
+    pub fn initial(records: impl IntoIterator<Item = Record>) -> OffsetsCopy {
+        let mut copy = OffsetsCopy { entries: BTreeMap::new(), resets_since_ms: Some(0), scan_from: Some(0) };
+        copy.add_missing(records);
+        copy
+    }
+
+    /// Adds the offsets that only a later copy has.
+    pub fn add_new_offsets(&mut self, later: OffsetsCopy) {
+        for (key, Entry { value, .. }) in later.entries {
+            self.entries.entry(key).or_insert_with(|| Entry::first(value));
+        }
+    }
+
+    fn add_missing(&mut self, records: impl IntoIterator<Item = Record>) {
+        for record in records {
+            if let Some((key, Some(value))) = split(record) {
+                self.entries.entry(key).or_insert(Entry { value, resets: Vec::new() });
+            }
+        }
+    }
+
+    /// Its offsets, sorted by group, topic and partition.
+    pub fn records(&self) -> impl Iterator<Item = Record> {
+        self.entries.iter().map(|(key, entry)| join(key, &entry.value))
+    }
+
+    /// Lowers an offset of this or a later copy to its lowest value since `point_ms`, as far as this copy shows. Apply the copies,
+    /// newest first, while it [`needs_earlier_copy`]. Returns whether a reset has taken it below this copy's value.
+    pub fn rewind(&self, record: &mut Record, point_ms: i64) -> bool {
+        let Record::Offset { group, topic, partition, value: Some(later) } = record else { return false };
+        let entry = self.entries.get(&(group.clone(), topic.clone(), *partition));
+        let Some(Entry { value, resets }) = entry.filter(|it| !it.value.is_of_another(Some(later.topic_id))) else {
+            *later = absent(later);
+            return false;
+        };
+        let reset = resets.iter().find(|it| it.commit_timestamp_ms >= point_ms);
+        // Of equal offsets, the earliest has the metadata that skips the least.
+        let lowest = reset.into_iter().chain([value, later]).min_by_key(|it| it.offset).unwrap_or(value);
+        *later =
+            OffsetValue { commit_timestamp_ms: value.commit_timestamp_ms, topic_id: later.topic_id, ..lowest.clone() };
+        (0..value.offset).contains(&later.offset)
+    }
+
+    /// The body of its object.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = Writer::new(false);
+        if let Some((since_ms, scan_from)) = self.resets_since_ms.zip(self.scan_from) {
+            out.bytes(&HEADER_KEY);
+            out.bytes(&[&FORMAT.to_be_bytes()[..], &since_ms.to_be_bytes(), &scan_from.to_be_bytes()].concat());
+        }
+        for (key, entry) in &self.entries {
+            let resets = entry.resets.iter().map(|reset| (&RESET_KEY[..], reset));
+            for (prefix, value) in [(&[][..], &entry.value)].into_iter().chain(resets) {
+                let record = join(key, value);
+                out.bytes(&[prefix, &record.key()].concat());
+                out.bytes(&record.value().unwrap_or_default());
+            }
+        }
+        out.finish()
+    }
+
+    /// Reads either format.
+    pub fn decode(bytes: &[u8]) -> Result<OffsetsCopy, RecordError> {
+        let (mut input, mut copy) = (Reader::new(bytes), OffsetsCopy::default());
+        while !input.rest().is_empty() {
+            let (key, value) = (input.bytes("key")?, input.bytes("value")?);
+            if key == HEADER_KEY {
+                let mut header = Reader::new(value);
+                let version = header.i16("format")?;
+                if version != FORMAT {
+                    return Err(RecordError::UnknownVersion { what: "format", version });
+                }
+                (copy.resets_since_ms, copy.scan_from) = (Some(header.i64("time")?), Some(header.i64("offset")?));
+            } else if let Some(key) = key.strip_prefix(&RESET_KEY) {
+                if let Some((key, reset)) = Record::decode(key, Some(value))?.and_then(split) {
+                    copy.entries.entry(key).and_modify(|entry| entry.resets.extend(reset));
+                }
+            } else {
+                copy.add_missing(Record::decode(key, Some(value))?);
+            }
+        }
+        Ok(copy)
+    }
+}
+
+/// Whether the offset has changed since `point_ms`, and the group is not known to have had none.
+pub fn needs_earlier_copy(record: &Record, point_ms: i64) -> bool {
+    matches!(record, Record::Offset { value: Some(it), .. } if it.commit_timestamp_ms >= point_ms && it.offset >= 0)
+}
+
+/// What OffsetFetch returns for a missing offset, with the time and the topic of `value`.
+fn absent(value: &OffsetValue) -> OffsetValue {
+    OffsetValue { offset: -1, metadata: Arc::default(), ..*value }
+}
+
+fn split(record: Record) -> Option<(Key, Option<OffsetValue>)> {
+    let Record::Offset { group, topic, partition, value } = record else { return None };
+    Some(((group, topic, partition), value))
+}
+
+fn join((group, topic, partition): &Key, value: &OffsetValue) -> Record {
+    Record::Offset { group: group.clone(), topic: topic.clone(), partition: *partition, value: Some(value.clone()) }
+}
+
+#[cfg(test)]
+mod tests;

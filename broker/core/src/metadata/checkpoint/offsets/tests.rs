@@ -1,0 +1,155 @@
+use jackdaw_test_seeds::seeds;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use uuid::Uuid;
+
+use super::builder::{HANGING_MS, MAX_RESETS};
+use super::*;
+use crate::metadata::checkpoint::{decode_offsets, encode_offsets};
+
+/// A negative offset gives a tombstone.
+fn record(offset: i64) -> Record {
+    let value = (offset >= 0).then(|| OffsetValue {
+        offset,
+        leader_epoch: -1,
+        metadata: offset.to_string().into(),
+        commit_timestamp_ms: 0,
+        expire_timestamp_ms: None,
+        topic_id: Uuid::from_u128(1),
+    });
+    Record::Offset { group: "group".into(), topic: "topic".into(), partition: 0, value }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Write {
+    Commit(i64),
+    Pending { producer: i64, offset: i64 },
+    Marker { producer: i64, is_committed: bool },
+}
+
+/// One offset, which starts at 100. The time of a copy is its index.
+struct Coordinator {
+    log: Vec<Write>,
+    /// The offset of each producer's transaction, with its position.
+    pending: BTreeMap<i64, (usize, i64)>,
+    current: (usize, i64),
+    /// Every value that the offset has had, with the time of the next copy.
+    values: Vec<(i64, i64)>,
+    copies: Vec<OffsetsCopy>,
+    copied_end: i64,
+}
+
+impl Coordinator {
+    fn new() -> Coordinator {
+        let (log, copies) = (vec![Write::Commit(100)], vec![OffsetsCopy::initial([record(100)])]);
+        Coordinator { log, pending: BTreeMap::new(), current: (0, 100), values: vec![(1, 100)], copies, copied_end: 1 }
+    }
+
+    fn write(&mut self, write: Write) {
+        match write {
+            Write::Commit(offset) => self.current = (self.log.len(), offset),
+            Write::Pending { producer, offset } => drop(self.pending.insert(producer, (self.log.len(), offset))),
+            Write::Marker { producer, is_committed } => {
+                self.current = self.pending.remove(&producer).filter(|_| is_committed).max(Some(self.current)).unwrap();
+            }
+        }
+        self.log.push(write);
+        self.values.push((self.copies.len() as i64, self.current.1));
+    }
+
+    fn copy(&mut self, point_ms: i64) -> &OffsetsCopy {
+        let (preceding, now_ms) = (self.copies.last().unwrap().clone(), self.copies.len() as i64);
+        let mut builder = Builder::new(vec![record(self.current.1)], self.copied_end);
+        for (position, write) in (0..).zip(&self.log).skip(preceding.scan_from.unwrap() as usize) {
+            match *write {
+                Write::Commit(offset) => builder.add(position, None, record(offset)),
+                Write::Pending { producer, offset } => builder.add(position, Some(producer), record(offset)),
+                Write::Marker { producer, is_committed } => builder.end_transaction(position, producer, is_committed),
+            }
+        }
+        self.copied_end = self.log.len() as i64;
+        let scan_from = builder.first_pending(now_ms).unwrap_or(self.copied_end);
+        let copy = builder.finish(Some(preceding), scan_from, point_ms, now_ms);
+        assert_eq!(OffsetsCopy::decode(&copy.encode()).unwrap(), copy);
+        self.values.push((now_ms + 1, self.current.1));
+        self.copies.push(copy);
+        &self.copies[now_ms as usize]
+    }
+
+    /// From only the newest copy and the last before the restore point.
+    fn restored(&self, point_ms: i64) -> Option<OffsetValue> {
+        let newest = self.copies.last().unwrap();
+        assert!(newest.resets_since_ms < Some(point_ms));
+        let mut record = newest.records().next()?;
+        for copy in [newest, &self.copies[point_ms as usize - 1]] {
+            if needs_earlier_copy(&record, point_ms) {
+                copy.rewind(&mut record, point_ms);
+            }
+        }
+        split(record)?.1
+    }
+}
+
+#[test]
+fn a_restored_offset_is_the_lowest_since_the_restore_point() {
+    for seed in seeds(2_000) {
+        let (mut random, mut coordinator, mut point_ms) = (StdRng::seed_from_u64(seed), Coordinator::new(), 1);
+        for now_ms in 1..=MAX_RESETS as i64 {
+            for _ in 0..random.random_range(0..5) {
+                let (producer, offset) = (random.random_range(0..2), random.random_range(95..105));
+                coordinator.write(match random.random_range(0..20) {
+                    0 => Write::Commit(-1),
+                    1..6 => Write::Commit(offset),
+                    6..13 => Write::Pending { producer, offset },
+                    kind => Write::Marker { producer, is_committed: kind > 14 },
+                });
+            }
+            coordinator.copy(point_ms);
+            point_ms += random.random_range(0..2);
+            for point_ms in point_ms..=now_ms + 1 {
+                let Some(restored) = coordinator.restored(point_ms) else { continue };
+                let lowest = coordinator.values.iter().filter(|it| it.0 >= point_ms).map(|it| it.1).min().unwrap();
+                let metadata = if lowest < 0 { String::new() } else { lowest.to_string() };
+                let found = (restored.offset, restored.metadata.to_string());
+                assert_eq!(found, (lowest, metadata), "seed {seed} at {point_ms}: {:?}", coordinator.log);
+            }
+        }
+    }
+}
+
+#[test]
+fn frequent_resets_take_bounded_space_and_still_become_outdated() {
+    let mut coordinator = Coordinator::new();
+    for now_ms in 1..200 {
+        coordinator.write(Write::Commit(now_ms));
+        coordinator.write(Write::Commit(1_000));
+        let point_ms = (now_ms - 20).max(1);
+        assert!(coordinator.copy(point_ms).entries.values().all(|entry| entry.resets.len() <= MAX_RESETS));
+        assert!((point_ms - 20..=point_ms).contains(&coordinator.restored(point_ms).unwrap().offset));
+    }
+    assert_eq!(coordinator.copy(200).resets_since_ms, Some(199));
+}
+
+#[test]
+fn a_hanging_transaction_is_scanned_again_only_while_it_may_reset_an_offset() {
+    let mut builder = Builder::new(vec![record(100)], 0);
+    builder.add(1, Some(1), record(150));
+    builder.add(2, Some(2), record(50));
+    assert_eq!((builder.first_pending(1), builder.first_pending(HANGING_MS)), (Some(1), Some(2)));
+    builder.add(3, None, record(100));
+    assert_eq!(builder.first_pending(HANGING_MS), None);
+}
+
+#[test]
+fn both_decoders_read_both_formats_and_a_later_format_is_rejected() {
+    let mut coordinator = Coordinator::new();
+    coordinator.write(Write::Commit(0));
+    coordinator.write(Write::Commit(100));
+    let copy = coordinator.copy(0);
+    let (mut bytes, records) = (copy.encode(), Vec::from_iter(copy.records()));
+    assert_eq!(decode_offsets(&bytes).unwrap(), records);
+    let first = OffsetsCopy::decode(&encode_offsets(&records)).unwrap();
+    assert_eq!((Vec::from_iter(first.records()), first.resets_since_ms), (records, None));
+    bytes[11] = 3;
+    assert_eq!(OffsetsCopy::decode(&bytes).unwrap_err().to_string(), "format version 3 is unknown");
+}
