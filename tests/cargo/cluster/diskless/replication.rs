@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jackdaw_test_support::batch::{self, Batch};
+use jackdaw_test_support::scrape::Scrape;
 use jackdaw_test_support::transactions::{self, UNVERIFIED};
 use jackdaw_test_support::{DATA_LOSS, requests};
 use jackdaw_tiered::mock::{Fault, Op};
@@ -81,18 +82,25 @@ fn bursts_on_a_thousand_partitions_share_objects_and_reach_their_own_logs() {
 /// Inkless 750.
 #[test]
 fn eight_partitions_that_lag_by_more_than_a_response_all_catch_up_through_the_store() {
-    let fixture = Fixture::start(&[]);
+    // A paused follower lags for as long as a busy machine needs, whereas a hanging download times out.
+    let timeouts = ["broker.session.timeout.ms", "replica.stall.time.max.ms", "replica.lag.time.max.ms"];
+    let fixture = Fixture::start(&timeouts.map(|name| (name, "120000")));
     fixture.create_next_to("eight", 8, &[ENABLED, ("write.caching", "true")]);
+    let (cluster, leader, controller) = (&fixture.cluster, fixture.leader(), fixture.cluster.controller());
+    let lagging = NODES.into_iter().find(|id| ![leader, controller].contains(id)).unwrap();
     let (mut client, direct) = (fixture.client(), fixture.count("fallback_bytes"));
     let large = Batch::of(["x".repeat(900_000)]).bytes();
-    fixture.s3.inject(Op::Get, SHARED, Fault::Hang);
-    let mut ids = vec![send(&mut client, TOPIC, -1, [fixture.next()])];
-    fixture.wait_for_faults(2);
-    ids.extend((0..24).map(|at| client.send(PRODUCE, &requests::produce_request("eight", at % 8, -1, large.clone()))));
-    fixture.cluster.wait_for("the uploads", |_| (fixture.count("uploaded_bytes") > 24 * 900_000).then_some(()));
+    let uploaded = || Scrape::of(&cluster.said(leader)).count("jackdaw_diskless_uploaded_bytes_total");
+    cluster.pause(lagging);
+    let ids = Vec::from_iter((1..=24).map(|count| {
+        let request = requests::produce_request("eight", count % 8, -1, large.clone()).with_timeout_ms(120_000);
+        let id = client.send(PRODUCE, &request);
+        cluster.wait_for("the upload", |_| (uploaded() > count as usize * 900_000).then_some(()));
+        id
+    }));
 
-    fixture.s3.heal();
-    assert_eq!(Vec::from_iter(ids.into_iter().map(|id| acknowledged(&mut client, id)))[17..], [2; 8]);
+    cluster.resume(lagging);
+    assert_eq!(Vec::from_iter(ids.into_iter().map(|id| acknowledged(&mut client, id)))[16..], [2; 8]);
     assert_eq!((fixture.count("fallback_bytes"), fixture.sum(SHRINKS)), (direct, 0));
 }
 
