@@ -69,6 +69,20 @@ fn records_younger_than_the_min_lag_stay_and_those_older_than_the_max_lag_make_i
 }
 
 #[test]
+fn an_additional_lag_holds_the_segments_from_its_offset_on_until_it_has_passed() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &compacted());
+    let log = create(&dir, &compacted());
+    for value in ["1", "2"] {
+        put(&log, "a", value);
+        seal(&log);
+    }
+    let end =
+        |now, offset| log.compaction_candidate_with_lag(now, offset, 1000).unwrap().unwrap().first_uncleanable_offset;
+    assert_eq!([end(NOW + 999, 0), end(NOW + 999, 1), end(NOW + 999, 2), end(NOW + 1000, 0)], [0, 1, 2, 2]);
+}
+
+#[test]
 fn a_tombstone_stays_for_the_delete_retention_after_the_round_that_first_met_it() {
     let temp = fast_temp();
     let config = LogConfig { delete_retention_ms: 1000, ..compacted() };

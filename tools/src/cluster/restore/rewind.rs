@@ -62,13 +62,13 @@ pub(super) async fn rewind(
         let earlier = copies.iter().filter(|id| id.partition == source.partition && *id < source).copied().collect();
         rewind_partition(store, records, copy, earlier, time_ms)
     });
-    let reset = try_join_all(rewinds).await?.into_iter().flatten().collect();
-    let incomplete = offsets.values().zip(sources).filter(|(_, (_, copy))| copy.resets_since_ms >= Some(time_ms));
-    let advanced = incomplete.flat_map(|(records, _)| records).filter(|it| value(it).is_some_and(|it| it.offset > 0));
-    let unchecked = advanced.map(|record| record.group().to_string()).collect();
-    notes.extend(
-        Rewound { reset, unchecked, ..raise_to_log_start(checkpoint, offsets, &latest, time_ms) }.notes(point_ms),
-    );
+    let partitions = try_join_all(rewinds).await?;
+    let mut rewound = raise_to_log_start(checkpoint, offsets, &latest, time_ms);
+    for Rewound { reset, unchecked, .. } in partitions {
+        rewound.reset.extend(reset);
+        rewound.unchecked.extend(unchecked);
+    }
+    notes.extend(rewound.notes(point_ms));
     Ok(notes)
 }
 
@@ -85,9 +85,12 @@ impl Rewound {
             )
         });
         let restarted = names(&self.restarted).map(|names| {
-            let missing = if point_ms.is_some() { "intact offsets from before that time" } else { "a restore point" };
+            let cause = match point_ms {
+                Some(_) => "their offsets from before that time are missing or were deleted",
+                None => "the bucket lacks a restore point",
+            };
             format!(
-                "the bucket lacks {missing}, so these groups read again from the log start offset: {names}. To avoid that, reset \
+                "{cause}, so these groups read again from the log start offset: {names}. To avoid that, reset \
                  them before they start, or pass --latest-group-offsets"
             )
         });
@@ -99,31 +102,36 @@ impl Rewound {
         });
         let reset = names(&self.reset).zip(point_ms).map(|(names, _)| {
             format!(
-                "these groups were reset after the restore point, and resume at their lowest commit: {names}. If a consumer used \
+                "these groups moved back after the restore point, and resume at their lowest commit: {names}. If a consumer used \
                  seek() to start below that commit, reset its group to that offset"
             )
         });
         let unchecked = names(&self.unchecked).zip(point_ms.map(human::time_text)).map(|(names, time)| {
-            format!("the bucket does not show whether these groups were reset after {time}: {names}. If one was, reset it again")
+            format!(
+                "the bucket does not show whether these groups were reset around or after {time}: {names}. If one was, \
+                 reset it again"
+            )
         });
         [all, restarted, overtaken, reset, unchecked].into_iter().flatten()
     }
 }
 
-/// Lowers each offset to its lowest value since `time_ms`, and returns the groups that were reset. If the group had none, or the
-/// sorted `earlier` copies end too soon, the offset becomes 0 and keeps its later time: `auto.offset.reset` could skip records.
+/// Lowers each offset to its lowest value since `time_ms`, and returns the groups that were or may have been reset. If the group had none,
+/// or the sorted `earlier` copies end too soon, the offset becomes 0 and keeps its later time: `auto.offset.reset` could skip records.
 async fn rewind_partition(
     store: &Store,
     records: &mut [Record],
     source: &OffsetsCopy,
     mut earlier: Vec<OffsetsId>,
     time_ms: i64,
-) -> Result<BTreeSet<String>, Error> {
-    let mut reset = BTreeSet::new();
+) -> Result<Rewound, Error> {
+    let (mut rewound, since_ms) = (Rewound::default(), source.header.map_or(i64::MAX, |it| it.resets_since_ms));
+    let mut is_unchecked = since_ms >= time_ms;
     let mut apply = |copy: &OffsetsCopy, records: &mut [Record]| {
+        is_unchecked |= copy.header.is_some_and(|it| it.time_ms < since_ms);
         for record in records.iter_mut().filter(|record| needs_earlier_copy(record, time_ms)) {
             if copy.rewind(record, time_ms) {
-                reset.insert(record.group().to_string());
+                rewound.reset.insert(record.group().to_string());
             }
         }
     };
@@ -134,12 +142,16 @@ async fn rewind_partition(
             copy => apply(&copy?, records),
         }
     }
-    for record in records.iter_mut().filter(|record| is_later(record, time_ms)) {
-        if let Record::Offset { value: Some(later), .. } = record {
-            (later.offset, later.metadata) = (0, Arc::default());
+    for record in records {
+        source.apply_preceding_reset(record, time_ms);
+        let Record::Offset { group, value: Some(value), .. } = record else { continue };
+        if value.commit_timestamp_ms >= time_ms {
+            (value.offset, value.metadata) = (0, Arc::default());
+        } else if is_unchecked && value.offset > 0 {
+            rewound.unchecked.insert(group.to_string());
         }
     }
-    Ok(reset)
+    Ok(rewound)
 }
 
 /// Raises the rewound offsets to the log start offset, below which auto.offset.reset would apply. `latest` has the same
@@ -154,7 +166,8 @@ fn raise_to_log_start(
     for (record, latest) in offsets.values_mut().flatten().zip(latest.values().flatten()) {
         let is_restarted = is_later(record, time_ms);
         if let Record::Offset { group, topic, partition: partition @ 0.., value: Some(earlier) } = record
-            && value(latest).is_some_and(|latest| earlier.offset < latest.offset || earlier.metadata != latest.metadata)
+            && value(latest)
+                .is_some_and(|latest| earlier.offset != latest.offset || earlier.metadata != latest.metadata)
             && let Some(known) = checkpoint.image.topic(topic)
         {
             let log_start = restore.offsets(known, *partition).0;

@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use jackdaw_broker::tiering::view;
 use jackdaw_broker_core::config::saved::SavedSettings;
 use jackdaw_broker_core::group::records::Record;
-use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
+use jackdaw_broker_core::metadata::checkpoint::offsets::{Header, OffsetsCopy};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::{backups, snapshot};
@@ -210,7 +210,7 @@ async fn partition_offsets(
     let first = copies.iter().rposition(|(_, time_ms)| *time_ms < as_of_ms).unwrap_or(0);
     let (id, time_ms) = copies[first];
     let mut merged = offsets_copy(store, id).await?;
-    merged.resets_since_ms.get_or_insert(time_ms);
+    merged.header.get_or_insert(Header { time_ms, resets_since_ms: time_ms, scanned_end: 0 });
     for (later, _) in &copies[first + 1..] {
         merged.add_new_offsets(offsets_copy(store, *later).await?);
     }

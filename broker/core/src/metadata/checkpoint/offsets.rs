@@ -6,9 +6,10 @@
 //! The encoding extends that of [`encode_offsets`](super::encode_offsets) with key types that its decoder skips:
 //!
 //! ```text
-//! key                        value
-//! -1                         format: int16, resets_since_ms: int64, scan_from: int64
-//! -2, then an offset's key   a reset of that offset, which precedes it
+//! key                                                        value
+//! -1                                                         format: int16, then the `Header` as three int64
+//! -2, an offset's key                                        a reset; it follows that offset
+//! -3, producer id: int64, position: int64, an offset's key   an offset in an open transaction
 //! ```
 
 mod builder;
@@ -24,11 +25,14 @@ pub use builder::Builder;
 
 const HEADER_KEY: [u8; 2] = (-1i16).to_be_bytes();
 const RESET_KEY: [u8; 2] = (-2i16).to_be_bytes();
-/// Format 1 has neither a header nor resets.
+const PENDING_KEY: [u8; 2] = (-3i16).to_be_bytes();
+/// Format 1 has only the offsets.
 const FORMAT: i16 = 2;
 
 /// Group, topic and partition.
 type Key = (GroupId, Arc<str>, i32);
+/// The offsets in open transactions by producer id, each with its *position*: its offset in the log of `__consumer_offsets`.
+type Pending = BTreeMap<i64, BTreeMap<Key, (i64, OffsetValue)>>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Entry {
@@ -45,20 +49,30 @@ impl Entry {
     }
 }
 
+/// How far a copy is complete.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Header {
+    /// When the offsets were current.
+    pub time_ms: i64,
+    /// The copy has all resets after this time.
+    pub resets_since_ms: i64,
+    /// The copy has the offsets of open transactions up to this position.
+    pub scanned_end: i64,
+}
+
 /// The contents of one object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OffsetsCopy {
     entries: BTreeMap<Key, Entry>,
-    /// It lists all resets after this time. None in format 1.
-    pub resets_since_ms: Option<i64>,
-    /// No open transaction that may reset an offset begins before this offset of the log. None in format 1.
-    pub scan_from: Option<i64>,
+    pending: Pending,
+    /// None in format 1.
+    pub header: Option<Header>,
 }
 
 impl OffsetsCopy {
     /// The offsets with which a cluster begins.
     pub fn initial(records: impl IntoIterator<Item = Record>) -> OffsetsCopy {
-        let mut copy = OffsetsCopy { entries: BTreeMap::new(), resets_since_ms: Some(0), scan_from: Some(0) };
+        let mut copy = OffsetsCopy { header: Some(Header::default()), ..OffsetsCopy::default() };
         copy.add_missing(records);
         copy
     }
@@ -100,19 +114,41 @@ impl OffsetsCopy {
         (0..value.offset).contains(&later.offset)
     }
 
+    /// Completes the rewind of one of its offsets. If copies are missing, the value may be from before a reset that preceded `point_ms`.
+    pub fn apply_preceding_reset(&self, record: &mut Record, point_ms: i64) {
+        if let Record::Offset { group, topic, partition, value: Some(value) } = record
+            && let Some(entry) = self.entries.get(&(group.clone(), topic.clone(), *partition))
+            && let Some(reset) = entry.resets.iter().rfind(|it| it.commit_timestamp_ms < point_ms)
+            && reset.commit_timestamp_ms > value.commit_timestamp_ms
+            && reset.offset <= value.offset
+        {
+            let commit_timestamp_ms = if reset.offset < 0 { point_ms } else { reset.commit_timestamp_ms };
+            *value = OffsetValue { commit_timestamp_ms, topic_id: value.topic_id, ..reset.clone() };
+        }
+    }
+
     /// The body of its object.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Writer::new(false);
-        if let Some((since_ms, scan_from)) = self.resets_since_ms.zip(self.scan_from) {
+        if let Some(Header { time_ms, resets_since_ms, scanned_end }) = self.header {
+            let fields = [time_ms, resets_since_ms, scanned_end].map(i64::to_be_bytes);
             out.bytes(&HEADER_KEY);
-            out.bytes(&[&FORMAT.to_be_bytes()[..], &since_ms.to_be_bytes(), &scan_from.to_be_bytes()].concat());
+            out.bytes(&[&FORMAT.to_be_bytes(), fields.as_flattened()].concat());
         }
+        let mut put = |prefix: &[u8], record: Record| {
+            out.bytes(&[prefix, &record.key()].concat());
+            out.bytes(&record.value().unwrap_or_default());
+        };
         for (key, entry) in &self.entries {
-            let resets = entry.resets.iter().map(|reset| (&RESET_KEY[..], reset));
-            for (prefix, value) in [(&[][..], &entry.value)].into_iter().chain(resets) {
-                let record = join(key, value);
-                out.bytes(&[prefix, &record.key()].concat());
-                out.bytes(&record.value().unwrap_or_default());
+            put(&[], join(key, &entry.value));
+            entry.resets.iter().for_each(|reset| put(&RESET_KEY, join(key, reset)));
+        }
+        for (producer_id, offsets) in &self.pending {
+            for (key, (position, value)) in offsets {
+                put(
+                    &[&PENDING_KEY[..], &producer_id.to_be_bytes(), &position.to_be_bytes()].concat(),
+                    join(key, value),
+                );
             }
         }
         out.finish()
@@ -129,10 +165,20 @@ impl OffsetsCopy {
                 if version != FORMAT {
                     return Err(RecordError::UnknownVersion { what: "format", version });
                 }
-                (copy.resets_since_ms, copy.scan_from) = (Some(header.i64("time")?), Some(header.i64("offset")?));
+                let (time_ms, resets_since_ms) = (header.i64("time")?, header.i64("time of the resets")?);
+                copy.header = Some(Header { time_ms, resets_since_ms, scanned_end: header.i64("position")? });
+            } else if let Some(mut key) = key.strip_prefix(&PENDING_KEY).map(Reader::new) {
+                let (producer_id, position) = (key.i64("producer id")?, key.i64("position")?);
+                if let Some((key, Some(value))) = Record::decode(key.rest(), Some(value))?.and_then(split) {
+                    copy.pending.entry(producer_id).or_default().insert(key, (position, value));
+                }
             } else if let Some(key) = key.strip_prefix(&RESET_KEY) {
-                if let Some((key, reset)) = Record::decode(key, Some(value))?.and_then(split) {
-                    copy.entries.entry(key).and_modify(|entry| entry.resets.extend(reset));
+                if let Some((key, reset)) = Record::decode(key, Some(value))?.and_then(split)
+                    && let Some(Entry { resets, .. }) = copy.entries.get_mut(&key)
+                {
+                    // Most have one.
+                    resets.reserve_exact(usize::from(resets.is_empty()));
+                    resets.extend(reset);
                 }
             } else {
                 copy.add_missing(Record::decode(key, Some(value))?);

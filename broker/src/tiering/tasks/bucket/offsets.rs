@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_tiered::Error;
 use jackdaw_tiered::checkpoint::OffsetsId;
@@ -48,10 +49,22 @@ struct Uploader<'a> {
 impl Uploader<'_> {
     async fn round(&mut self) -> Result<()> {
         let (broker, tiering, image) = (self.broker, self.tiering, self.broker.topics.image());
-        let (owner, store) = (image.tiered.owner, tiering.remote.store());
+        let owner = image.tiered.owner;
         let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| tiering.checkpoints.is_confirmed(owner)) else {
             return Ok(());
         };
+        let result = self.upload(&image, topic).await;
+        if broker.cleaner.copied_offsets.take_request() {
+            let latest = OffsetsId::latest(self.list().await?, topic.id, owner.number).into_values();
+            let ends = latest.filter(|id| id.owner == owner.number).map(|id| (id.partition, id.end_offset));
+            broker.cleaner.copied_offsets.set_ends(ends.collect());
+        }
+        result
+    }
+
+    async fn upload(&mut self, image: &Image, topic: &TopicImage) -> Result<()> {
+        let (broker, tiering, owner, store) =
+            (self.broker, self.tiering, image.tiered.owner, self.tiering.remote.store());
         let has_backups = backups::exist_in_cluster(&image.tiered);
         let point_ms = has_backups.then(|| tiering.timelines.restore_point_ms.lock().unwrap_or(0));
         let (mut is_checked, mut result) = (false, Ok(()));
@@ -80,11 +93,6 @@ impl Uploader<'_> {
             self.deferred.remove(&index);
             tiering.timelines.with(&partition, |timeline| timeline.copied_ms = time_ms);
             tiering.timelines.set_copied(&partition, id.leader_epoch, id.end_offset);
-        }
-        if broker.cleaner.copied_offsets.take_request() {
-            let latest = OffsetsId::latest(self.list().await?, topic.id, owner.number).into_values();
-            let ends = latest.filter(|id| id.owner == owner.number).map(|id| (id.partition, id.end_offset));
-            broker.cleaner.copied_offsets.set_ends(ends.collect());
         }
         result
     }

@@ -1,8 +1,9 @@
 //! A group that is reset after the restore point repeats that input after a restore, even if it has caught up since.
 
-use std::path::Path;
 use std::time::UNIX_EPOCH;
 
+use jackdaw_test_support::Cluster;
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::producer::{Producer, Protocol};
 
 use super::restore_points::{commit, objects_in, offset, start_with_group, wait_offset, wait_uploaded};
@@ -55,8 +56,9 @@ fn replay(coordinator: &mut Client) {
     }
 }
 
-fn is_compacted(data_dir: &Path) -> bool {
-    std::fs::read_to_string(data_dir.join("cleaner-offset-checkpoint")).is_ok_and(|text| text.contains(OFFSETS))
+fn is_compacted(cluster: &Cluster, node: i32, topic: &str) -> bool {
+    std::fs::read_to_string(cluster.data_dir(node).join("cleaner-offset-checkpoint"))
+        .is_ok_and(|text| text.contains(topic))
 }
 
 #[track_caller]
@@ -90,6 +92,48 @@ fn a_reset_outlives_its_copy_and_ends_with_the_restore_point() {
     assert_restorable(&bucket, 1, WAS_RESET);
     table.end(&mut client, 7, true);
     wait_offset(&bucket, 9);
+}
+
+#[test]
+fn a_reset_before_the_restore_point_applies_if_the_copies_since_then_are_swept() {
+    let bucket = Bucket::new();
+    let (_broker, mut client, mut table) = start_with_group(&bucket, options(&bucket));
+    let kept = objects_in(&bucket, "/offsets/");
+    commit(&bucket, &mut client, 1);
+    wait_offset(&bucket, 1);
+    let swept = objects_in(&bucket, "/offsets/");
+    table.write(&mut client, "count", Some("lost"), Some(7));
+    commit(&bucket, &mut client, 9);
+    swept.iter().filter(|path| !kept.contains(path)).for_each(|path| std::fs::remove_file(path).unwrap());
+    assert_restorable(&bucket, 1, "the commits of counter");
+}
+
+#[test]
+fn leader_epochs_without_commits_reset_no_group() {
+    let bucket = Bucket::new();
+    let (mut broker, mut client, mut table) = start_with_group(&bucket, options(&bucket));
+    commit(&bucket, &mut client, 9);
+    wait_offset(&bucket, 9);
+    table.write(&mut client, "count", Some("lost"), Some(7));
+    let copies =
+        || objects_in(&bucket, "/offsets/").iter().filter(|path| !path.to_str().unwrap().contains('#')).count();
+    for _ in 0..2 {
+        broker.stop();
+        let before = copies();
+        broker.start_again();
+        until("another copy", || (copies() > before).then_some(()));
+    }
+    assert_restorable(&bucket, 9, "");
+}
+
+#[test]
+fn a_commit_of_no_offset_is_restored_at_the_log_start_offset() {
+    let bucket = Bucket::new();
+    let (_broker, mut client, _) = start(&bucket);
+    requests::delete_records(&mut client, TABLE, 0, 2);
+    wait_restorable(&bucket, "the trim", |it| it["topics"][0]["partitions"][0]["log_start_offset"] == 2);
+    commit(&bucket, &mut client, -1);
+    assert_restorable(&bucket, 2, "from the log start offset: counter");
 }
 
 #[test]
@@ -148,15 +192,21 @@ fn no_replica_compacts_a_reset_until_the_next_coordinator_has_copied_it() {
     requests::alter_topic(&mut cluster.client(first), OFFSETS, EAGER_COMPACTION);
     replay(&mut cluster.client(first));
     assert_eq!(requests::commit(&mut cluster.client(first), "counter", TABLE, 9, ""), 0);
+    // The cleaners have run since.
+    cluster.create_topic("witness", 1, 3, COMPACTED);
+    cluster.wait_for("compaction", |cluster| {
+        cluster.produce("witness", 0, &Batch::of(["x".repeat(400)]).key("key"));
+        (1..=3).all(|id| is_compacted(cluster, id, "witness")).then_some(())
+    });
     cluster.stop(first);
-    assert!((1..=3).all(|id| !is_compacted(cluster.data_dir(id))));
+    assert!((1..=3).all(|id| !is_compacted(&cluster, id, OFFSETS)));
 
     std::fs::remove_file(&copies).unwrap();
     std::fs::rename(&moved, &copies).unwrap();
     let others = Vec::from_iter((1..=3).filter(|id| *id != first));
     wait_uploaded(&bucket, 9);
     assert_restorable(&bucket, 1, WAS_RESET);
-    cluster.wait_for("compaction", |cluster| others.iter().all(|id| is_compacted(cluster.data_dir(*id))).then_some(()));
+    cluster.wait_for("compaction", |cluster| others.iter().all(|id| is_compacted(cluster, *id, OFFSETS)).then_some(()));
 }
 
 #[test]

@@ -3,7 +3,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use uuid::Uuid;
 
-use super::builder::{HANGING_MS, MAX_RESETS};
+use super::builder::{MAX_RESETS, MIN_KEPT_MS};
 use super::*;
 use crate::metadata::checkpoint::{decode_offsets, encode_offsets};
 
@@ -59,8 +59,8 @@ impl Coordinator {
 
     fn copy(&mut self, point_ms: i64) -> &OffsetsCopy {
         let (preceding, now_ms) = (self.copies.last().unwrap().clone(), self.copies.len() as i64);
-        let mut builder = Builder::new(vec![record(self.current.1)], self.copied_end);
-        for (position, write) in (0..).zip(&self.log).skip(preceding.scan_from.unwrap() as usize) {
+        let mut builder = Builder::new(vec![record(self.current.1)], Some(preceding), self.copied_end);
+        for (position, write) in (0..).zip(&self.log).skip(builder.first_position().unwrap() as usize) {
             match *write {
                 Write::Commit(offset) => builder.add(position, None, record(offset)),
                 Write::Pending { producer, offset } => builder.add(position, Some(producer), record(offset)),
@@ -68,24 +68,24 @@ impl Coordinator {
             }
         }
         self.copied_end = self.log.len() as i64;
-        let scan_from = builder.first_pending(now_ms).unwrap_or(self.copied_end);
-        let copy = builder.finish(Some(preceding), scan_from, point_ms, now_ms);
+        let copy = builder.finish(self.copied_end, Some(point_ms), now_ms);
         assert_eq!(OffsetsCopy::decode(&copy.encode()).unwrap(), copy);
         self.values.push((now_ms + 1, self.current.1));
         self.copies.push(copy);
         &self.copies[now_ms as usize]
     }
 
-    /// From only the newest copy and the last before the restore point.
-    fn restored(&self, point_ms: i64) -> Option<OffsetValue> {
+    /// From only the newest copy and that of `earlier_ms`.
+    fn restored(&self, point_ms: i64, earlier_ms: i64) -> Option<OffsetValue> {
         let newest = self.copies.last().unwrap();
-        assert!(newest.resets_since_ms < Some(point_ms));
+        assert!(newest.header.unwrap().resets_since_ms < point_ms);
         let mut record = newest.records().next()?;
-        for copy in [newest, &self.copies[point_ms as usize - 1]] {
+        for copy in [newest, &self.copies[earlier_ms as usize]] {
             if needs_earlier_copy(&record, point_ms) {
                 copy.rewind(&mut record, point_ms);
             }
         }
+        newest.apply_preceding_reset(&mut record, point_ms);
         split(record)?.1
     }
 }
@@ -107,11 +107,15 @@ fn a_restored_offset_is_the_lowest_since_the_restore_point() {
             coordinator.copy(point_ms);
             point_ms += random.random_range(0..2);
             for point_ms in point_ms..=now_ms + 1 {
-                let Some(restored) = coordinator.restored(point_ms) else { continue };
+                let restored = coordinator.restored(point_ms, point_ms - 1);
+                assert_eq!(restored.is_none(), coordinator.current.1 < 0, "a deleted offset stays deleted");
+                let Some(restored) = restored else { continue };
                 let lowest = coordinator.values.iter().filter(|it| it.0 >= point_ms).map(|it| it.1).min().unwrap();
                 let metadata = if lowest < 0 { String::new() } else { lowest.to_string() };
                 let found = (restored.offset, restored.metadata.to_string());
                 assert_eq!(found, (lowest, metadata), "seed {seed} at {point_ms}: {:?}", coordinator.log);
+                let after_sweep = coordinator.restored(point_ms, random.random_range(0..point_ms)).unwrap();
+                assert!(after_sweep.offset <= lowest, "seed {seed} at {point_ms}: {:?}", coordinator.log);
             }
         }
     }
@@ -125,19 +129,20 @@ fn frequent_resets_take_bounded_space_and_still_become_outdated() {
         coordinator.write(Write::Commit(1_000));
         let point_ms = (now_ms - 20).max(1);
         assert!(coordinator.copy(point_ms).entries.values().all(|entry| entry.resets.len() <= MAX_RESETS));
-        assert!((point_ms - 20..=point_ms).contains(&coordinator.restored(point_ms).unwrap().offset));
+        assert!((point_ms - 20..=point_ms).contains(&coordinator.restored(point_ms, point_ms - 1).unwrap().offset));
     }
-    assert_eq!(coordinator.copy(200).resets_since_ms, Some(199));
+    assert_eq!(coordinator.copy(200 + MIN_KEPT_MS).header.unwrap().resets_since_ms, 199);
 }
 
 #[test]
-fn a_hanging_transaction_is_scanned_again_only_while_it_may_reset_an_offset() {
-    let mut builder = Builder::new(vec![record(100)], 0);
-    builder.add(1, Some(1), record(150));
-    builder.add(2, Some(2), record(50));
-    assert_eq!((builder.first_pending(1), builder.first_pending(HANGING_MS)), (Some(1), Some(2)));
-    builder.add(3, None, record(100));
-    assert_eq!(builder.first_pending(HANGING_MS), None);
+fn the_offset_of_an_open_transaction_is_kept_until_it_is_truncated_or_overridden() {
+    let mut coordinator = Coordinator::new();
+    coordinator.write(Write::Pending { producer: 1, offset: 50 });
+    let copy = coordinator.copy(0).clone();
+    let kept = |end| Builder::new(vec![record(100)], Some(copy.clone()), end).finish(end, Some(0), 2).pending.len();
+    assert_eq!((kept(2), kept(1)), (1, 0));
+    coordinator.write(Write::Commit(100));
+    assert!(coordinator.copy(0).pending.is_empty());
 }
 
 #[test]
@@ -145,11 +150,12 @@ fn both_decoders_read_both_formats_and_a_later_format_is_rejected() {
     let mut coordinator = Coordinator::new();
     coordinator.write(Write::Commit(0));
     coordinator.write(Write::Commit(100));
+    coordinator.write(Write::Pending { producer: 1, offset: 50 });
     let copy = coordinator.copy(0);
     let (mut bytes, records) = (copy.encode(), Vec::from_iter(copy.records()));
     assert_eq!(decode_offsets(&bytes).unwrap(), records);
     let first = OffsetsCopy::decode(&encode_offsets(&records)).unwrap();
-    assert_eq!((Vec::from_iter(first.records()), first.resets_since_ms), (records, None));
+    assert_eq!((Vec::from_iter(first.records()), first.header), (records, None));
     bytes[11] = 3;
     assert_eq!(OffsetsCopy::decode(&bytes).unwrap_err().to_string(), "format version 3 is unknown");
 }

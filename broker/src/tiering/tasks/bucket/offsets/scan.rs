@@ -23,24 +23,20 @@ pub(super) fn copy(
     preceding: Option<(OffsetsId, OffsetsCopy)>,
     point_ms: Option<i64>,
 ) -> OffsetsCopy {
-    let Snapshot { id, records, last_stable_offset: mut scan_from, time_ms } = snapshot;
-    let (before, mut preceding) = preceding.unzip();
-    // A former leader may have copied records that were not replicated.
-    let shared_end = |it: OffsetsId| log.epoch_end_offset(it.leader_epoch).map_or(0, |(_, end)| end).min(it.end_offset);
+    let Snapshot { id, records, last_stable_offset, time_ms } = snapshot;
+    let (before, preceding) = preceding.unzip();
+    // A former leader may have copied records that were not replicated. The log lacks the latest epochs if they have no records.
+    let shared_end =
+        |it: OffsetsId| log.epoch_end_offset(it.leader_epoch).map_or(i64::MAX, |(_, end)| end).min(it.end_offset);
     let copied_end = before.map_or(0, shared_end).min(id.end_offset);
-    let mut builder = Builder::new(records, copied_end);
-    if let Some(preceding) = &mut preceding {
-        let from = preceding.scan_from.unwrap_or(copied_end).min(copied_end);
-        match point_ms.map(|_| scan(log, from, copied_end, id.end_offset, &mut builder)) {
-            Some(Ok(())) => scan_from = builder.first_pending(time_ms).unwrap_or(id.end_offset),
-            Some(Err(error)) => {
-                warn_of_unknown_resets(id, &error);
-                preceding.resets_since_ms = None;
-            }
-            None => preceding.resets_since_ms = None,
-        }
+    let mut builder = Builder::new(records, preceding, copied_end);
+    match point_ms.and(builder.first_position()).map(|from| scan(log, from, copied_end, id.end_offset, &mut builder)) {
+        Some(Ok(())) => return builder.finish(id.end_offset, point_ms, time_ms),
+        Some(Err(error)) => warn_of_unknown_resets(id, &error),
+        None => {}
     }
-    builder.finish(preceding, scan_from, point_ms.unwrap_or(i64::MAX), time_ms)
+    builder.set_incomplete();
+    builder.finish(last_stable_offset, point_ms, time_ms)
 }
 
 pub(super) fn warn_of_unknown_resets(id: OffsetsId, error: &str) {
