@@ -182,7 +182,8 @@ async fn form<M: Machine>(node: Weak<Inner<M>>, founders: BTreeMap<u64, String>)
                 return inner.identities.halt(format!(
                     "this node has imported metadata in __cluster_metadata-0, but node {peer} has metadata too. Import into one \
                      node only, and start the other voters with empty directories. To join the cluster of node {peer} and \
-                     discard the imported metadata, delete __cluster_metadata-0 and quorum/ here"
+                     discard the imported metadata, delete __cluster_metadata-0 and quorum/ here. After several runs of \
+                     `jackdaw cluster restore`, only the last owns the bucket: empty the directories of the others"
                 ));
             }
             Err(obstacle) => {

@@ -196,8 +196,8 @@ pub enum OpenError {
     },
     /// Partitions are there that the metadata may not name yet.
     #[error(
-        "an import into data directory {} was interrupted; run `jackdaw log import` into it again, \
-         which first undoes or completes that one", path.display()
+        "a restore or an import into data directory {} was interrupted; repeat that `jackdaw cluster restore`, or run \
+         `jackdaw log import` into it again, which first undoes or completes an import", path.display()
     )]
     UnfinishedImport {
         /// The directory.

@@ -16,7 +16,8 @@ pub enum Fenced {
     /// This later owner number exists.
     #[error(
         "the bucket has passed to another cluster (owner {0}), by `jackdaw cluster restore`, by `abandon-bucket`, or because \
-         two copies of this cluster have used it: move the clients to that cluster"
+         two copies of this cluster have used it: move the clients to that cluster, run `jackdaw cluster restore` again if \
+         it does not exist"
     )]
     Restored(u32),
     /// The object of this owner number has another token.

@@ -173,7 +173,7 @@ fn file(entry: &Entry, args: &DumpArgs, printer: &mut Printer) -> Result<(), Dum
             printer.note(&text, json!({"journal_bytes": entry.len}))
         }
         FileKind::UnfinishedImport => {
-            printer.note("marks an interrupted import; the next import resolves it", json!({}))
+            printer.note("marks an interrupted import or restore; repeat that command", json!({}))
         }
         FileKind::DamageReport => printer.note("a human-readable report of corruption found at startup", json!({})),
         FileKind::QuorumState => small::quorum_state(path, printer),

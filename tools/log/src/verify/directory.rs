@@ -91,7 +91,7 @@ fn root_entries(root: &Path, entries: Vec<Entry>, report: &mut Report) -> Result
                 report.found(
                     Kind::Note,
                     &entry.path,
-                    "an import was interrupted: the broker cannot start until another import has resolved it",
+                    "a restore or an import was interrupted: the broker cannot start until you repeat that command",
                 );
             }
             FileKind::Journal => {

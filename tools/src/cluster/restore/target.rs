@@ -1,4 +1,6 @@
 //! Writes the data directory of a restore: the logs of `__consumer_offsets` and `_schemas`, and then the metadata in one batch.
+//!
+//! Meanwhile it has the marker of an unfinished import. Without that, a broker would start on it as an empty cluster.
 
 use std::io;
 use std::path::Path;
@@ -10,8 +12,9 @@ use jackdaw_broker_core::controller::recovery::skip_by_clock;
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::Owner;
+use jackdaw_log_tools::copy::sync_dir;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin, UNFINISHED_IMPORT};
 use jackdaw_terminal::output::CliError;
 
 use super::contents::Contents;
@@ -22,7 +25,7 @@ const BATCH_BYTES: usize = 256 << 10;
 type KeyAndValue = (Vec<u8>, Option<Vec<u8>>);
 type WriteError = Box<dyn std::error::Error>;
 
-/// Fails unless the directory is missing or empty.
+/// Fails unless the directory is missing or empty, apart from the marker.
 pub(super) fn check_empty(path: &Path) -> Result<(), CliError> {
     let unreadable = || CliError::io(format!("cannot read {}", path.display()));
     let entries = match std::fs::read_dir(path) {
@@ -30,19 +33,28 @@ pub(super) fn check_empty(path: &Path) -> Result<(), CliError> {
         entries => entries.map_err(unreadable())?,
     };
     for entry in entries {
-        if entry.map_err(unreadable())?.file_name() != "lost+found" {
-            return Err(CliError::Failed(format!("{} is not empty: pass a new or empty directory", path.display())));
+        let name = entry.map_err(unreadable())?.file_name();
+        // A node that has refused to start leaves its lock file.
+        if !["lost+found", ".lock", UNFINISHED_IMPORT].iter().any(|harmless| name == *harmless) {
+            // The marker of `log import` has contents, and its directory may have other topics.
+            let is_interrupted = path.join(UNFINISHED_IMPORT).metadata().is_ok_and(|marker| marker.len() == 0);
+            let fix = if is_interrupted {
+                "a restore into it was interrupted, so delete its contents and restore again"
+            } else {
+                "pass a new or empty directory"
+            };
+            return Err(CliError::Failed(format!("{} is not empty: {fix}", path.display())));
         }
     }
     Ok(())
 }
 
-/// Creates the directory. This precedes the takeover, so that a wrong path fences no cluster.
+/// Creates and marks the directory. This precedes the takeover, so that a wrong path fences no cluster.
 pub(super) fn create(path: &Path) -> Result<(), CliError> {
     std::fs::create_dir_all(path).map_err(CliError::io(format!("cannot create {}", path.display())))?;
-    let writable = rustix::fs::access(path, rustix::fs::Access::WRITE_OK).map_err(io::Error::from);
-    writable.map_err(CliError::io(format!("cannot write to {}", path.display())))?;
-    check_empty(path)
+    check_empty(path)?;
+    let marked = std::fs::write(path.join(UNFINISHED_IMPORT), "").and_then(|()| sync_dir(path));
+    marked.map_err(CliError::io(format!("cannot write to {}", path.display())))
 }
 
 /// Writes the restored state to the disk.
@@ -56,7 +68,7 @@ pub(super) fn write(
 ) -> Result<(), CliError> {
     let write = || -> Result<(), WriteError> {
         let mut options = LogDirOptions::new(restore.node);
-        options.cluster_id = Some(cluster_id.to_owned());
+        (options.cluster_id, options.importing) = (Some(cluster_id.to_owned()), true);
         let dir = Arc::new(LogDir::open(path, options, &|_| LogConfig::default(), &|_| {})?);
         if let Some(topic) = restore.image.topic(CONSUMER_OFFSETS) {
             for (partition, records) in contents.offsets.iter().filter(|(_, records)| !records.is_empty()) {
@@ -72,7 +84,9 @@ pub(super) fn write(
         let mut records = restore.records(owner);
         skip_by_clock(&mut records, now_ms);
         seed::write_all(&dir, &records, now_ms)?;
-        Ok(dir.close()?)
+        dir.close()?;
+        std::fs::remove_file(path.join(UNFINISHED_IMPORT))?;
+        Ok(sync_dir(path)?)
     };
     write().map_err(|error| {
         CliError::Failed(format!("cannot write {}: {error}; empty it before the next attempt", path.display()))
