@@ -15,6 +15,7 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::metadata::{backups, names};
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
@@ -229,7 +230,6 @@ impl Cleaner {
     /// The log with the largest share of dirty bytes, of those that are due and nobody is at.
     fn find_due(&self, tried: &HashSet<TopicPartition>) -> Option<Due> {
         let now_ms = self.clock.now_ms();
-        let is_held = now_ms < self.config.load().deletion_hold_until_ms();
         let (mut dirtiest, mut best) = (0.0f64, None::<Due>);
         for flusher in &self.flushers {
             let dir = flusher.dir();
@@ -237,7 +237,7 @@ impl Cleaner {
                 continue;
             }
             for log in dir.logs_to_compact() {
-                if self.is_to_be_left_alone(&log, tried) || is_held && !names::is_internal(log.topic()) {
+                if self.is_to_be_left_alone(&log, tried) || self.is_held(&log, now_ms) {
                     continue;
                 }
                 let candidate = if log.topic() == names::CONSUMER_OFFSETS && self.copies_resets() {
@@ -264,6 +264,17 @@ impl Cleaner {
         }
         self.stats.max_dirty_percent.store((dirtiest * 100.0) as u64, Ordering::Relaxed);
         best
+    }
+
+    /// Whether a restore or a recovery awaits confirmation. Until that hold has an end, it applies only to restored records.
+    fn is_held(&self, log: &Log, now_ms: i64) -> bool {
+        match self.config.load().deletion_hold_until_ms() {
+            HOLD_NOT_STARTED => {
+                let partition = self.topics.as_ref().and_then(|topics| topics.partition(log.topic(), log.partition()));
+                partition.is_some_and(|partition| partition.tier().has_backup())
+            }
+            until_ms => now_ms < until_ms && !names::is_internal(log.topic()),
+        }
     }
 
     fn is_to_be_left_alone(&self, log: &Arc<Log>, tried: &HashSet<TopicPartition>) -> bool {
