@@ -31,6 +31,8 @@ crate::structs! {
         is_suspended: bool [tag 0],
         /// `log.diskless.enable` as 0 or 1; -1 if it is unknown.
         diskless_default: i8 [tag 1] = -1,
+        /// `log.remote.backup.enable`, likewise.
+        backup_default: i8 [tag 2] = -1,
     }
     pub struct TopicReport {
         name: StrBytes,
@@ -42,6 +44,10 @@ crate::structs! {
         bytes_in: i64,
         /// Bytes sent to followers in other racks that `diskless.enable` would avoid.
         avoidable_bytes: i64,
+        /// The partitions that are offline until this broker has downloaded their backups.
+        downloading: Vec<i32> [tag 0],
+        /// Why one of those downloads fails.
+        download_error: Option<StrBytes> [tag 1] = None,
     }
     pub struct PartitionLoss {
         index: i32,

@@ -43,6 +43,12 @@ impl LazyTierState {
         self.get()?.lock().backup.copying_from
     }
 
+    /// The result of the last step, if the backup is being downloaded in order to lead in `epoch`.
+    pub(crate) fn download(&self, epoch: i32) -> Option<Result<(), String>> {
+        let backup = &self.get()?.lock().backup;
+        backup.download_in(epoch).map(|_| backup.error.clone().map_or(Ok(()), Err))
+    }
+
     pub(super) fn with_backup<T>(&self, change: impl FnOnce(&mut BackupState) -> T) -> T {
         change(&mut self.get_or_init().lock().backup)
     }

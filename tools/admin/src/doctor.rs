@@ -1,5 +1,6 @@
 //! Checks of machines, configuration and cluster. `facts` gathers what they need, and each check is a pure function.
 
+mod backups;
 mod balancer;
 mod consumers;
 mod discarded;
@@ -46,7 +47,8 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
 
 fn object_store(facts: &Facts) -> Vec<Finding> {
     let diskless = [diskless::fallback(facts), diskless::defaults(facts), diskless::deletion(facts)];
-    tiering::findings(facts).into_iter().chain(diskless.into_iter().flatten()).collect()
+    let backups = [backups::downloads(facts), backups::defaults(facts)];
+    tiering::findings(facts).into_iter().chain(backups.into_iter().chain(diskless).flatten()).collect()
 }
 
 /// Gathers the facts and runs all checks.

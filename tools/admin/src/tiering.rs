@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use jackdaw_client::{Client, ClientError, Topic, topic_name};
+use jackdaw_client::{Client, ClientError, Topic, pattern, topic_name};
 use jackdaw_protocol::extensions::STORE_REPORT_TAG;
 use jackdaw_protocol::messages::describe_tiering_response::DescribedTieredPartition;
 use jackdaw_protocol::messages::{Decodable, DescribeTieringRequest, DescribeTieringResponse};
@@ -17,7 +17,7 @@ use crate::survey::{Cause, Survey, Unknown};
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Tiering {
     /// Whether the cluster is fenced from the store.
-    pub(crate) fenced: bool,
+    pub fenced: bool,
     /// Why the last request of a broker to the store failed.
     pub(crate) store_errors: BTreeMap<i32, String>,
     /// Whether any broker has a store.
@@ -136,6 +136,24 @@ impl Tiering {
     /// Whether the topic has a backup, or is `__consumer_offsets` in a cluster with backups.
     pub(crate) fn has_backup_target(&self, topic: &str) -> bool {
         self.reports.values().flat_map(|it| &it.topics).any(|it| it.name.as_str() == topic && it.backup_target_ms >= 0)
+    }
+
+    /// The partitions that are offline until their backups are downloaded.
+    pub fn downloading(&self) -> Option<String> {
+        let topics = self.reports.values().flat_map(|report| &report.topics);
+        let partitions =
+            topics.flat_map(|it| it.downloading.iter().map(|index| format!("{}-{index}", it.name.as_str())));
+        let names: Vec<String> = partitions.collect();
+        (!names.is_empty()).then(|| pattern::some(&names.iter().map(String::as_str).collect::<Vec<_>>()))
+    }
+
+    /// Why one of those downloads fails.
+    pub fn download_error(&self) -> Option<String> {
+        let mut topics =
+            self.reports.iter().flat_map(|(id, report)| report.topics.iter().map(move |topic| (id, topic)));
+        topics.find_map(|(id, it)| {
+            Some(format!("{} on broker {id}: {}", it.name.as_str(), it.download_error.as_deref()?))
+        })
     }
 
     /// Why followers of diskless topics may have to fetch directly.

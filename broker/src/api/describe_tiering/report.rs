@@ -18,7 +18,9 @@ use crate::topics::Topic;
 /// The encoded report. If its topics exceed `limit`, it has none and the reason, so the rest of the response stays usable.
 pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit: &mut ResponseLimit) -> Option<Bytes> {
     let interval_ms = broker.config().get("diskless.upload.interval.ms")?.trim().parse().ok()?;
+    let flag = |name| i8::from(broker.config().get(name).is_some_and(|it| it.trim().eq_ignore_ascii_case("true")));
     let mut report = StoreReport::default()
+        .with_backup_default(flag("log.remote.backup.enable"))
         .with_uptime_ms(broker.clients.now_ms().cast_signed())
         .with_upload_interval_ms(interval_ms);
     if let Some(tiering) = &broker.tiering {
@@ -27,14 +29,15 @@ pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit:
         report.fallback_bytes = stats.fallback_bytes.load(Ordering::Relaxed).cast_signed();
         report.diskless_error = stats.error(broker.clock.monotonic()).as_deref().map(wire);
         report.is_suspended = broker.topics.view().uploads.is_suspended();
-        report.diskless_default =
-            broker.config().get("log.diskless.enable").is_some_and(|it| it.trim().eq_ignore_ascii_case("true")).into();
+        report.diskless_default = flag("log.diskless.enable");
         report.sweep_error = stats.sweep_error.lock().as_deref().map(wire);
     }
     if broker.tiering.is_some() || broker.clients.rack.is_some() {
         let registry = broker.topics.registry();
         let topics = registry.topics().filter(|topic| is_wanted(topic)).map(|topic| describe(broker, topic));
-        match limit.collect(topics.filter(|topic| !topic.partitions.is_empty() || topic.bytes_in > 0)) {
+        match limit
+            .collect(topics.filter(|it| !it.partitions.is_empty() || it.bytes_in > 0 || !it.downloading.is_empty()))
+        {
             Ok(topics) => report.topics = topics,
             Err(too_large) => report.topics_error = Some(wire(&too_large.message())),
         }
@@ -51,7 +54,11 @@ fn describe(broker: &Broker, topic: &Topic) -> TopicReport {
         && !schemas::is_managed(&topic.image.configs)
         && broker.topics.image().mirrors.read_only(topic.id()).is_none();
     let avoidable_bytes = if may_become_diskless { traffic.cross_rack(Cause::Replication) } else { 0 };
+    let downloads = topic.partitions().filter_map(|it| Some((it.index(), it.tier().download(it.leader_epoch())?)));
+    let (downloading, results): (Vec<_>, Vec<_>) = downloads.unzip();
     TopicReport::default()
+        .with_downloading(downloading)
+        .with_download_error(results.into_iter().find_map(Result::err).as_deref().map(wire))
         .with_name(wire(topic.name()))
         .with_partitions(restore::known_losses(broker, topic))
         .with_backup_target_ms(restore::target_ms(broker, topic).filter(|_| !config.remote.enabled).unwrap_or(-1))

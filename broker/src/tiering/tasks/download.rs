@@ -24,9 +24,9 @@ type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Resu
 pub(super) async fn step(broker: &Broker, partition: &Arc<Partition>, epoch: i32) -> Result<(), String> {
     let result = Downloader { broker, partition, epoch }.step().await.map_err(|error| {
         format!(
-            "the partition is offline until its backup is downloaded: {error}. If an object is lost, start the former leader, or \
-             restore again with --accept-data-loss. As a last resort, set remote.backup.enable=false on the topic, which deletes \
-             the backups of all its partitions"
+            "the partition is offline until its backup is downloaded: {error}. If an object is lost or corrupt, start the former \
+             leader, or delete the object and restore again with --accept-data-loss. As a last resort, set \
+             remote.backup.enable=false on the topic, which deletes the backups of all its partitions"
         )
     });
     partition.tier().with_backup(|state| state.error = result.clone().err());

@@ -187,6 +187,16 @@ fn each_fault_has_one_finding_whose_command_parses() {
         ("diskless-fallback", |facts| {
             (report(facts).is_suspended, report(facts).diskless_error) = (true, Some(text("denied")))
         }),
+        ("backup-without-store", |facts| report(facts).backup_default = 1),
+        ("backup-defaults-differ", |facts| {
+            (facts.tiering.has_store, report(facts).backup_default) = (true, 1);
+            facts.tiering.reports.entry(1).or_default().backup_default = 0;
+        }),
+        ("backup-downloading", |facts| losing(facts, 0).downloading = vec![0]),
+        ("backup-download-failing", |facts| {
+            let topic = losing(facts, 0);
+            (topic.downloading, topic.download_error) = (vec![0], Some(text("corrupt")));
+        }),
         ("diskless-defaults-differ", |facts| {
             report(facts).diskless_default = 1;
             facts.tiering.reports.entry(1).or_default().diskless_default = 0;

@@ -1,9 +1,10 @@
 //! `jackdaw cluster confirm-restore`: ends the hold on deletions that a restore or a recovery has placed.
 
 use clap::Args;
+use jackdaw_admin::tiering;
 use jackdaw_broker_core::config::remote::DELETION_HOLD;
-use jackdaw_client::RESOURCE_BROKER;
-use jackdaw_terminal::output::{CliError, Confirmation, ConnectArgs};
+use jackdaw_client::{Client, RESOURCE_BROKER};
+use jackdaw_terminal::output::{self, CliError, Confirmation, ConnectArgs};
 use jackdaw_terminal::report::Report;
 use serde_json::json;
 
@@ -23,6 +24,7 @@ pub(crate) async fn run(args: &ConfirmRestoreArgs, connect: &ConnectArgs, report
     if configs.iter().all(|config| config.name.as_str() != DELETION_HOLD) {
         return report.done("no restore awaits confirmation", json!({ "result": "unchanged" }));
     }
+    check_complete(&client).await?;
     report
         .say("Retention will apply again, and the objects and checkpoints that were not restored will be deleted.")?;
     if args.confirmation.dry_run {
@@ -31,4 +33,21 @@ pub(crate) async fn run(args: &ConfirmRestoreArgs, connect: &ConnectArgs, report
     args.confirmation.require("Confirm the restore?")?;
     client.alter_configs((RESOURCE_BROKER, ""), &[], &[DELETION_HOLD.to_owned()], false).await?;
     report.done("confirmed the restore", json!({ "result": "confirmed" }))
+}
+
+/// Fails if a backup cannot be downloaded: an earlier checkpoint may have the only intact copy of its records.
+async fn check_complete(client: &Client) -> Result<(), CliError> {
+    let tiering = tiering::describe(client, &client.nodes().await?, &[]).await;
+    if let Some(error) = tiering.download_error() {
+        return Err(CliError::Failed(format!("the restore is incomplete, so nothing was changed: {error}")));
+    }
+    let warnings = [
+        tiering.downloading().map(|names| format!("the backups of {names} are still being downloaded, which may fail")),
+        tiering.fenced.then(|| "this cluster is fenced from the bucket".to_owned()),
+        (!tiering.unknown.is_empty()).then(|| "not all brokers have reported whether they download backups".to_owned()),
+    ];
+    for warning in warnings.into_iter().flatten() {
+        output::complain(&output::visible(&format!("warning: {warning}; see `jackdaw doctor`")));
+    }
+    Ok(())
 }
