@@ -23,7 +23,7 @@ pub(crate) enum BenchError {
     Malformed { what: &'static str, why: String },
     #[error("expected the response to request {expected}, got the response to {got}")]
     OutOfOrder { expected: i32, got: i32 },
-    #[error("topic '{topic}' still has partitions without a leader after {seconds} s")]
+    #[error("topic '{topic}' still has partitions without a leader, or led by another broker, after {seconds} s")]
     NotReady { topic: String, seconds: u64 },
     #[error("the share group had {what} for {seconds} s; check the broker's log")]
     Stalled { what: &'static str, seconds: u64 },

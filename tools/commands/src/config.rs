@@ -1,6 +1,6 @@
 //! `jackdaw config`: shows the value, source and documentation of configs, and changes them.
 
-mod alter;
+pub(crate) mod alter;
 
 use std::process::ExitCode;
 

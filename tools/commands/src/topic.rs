@@ -237,6 +237,7 @@ async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result
             let entry = json!({"topic": name, "config": key, "value": value, "result": would});
             report.done(format!("{would} {key}={value} on topic {name}"), entry)?;
         }
+        crate::config::alter::note_deleted_backups(&args.configs, report)?;
         for key in &args.delete_configs {
             let entry = json!({"topic": name, "config": key, "value": null, "result": would});
             report.done(format!("{would} {key} back to its default on topic {name}"), entry)?;

@@ -2,7 +2,7 @@
 //!
 //! That fences the previous owner, so the command first checks that the cluster runs and can use the bucket.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -51,6 +51,8 @@ pub(super) struct AbandonBucketArgs {
 /// A topic with tiered records or backups in the previous owner's newest checkpoint.
 #[derive(Serialize)]
 struct Topic {
+    #[serde(skip)]
+    id: Uuid,
     topic: String,
     offsets: i64,
 }
@@ -69,15 +71,22 @@ pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<
     if !output.is_json() && !is_repeated {
         show(&topics)?;
     }
-    let (result, line) = if args.confirmation.dry_run {
-        if !is_repeated {
-            check_new_owner(&store, args.new_owner).await?;
+    let Confirmation { dry_run, yes, .. } = args.confirmation;
+    if !is_repeated && (dry_run || yes || output::is_interactive()) {
+        let listed = check_new_owner(&store, args.new_owner).await?;
+        if !output.is_json() {
+            show_kept(topics.as_deref().unwrap_or_default(), &listed)?;
         }
+    }
+    let (result, line) = if dry_run {
         ("would abandon", "nothing was changed (--dry-run)")
     } else {
         if !is_repeated {
             args.confirmation.require("Abandon this data? This cannot be undone")?;
-            check_new_owner(&store, args.new_owner).await?;
+            if !yes {
+                // The prompt may have been open for long.
+                check_new_owner(&store, args.new_owner).await?;
+            }
             number = owner::take_over(&store, number, args.new_owner).await.map_err(failed)?;
         }
         tokio::time::timeout(ACCEPT_TIMEOUT, first_checkpoint(&store, number)).await.map_err(|_| {
@@ -99,7 +108,8 @@ pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<
 }
 
 /// Fails unless a fenced cluster with this token can write the bucket, and the bucket has the objects that it lists.
-async fn check_new_owner(store: &Store, token: Uuid) -> Result<(), CliError> {
+/// Returns the number of their offsets by topic.
+async fn check_new_owner(store: &Store, token: Uuid) -> Result<BTreeMap<Uuid, i64>, CliError> {
     let metadata = probe::request(store, token, ACCEPT_TIMEOUT).await.map_err(failed)?.ok_or_else(|| {
         failed(format!(
             "no fenced cluster with the token {token} has responded, so nothing was changed: check that it runs and can write \
@@ -116,7 +126,7 @@ async fn check_new_owner(store: &Store, token: Uuid) -> Result<(), CliError> {
                 names(&topics.unlisted)
             ));
         }
-        return Ok(());
+        return Ok(topics.listed);
     }
     Err(failed(format!(
         "the bucket no longer has objects that the fenced cluster lists for {}, so nothing was changed: use `jackdaw cluster \
@@ -128,7 +138,8 @@ async fn check_new_owner(store: &Store, token: Uuid) -> Result<(), CliError> {
 async fn tiered_topics(store: &Store) -> Result<Vec<Topic>, CliError> {
     let image = source::checkpoint(store, None).await?.image;
     let offsets = |id| source::stored_offsets(&image, id);
-    let topics = image.topics().map(|topic| Topic { topic: topic.name.to_string(), offsets: offsets(topic.id) });
+    let topics =
+        image.topics().map(|topic| Topic { id: topic.id, topic: topic.name.to_string(), offsets: offsets(topic.id) });
     Ok(topics.filter(|topic| topic.offsets > 0).collect())
 }
 
@@ -143,6 +154,26 @@ fn show(topics: &Result<Vec<Topic>, CliError>) -> Result<(), CliError> {
         }
         Err(error) => line(format!("note: the previous owner's topics are unknown: {error}")),
     }
+}
+
+/// Distinguishes a new owner that continues the topics from one that would delete them.
+fn show_kept(topics: &[Topic], listed: &BTreeMap<Uuid, i64>) -> Result<(), CliError> {
+    let mut deleted = Vec::new();
+    for Topic { id, topic, .. } in topics {
+        match listed.get(id).filter(|offsets| **offsets > 0) {
+            Some(offsets) => {
+                output::line(&output::visible(&format!("note: the new owner keeps {offsets} offsets of {topic}")))?
+            }
+            None => deleted.push(topic.as_str()),
+        }
+    }
+    if deleted.is_empty() {
+        return Ok(());
+    }
+    output::line(&output::visible(&format!(
+        "loss: the new owner deletes all objects of {}; to keep their records, use `jackdaw cluster restore` instead",
+        pattern::some(&deleted)
+    )))
 }
 
 async fn first_checkpoint(store: &Store, owner: u32) -> Result<(), CliError> {

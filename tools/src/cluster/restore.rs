@@ -98,6 +98,12 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     let mut preview = Contents::read(&remote, args.checkpoint, args.latest_group_offsets, &config, None).await?;
     let rejected = objection(&preview, args, &config);
     preview.notes.extend(rejected.clone().filter(|_| is_dry_run));
+    let mut voters = config.controller_quorum_voters.iter().map(|voter| voter.id);
+    if let Some(id) = voters.find(|id| !args.brokers.is_empty() && !args.brokers.contains(id)) {
+        preview.notes.push(format!(
+            "the quorum forms only when all its voters run: if node {id} is lost, remove it from controller.quorum.voters on every node"
+        ));
+    }
     let latest = owner::latest(&store).await.map_err(failed)?;
     if let Some(latest) = latest.filter(|latest| *latest > preview.checkpoint.id.owner) {
         preview

@@ -175,7 +175,7 @@ impl TopicRemote {
         if compact {
             return reject(format!(
                 "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty \
-                 list. Topic {topic} is compacted, so it needs {ENABLE}=false."
+                 list. Topic {topic} is compacted, so it needs {ENABLE}=false. {BACKUP}=true copies it to the bucket instead."
             ));
         }
         let limits = [("ms", self.local_retention_ms), ("bytes", self.local_retention_bytes)];

@@ -3,6 +3,7 @@
 mod compaction;
 mod format;
 mod leaders;
+mod mistakes;
 mod model;
 mod resets;
 mod restore_points;

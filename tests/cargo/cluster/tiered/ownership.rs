@@ -63,7 +63,7 @@ fn the_command_in_the_log_abandons_the_bucket_after_naming_the_loss() {
     let objects = bucket.objects();
     assert!(abandon(&[]).expect(2).out.contains("offsets of abandoned"));
     assert_eq!(bucket.objects(), objects);
-    abandon(&["--yes"]).expect(0);
+    assert!(abandon(&["--yes"]).expect(0).out.contains("deletes all objects of abandoned"));
     assert!(!abandon(&["--yes"]).expect(0).out.contains("loss"));
     assert_successor_is_restored(&bucket, successor);
 }

@@ -74,6 +74,20 @@ pub(super) async fn set(client: &Client, args: &SetArgs, report: &mut Report) ->
         let entry = json!({"of": of, "key": key, "value": value, "result": result});
         report.done(format!("{result} {key}={value} on {of}"), entry)?;
     }
+    if args.resource.broker.is_some() { Ok(()) } else { note_deleted_backups(&args.configs, report) }
+}
+
+/// `configs` are those of a topic or of all brokers.
+pub(crate) fn note_deleted_backups(configs: &[(String, String)], report: &Report) -> Result<(), CliError> {
+    for (key, _) in configs.iter().filter(|(_, value)| value.trim().eq_ignore_ascii_case("false")) {
+        match key.as_str() {
+            "remote.backup.enable" => report.say("note: that deletes any backups of the topic")?,
+            "log.remote.backup.enable" => {
+                report.say("note: that deletes the backups of all topics that do not override it")?
+            }
+            _ => {}
+        }
+    }
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use jackdaw_broker::tiering::view;
 use jackdaw_broker_core::config::saved::SavedSettings;
 use jackdaw_broker_core::group::records::Record;
@@ -10,6 +10,7 @@ use jackdaw_broker_core::metadata::checkpoint::offsets::{Header, OffsetsCopy};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::{backups, snapshot};
+use jackdaw_client::human;
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
 use jackdaw_tiered::restore_point::RestorePoints;
@@ -63,11 +64,24 @@ pub(crate) async fn open_cluster(bucket: &Store, cluster_id: Option<&str>) -> Re
         (Some(wanted), _) if ids.iter().any(|id| id == wanted) => Ok(wanted.to_owned()),
         (Some(wanted), _) => Err(format!("{url} contains no checkpoint of cluster {wanted}, only of {all}")),
         (None, [only]) => Ok(only.clone()),
-        (None, _) => Err(format!("{url} contains several clusters: select one of {all} with --cluster-id")),
+        (None, _) => {
+            let all = join_all(ids.iter().map(|id| describe_cluster(bucket, id))).await.join(", ");
+            Err(format!("{url} contains several clusters: select one of {all} with --cluster-id"))
+        }
     };
     let id = id.map_err(CliError::Failed)?;
     let store = bucket.within(&id);
     Ok((id, store))
+}
+
+/// The id of a cluster, with what distinguishes it for an operator whose copy of the id was on the lost disks.
+async fn describe_cluster(bucket: &Store, id: &str) -> String {
+    match checkpoint(&bucket.within(id), None).await {
+        Ok(it) => {
+            format!("{id} (topics: {}; last checkpoint: {})", it.image.topics().count(), human::time_text(it.time_ms))
+        }
+        Err(error) => format!("{id} ({error})"),
+    }
 }
 
 /// The checkpoint with this id, or the newest that is not of an abandoned cluster.
@@ -119,13 +133,16 @@ pub(crate) struct SweptTopics {
     pub(crate) lost: BTreeSet<String>,
     /// Those that lack a manifest that can be rebuilt.
     pub(crate) unlisted: BTreeSet<String>,
+    /// The [`stored_offsets`] of all its topics.
+    pub(crate) listed: BTreeMap<uuid::Uuid, i64>,
 }
 
 /// Compares the encoded `metadata` with the bucket.
 pub(crate) async fn swept_topics(remote: &Remote, metadata: &[u8]) -> Result<SweptTopics, CliError> {
     let image = snapshot::decode(metadata).map_err(failed)?;
     let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head)).collect();
-    let mut topics = SweptTopics::default();
+    let listed = image.topics().map(|topic| (topic.id, stored_offsets(&image, topic.id))).collect();
+    let mut topics = SweptTopics { listed, ..SweptTopics::default() };
     for id in remote.swept(views, false).await.map_err(failed)? {
         if let Some(topic) = image.topic_by_id(id.topic_id)
             && let Some(head) = image.tiered.head(id.topic_id, id.partition)

@@ -306,8 +306,8 @@ pub(super) const DEFS: &[Def] = &[
         Medium,
         ClusterWide,
         "Whether rolled segments are uploaded to the object store of remote.log.storage.url, so that \
-         local.retention.ms and local.retention.bytes limit only the local copy. Not for compacted, internal or \
-         mirror topics.",
+         local.retention.ms and local.retention.bytes limit only the local copy. Not for compacted or \
+         internal topics.",
     ),
     row(
         "retention.bytes",

@@ -11,7 +11,7 @@ use crate::tiered::restore::{jackdaw, restore};
 use crate::tiered::support::{EARLIEST, assert_history, fill, listed, read, wait_tiered};
 
 /// A topic `orders` with a backup that has an object for each of these end offsets.
-fn orders(bucket: &Bucket, ends: &[i64]) -> Broker {
+pub(super) fn orders(bucket: &Bucket, ends: &[i64]) -> Broker {
     let broker = options(bucket).start();
     let client = &mut broker.client();
     requests::create_topic_with(client, "orders", 1, &[("retention.ms", "-1")]);

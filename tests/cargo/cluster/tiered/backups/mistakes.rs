@@ -1,0 +1,103 @@
+//! Steps of a restore that are interrupted, repeated or taken too early.
+
+use std::process::Command;
+
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::broker::binary;
+use jackdaw_test_support::commands::{self, Ended};
+use tempfile::TempDir;
+
+use super::restore_points::{objects_in, start_with_group};
+use super::restores::orders;
+use super::*;
+use crate::tiered::restore::{jackdaw, restore};
+
+fn run(broker: &Broker, arguments: &[&str]) -> Ended {
+    commands::run(Command::new(binary()).args(arguments).args(["-b", &broker.address().to_string()]), "")
+}
+
+#[test]
+fn no_node_starts_on_the_directory_of_an_interrupted_restore() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    let (mut old, mut client, table) = start_with_group(&bucket, options(&bucket));
+    wait_backed_up(&bucket, &mut client, TABLE);
+    old.kill();
+    // This fails an upload after the takeover.
+    std::fs::create_dir(objects_in(&bucket, "/offsets/")[0].with_file_name("1-0-0")).unwrap();
+    assert!(restore(&bucket, dir.path(), &["--yes"]).expect(1).err.contains("already fenced"));
+    let refused = options(&bucket).data_dir(dir.path()).refused();
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("repeat that `jackdaw cluster restore`"));
+
+    let written = dir.path().join("meta.properties");
+    std::fs::write(&written, "").unwrap();
+    assert!(restore(&bucket, dir.path(), &["--yes"]).expect(1).err.contains("delete its contents"));
+    std::fs::remove_file(written).unwrap();
+    restore(&bucket, dir.path(), &["--yes"]).expect(0);
+    table.check(&mut options(&bucket).data_dir(dir.path()).start().client());
+}
+
+#[test]
+fn the_cluster_of_a_superseded_restore_compacts_no_restored_record_and_would_keep_the_backups() {
+    let (bucket, dirs) = (Bucket::new(), [(); 2].map(|()| TempDir::new().unwrap()));
+    let (mut old, mut client, mut table) = start_with_table(options(&bucket));
+    table.put(&mut client, "key");
+    wait_backed_up(&bucket, &mut client, TABLE);
+    old.kill();
+    dirs.iter().for_each(|dir| drop(restore(&bucket, dir.path(), &["--yes"]).expect(0)));
+    let fenced = options(&bucket).data_dir(dirs[0].path()).start();
+    fenced.wait_for_log("run `jackdaw cluster restore` again");
+    let client = &mut fenced.client();
+    wait_served(client, TABLE);
+    for _ in 0..6 {
+        table.put(client, "key");
+    }
+    requests::create_topic_with(client, "witness", 1, COMPACTED);
+    until("the cleaner", || {
+        requests::produce(client, "witness", 0, &Batch::of(["x".repeat(400)]).key("key"));
+        (requests::fetch(client, "witness", 0, 0).first()?.offset > 0).then_some(())
+    });
+    assert_eq!(requests::read_all(client, TABLE, 0).len(), 7);
+
+    assert!(run(&fenced, &["cluster", "confirm-restore", "--dry-run"]).err.contains("this cluster is fenced"));
+    let log = fenced.said();
+    let advice = log.split('`').find_map(|part| part.strip_prefix("jackdaw cluster abandon-bucket ")).unwrap();
+    let arguments = Vec::from_iter(["cluster", "abandon-bucket", "--dry-run"].into_iter().chain(advice.split(' ')));
+    assert!(jackdaw(&fenced, &arguments).contains("the new owner keeps 1 offsets of table"));
+}
+
+#[test]
+fn a_restore_is_not_confirmed_while_a_download_fails() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    orders(&bucket, &[3]).kill();
+    restore(&bucket, dir.path(), &["--yes"]).expect(0);
+    std::fs::remove_file(&objects(&bucket, "segment")[0]).unwrap();
+    let new = options(&bucket).data_dir(dir.path()).start();
+    wait_error(&mut new.client(), "offline until its backup is downloaded");
+    let confirm = || run(&new, &["cluster", "confirm-restore", "--yes"]);
+    assert!(confirm().expect(1).err.contains("the restore is incomplete"));
+    assert!(run(&new, &["doctor", "--json"]).out.contains("backup-download-failing"));
+
+    assert!(
+        jackdaw(&new, &["topic", "alter", "orders", "-c", "remote.backup.enable=false"])
+            .contains("deletes any backups")
+    );
+    wait_served(&mut new.client(), "orders");
+    assert_eq!(confirm().expect(0).err, "");
+}
+
+#[test]
+fn a_cluster_that_was_started_before_the_restore_can_be_distinguished_from_the_lost_one() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    orders(&bucket, &[3]).kill();
+    let _empty = options(&bucket).start();
+    let error = until("two clusters", || {
+        Some(restore(&bucket, dir.path(), &["--dry-run"]).err).filter(|it| it.contains("several"))
+    });
+    assert!(error.contains("(topics: 1;") && error.contains("(topics: 0;"), "{error}");
+}
+
+#[test]
+fn the_doctor_reports_backups_without_a_store() {
+    let broker = Options::new().set("log.remote.backup.enable", true).start();
+    assert!(run(&broker, &["doctor", "--json"]).out.contains("backup-without-store"));
+}
