@@ -101,13 +101,14 @@ pub(super) async fn run(args: &RunArgs, means: &Means, audit: AuditBucket) -> Re
     let mut workload = Workload::start(&load, &recorder, python.as_deref())?;
     let latest = compacted_topic::start(&mut nemesis.admin, &load.bootstrap, seed).await?;
     let places = offset_checks::start(&mut nemesis.admin, &load).await?;
-    let store_checks = StoreChecks::start(&mut nemesis, &load, args.duration).await?;
+    let mut store_checks = StoreChecks::start(&mut nemesis, &load, args.duration).await?;
     tokio::time::sleep(WARM_UP).await;
     let schedule = Schedule::new(seed, &kinds, args.drawn.nodes, args.overlap);
     let faults = Course::new(&mut nemesis, &recorder, &bar).run(schedule, args.duration).await?;
     let mut ended = Ended { faults, kinds, left_out, ..Ended::default() };
     bar.set_message("healing faults and reading all records");
     nemesis.heal()?;
+    store_checks.await_recovery().await?;
     workload.stop_producers(LAST_OPERATIONS).await;
     let (latest, places) = (latest.stop().await, places.stop().await);
     let store_checks = store_checks.stop(&mut nemesis).await?;

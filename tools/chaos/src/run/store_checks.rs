@@ -23,6 +23,8 @@ use super::workloads::{compacted_topic, offset_checks};
 pub(super) struct StoreChecks {
     replayer: Option<Side<Replayed>>,
     diskless: Option<Side<Activity>>,
+    /// The result of `diskless`, which ends before the others.
+    activity: Option<Activity>,
     table: Option<Side<Model>>,
     snapshots: Option<Side<Vec<Snapshot>>>,
 }
@@ -45,9 +47,16 @@ impl StoreChecks {
         Ok(StoreChecks {
             replayer: drawn.tiered.then(|| replayer::start(load)),
             diskless: drawn.diskless.then(|| diskless::start(bootstrap, topics, listeners)),
+            activity: None,
             table,
             snapshots: backups.map(|store| restores::take_snapshots(Arc::clone(&store.s3), seconds)),
         })
+    }
+
+    /// Waits until diskless topics replicate through the store again. That needs healed faults and running producers.
+    pub(super) async fn await_recovery(&mut self) -> Result<(), RunError> {
+        self.activity = stop(self.diskless.take(), "switching diskless.enable").await?;
+        Ok(())
     }
 
     pub(super) async fn stop(self, nemesis: &mut Nemesis) -> Result<Observed, RunError> {
@@ -56,7 +65,7 @@ impl StoreChecks {
         }
         Ok(Observed {
             replayed: stop(self.replayer, "the replayer").await?.unwrap_or_default(),
-            diskless: stop(self.diskless, "switching diskless.enable").await?,
+            diskless: self.activity,
             table: stop(self.table, "a producer of the table").await?,
             snapshots: stop(self.snapshots, "copying the bucket").await?.unwrap_or_default(),
         })

@@ -17,6 +17,9 @@ use super::side_topics::Side;
 const PHASES: [(bool, u64); 8] =
     [(true, 1_500), (false, 500), (true, 9_000), (false, 0), (true, 6_000), (false, 3_000), (true, 0), (false, 1_000)];
 const SCRAPE_EVERY: Duration = Duration::from_millis(500);
+/// After the last fault, replication must use only the store for [`STABLE_FOR`] within this time. A leader backs off for up to 30 s.
+const RESUME_WITHIN: Duration = Duration::from_secs(90);
+const STABLE_FOR: Duration = Duration::from_secs(2);
 
 /// What a run has exercised.
 #[derive(Debug, Default, Serialize)]
@@ -25,6 +28,8 @@ pub(crate) struct Activity {
     pub(crate) switches: u32,
     /// The sum of each `jackdaw_diskless_NAME_total` over all nodes, without what a node counted just before it was killed.
     counters: BTreeMap<String, u64>,
+    /// Whether all followers used the store again after the last fault.
+    has_resumed: bool,
     /// The last sample, by node and name.
     #[serde(skip)]
     samples: BTreeMap<(usize, String), u64>,
@@ -35,12 +40,29 @@ impl Activity {
         self.counters.get(name).copied().unwrap_or(0)
     }
 
-    /// The complaint of a run that has not tested diskless topics.
+    /// The complaint of a run that has not tested diskless topics, or whose fallback has outlasted the faults.
     pub(crate) fn complaint(&self) -> Option<String> {
         let (switches, bytes) = (self.switches, self.count("downloaded_bytes"));
-        (switches < 3 || bytes == 0).then(|| {
-            format!("diskless topics were not exercised: {switches} switches, and followers downloaded {bytes} bytes")
-        })
+        if switches < 3 || bytes == 0 {
+            return Some(format!(
+                "diskless topics were not exercised: {switches} switches, and followers downloaded {bytes} bytes"
+            ));
+        }
+        let seconds = RESUME_WITHIN.as_secs();
+        (!self.has_resumed)
+            .then(|| format!("replication through the store has not resumed {seconds} s after the last fault"))
+    }
+
+    /// Returns whether all nodes have responded.
+    async fn scrape_all(&mut self, listeners: &[String]) -> bool {
+        let mut is_complete = true;
+        for (node, listener) in listeners.iter().enumerate() {
+            match tokio::time::timeout(SCRAPE_EVERY, scrape(listener)).await {
+                Ok(Ok(text)) => self.add_scrape(node, &text),
+                _ => is_complete = false,
+            }
+        }
+        is_complete
     }
 
     fn add_scrape(&mut self, node: usize, scrape: &str) {
@@ -53,7 +75,7 @@ impl Activity {
     }
 }
 
-/// `listeners` has the metrics listener of each node.
+/// `listeners` has the metrics listener of each node. Stop it after the last fault, and before the producers.
 pub(crate) fn start(bootstrap: &[String], topics: Vec<String>, listeners: Vec<String>) -> Side<Activity> {
     let client = ChaosClient::new(bootstrap, 0);
     Side::start(|stop| run(client, topics, listeners, stop))
@@ -69,11 +91,17 @@ async fn run(mut client: ChaosClient, topics: Vec<String>, listeners: Vec<String
             continue;
         }
         tokio::time::sleep(SCRAPE_EVERY).await;
-        for (node, listener) in listeners.iter().enumerate() {
-            if let Ok(Ok(text)) = tokio::time::timeout(SCRAPE_EVERY, scrape(listener)).await {
-                activity.add_scrape(node, &text);
-            }
-        }
+        activity.scrape_all(&listeners).await;
+    }
+    let (deadline, mut is_enabled) = (Instant::now() + RESUME_WITHIN, false);
+    while !activity.has_resumed && Instant::now() < deadline {
+        let (downloaded, direct) = (activity.count("downloaded_bytes"), activity.count("fallback_bytes"));
+        tokio::time::sleep(STABLE_FOR).await;
+        activity.has_resumed = activity.scrape_all(&listeners).await
+            && is_enabled
+            && activity.count("downloaded_bytes") > downloaded
+            && activity.count("fallback_bytes") == direct;
+        is_enabled = is_enabled || switch(&mut client, &topics, true).await;
     }
     activity
 }
