@@ -14,6 +14,11 @@ fn is_complete(summary: &serde_json::Value) -> bool {
     summary["groups"][0]["offsets"][0]["offset"] == 2 && !summary["notes"].to_string().contains("readers")
 }
 
+/// The offset of the group that was reset, if the archive has it.
+fn replayed_from(summary: &serde_json::Value) -> Option<i64> {
+    summary["groups"][1]["offsets"][0]["offset"].as_i64()
+}
+
 fn write(archive: &str) {
     let (bucket, scratch) = (Bucket::new(), TempDir::new().unwrap());
     let (mut broker, mut client, mut table) = start_with_table(options(&bucket).data_dir(&scratch.path().join("data")));
@@ -27,13 +32,19 @@ fn write(archive: &str) {
     wait_backed_up(&bucket, client, TABLE);
     requests::coordinator(client, "readers");
     assert_eq!(requests::commit(client, "readers", TABLE, 2, ""), 0);
-    wait_restorable(&bucket, "the group", is_complete);
+    requests::coordinator(client, "replayers");
+    assert_eq!(requests::commit(client, "replayers", TABLE, 2, ""), 0);
+    wait_restorable(&bucket, "the groups", |it| is_complete(it) && replayed_from(it) == Some(2));
     // The open transaction ends the backup before the markers of the others.
     let [.., end] =
         [(7, "committed"), (8, "aborted"), (9, "open")].map(|(id, it)| table.write(client, it, Some(it), Some(id)));
     table.end(client, 7, true);
     table.end(client, 8, false);
     wait_restorable(&bucket, "the transactions", |it| end_offset(it, TABLE) == Some(end));
+    for next in [1, 2] {
+        assert_eq!(requests::commit(client, "replayers", TABLE, next, ""), 0);
+    }
+    wait_restorable(&bucket, "the reset", |it| it["notes"].to_string().contains("the commits of replayers"));
     broker.stop();
     run(Command::new("cp").arg("-a").arg(bucket.path()).arg(scratch.path().join("bucket")));
     run(Command::new("tar").args(["--sparse", "-czf", archive, "-C"]).arg(scratch.path()).arg("."));
@@ -61,6 +72,7 @@ fn stored_backups_are_continued_with_their_data_directory_and_restored_without_i
 
         let summary = wait_restorable(&bucket, "the group", is_complete);
         assert_eq!(summary["restore_point_ms"].is_null(), summary["notes"].to_string().contains("an earlier release"));
+        assert!(replayed_from(&summary).is_none_or(|offset| offset == 1));
         let (new, _dir) = restored(&bucket, options(&bucket), TABLE);
         Table::default().write(&mut new.client(), "new", Some("new"), None);
         let visible = jackdaw(&new, &["consume", TABLE, "--from-beginning", "--exit"]);
