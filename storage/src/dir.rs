@@ -50,7 +50,7 @@ use crate::write_time::WriteTime;
 use closed::{take_closed_index, write_closed_index};
 pub use corruption::{DAMAGE_REPORT, DamagedRange};
 use flush::{SYNC_TOGETHER_MIN, flush_many, flush_together};
-pub use foreign::UNFINISHED_IMPORT;
+pub use foreign::{UNFINISHED_IMPORT, has_unfinished_restore};
 pub use future::FutureLog;
 pub use identity::{cluster_id_of, same_directory};
 pub use journal::Journaled;

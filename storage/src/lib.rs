@@ -169,6 +169,8 @@ pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Di
 #[doc(hidden)]
 pub use compat::*;
 pub use config::{LogConfig, LogDirOptions, TimestampType};
+#[doc(hidden)]
+pub use dir::has_unfinished_restore;
 pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,

@@ -61,6 +61,10 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsEr
     if let Some((first, second)) = same_directory(&config.log_dirs) {
         return Err(DirsError::Same { first, second });
     }
+    // Taken for a failed disk, it would let the other directories begin a new cluster.
+    if let Some(path) = config.log_dirs.iter().find(|dir| jackdaw_storage::has_unfinished_restore(dir)) {
+        return Err(OpenError::UnfinishedImport { path: path.clone() }.into());
+    }
     let mut cluster_id = config.cluster_id.clone().or_else(|| known_cluster(&config.log_dirs));
     // Before a new cluster id is written into them.
     if cluster_id.is_none()

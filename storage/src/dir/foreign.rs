@@ -30,3 +30,9 @@ pub(super) fn check(disk: &Disk, importing: bool) -> Result<(), OpenError> {
     }
     Ok(())
 }
+
+/// Internal. Whether a restore has marked the directory. Its marker is empty, unlike that of `log import`.
+#[doc(hidden)]
+pub fn has_unfinished_restore(path: &std::path::Path) -> bool {
+    path.join(UNFINISHED_IMPORT).metadata().is_ok_and(|marker| marker.len() == 0)
+}

@@ -14,7 +14,9 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_log_tools::copy::sync_dir;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin, UNFINISHED_IMPORT};
+use jackdaw_storage::{
+    Append, Log, LogConfig, LogDir, LogDirOptions, Origin, UNFINISHED_IMPORT, has_unfinished_restore,
+};
 use jackdaw_terminal::output::CliError;
 
 use super::contents::Contents;
@@ -36,9 +38,7 @@ pub(super) fn check_empty(path: &Path) -> Result<(), CliError> {
         let name = entry.map_err(unreadable())?.file_name();
         // A node that has refused to start leaves its lock file.
         if !["lost+found", ".lock", UNFINISHED_IMPORT].iter().any(|harmless| name == *harmless) {
-            // The marker of `log import` has contents, and its directory may have other topics.
-            let is_interrupted = path.join(UNFINISHED_IMPORT).metadata().is_ok_and(|marker| marker.len() == 0);
-            let fix = if is_interrupted {
+            let fix = if has_unfinished_restore(path) {
                 "a restore into it was interrupted, so delete its contents and restore again"
             } else {
                 "pass a new or empty directory"
