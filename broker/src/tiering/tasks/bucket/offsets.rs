@@ -86,11 +86,11 @@ impl Uploader<'_> {
                 }
                 preceding => preceding.unwrap_or_default(),
             };
+            self.deferred.remove(&index);
             let (id, time_ms, led) = (snapshot.id, snapshot.time_ms, partition.clone());
             let copy = spawn::blocking(move || scan::copy(&led.log(), snapshot, preceding, point_ms).encode()).await?;
             id.put(store, &copy).await?;
             self.uploaded.insert(index, id);
-            self.deferred.remove(&index);
             tiering.timelines.with(&partition, |timeline| timeline.copied_ms = time_ms);
             tiering.timelines.set_copied(&partition, id.leader_epoch, id.end_offset);
         }
