@@ -17,7 +17,7 @@ pub enum Fenced {
     #[error(
         "the bucket has passed to another cluster (owner {0}), by `jackdaw cluster restore`, by `abandon-bucket`, or because \
          two copies of this cluster have used it: move the clients to that cluster, run `jackdaw cluster restore` again if \
-         it does not exist"
+         no such cluster runs"
     )]
     Restored(u32),
     /// The object of this owner number has another token.

@@ -28,7 +28,7 @@ pub struct Tiering {
     /// The time since the checkpoint was last current. A controller without the broker role does not report it.
     pub(crate) checkpoint_age_seconds: Option<f64>,
     /// Why a checkpoint, an upload of group offsets or a sweep fails.
-    pub(crate) checkpoint_error: Option<String>,
+    pub checkpoint_error: Option<String>,
     pub topics: BTreeMap<String, TieredTopic>,
     pub unknown: Vec<Unknown>,
     /// By broker. An earlier release sends none.

@@ -55,6 +55,8 @@ struct Topic {
     id: Uuid,
     topic: String,
     offsets: i64,
+    /// Those that the new owner lists.
+    kept_offsets: Option<i64>,
 }
 
 pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<(), CliError> {
@@ -67,15 +69,16 @@ pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<
         || failed(format!("{} has no owner of cluster {cluster_id}: check --url and --cluster-id", args.url));
     let mut number = owner::latest(&store).await.map_err(failed)?.ok_or_else(unclaimed)?;
     let is_repeated = owner::token(&store, number).await == Ok(args.new_owner);
-    let topics = if is_repeated { Ok(Vec::new()) } else { tiered_topics(&store).await };
+    let mut topics = if is_repeated { Ok(Vec::new()) } else { tiered_topics(&store).await };
     if !output.is_json() && !is_repeated {
         show(&topics)?;
     }
     let Confirmation { dry_run, yes, .. } = args.confirmation;
     if !is_repeated && (dry_run || yes || output::is_interactive()) {
         let listed = check_new_owner(&store, args.new_owner).await?;
+        topics.iter_mut().flatten().for_each(|it| it.kept_offsets = Some(listed.get(&it.id).copied().unwrap_or(0)));
         if !output.is_json() {
-            show_kept(topics.as_deref().unwrap_or_default(), &listed)?;
+            show_kept(topics.as_deref().unwrap_or_default())?;
         }
     }
     let (result, line) = if dry_run {
@@ -138,8 +141,12 @@ async fn check_new_owner(store: &Store, token: Uuid) -> Result<BTreeMap<Uuid, i6
 async fn tiered_topics(store: &Store) -> Result<Vec<Topic>, CliError> {
     let image = source::checkpoint(store, None).await?.image;
     let offsets = |id| source::stored_offsets(&image, id);
-    let topics =
-        image.topics().map(|topic| Topic { id: topic.id, topic: topic.name.to_string(), offsets: offsets(topic.id) });
+    let topics = image.topics().map(|topic| Topic {
+        id: topic.id,
+        topic: topic.name.to_string(),
+        offsets: offsets(topic.id),
+        kept_offsets: None,
+    });
     Ok(topics.filter(|topic| topic.offsets > 0).collect())
 }
 
@@ -157,10 +164,10 @@ fn show(topics: &Result<Vec<Topic>, CliError>) -> Result<(), CliError> {
 }
 
 /// Distinguishes a new owner that continues the topics from one that would delete them.
-fn show_kept(topics: &[Topic], listed: &BTreeMap<Uuid, i64>) -> Result<(), CliError> {
+fn show_kept(topics: &[Topic]) -> Result<(), CliError> {
     let mut deleted = Vec::new();
-    for Topic { id, topic, .. } in topics {
-        match listed.get(id).filter(|offsets| **offsets > 0) {
+    for Topic { topic, kept_offsets, .. } in topics {
+        match kept_offsets.filter(|offsets| *offsets > 0) {
             Some(offsets) => {
                 output::line(&output::visible(&format!("note: the new owner keeps {offsets} offsets of {topic}")))?
             }

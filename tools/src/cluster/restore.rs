@@ -98,12 +98,7 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     let mut preview = Contents::read(&remote, args.checkpoint, args.latest_group_offsets, &config, None).await?;
     let rejected = objection(&preview, args, &config);
     preview.notes.extend(rejected.clone().filter(|_| is_dry_run));
-    let mut voters = config.controller_quorum_voters.iter().map(|voter| voter.id);
-    if let Some(id) = voters.find(|id| !args.brokers.is_empty() && !args.brokers.contains(id)) {
-        preview.notes.push(format!(
-            "the quorum forms only when all its voters run: if node {id} is lost, remove it from controller.quorum.voters on every node"
-        ));
-    }
+    preview.notes.extend(note_other_voters(&config, &args.brokers));
     let latest = owner::latest(&store).await.map_err(failed)?;
     if let Some(latest) = latest.filter(|latest| *latest > preview.checkpoint.id.owner) {
         preview
@@ -145,6 +140,7 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
     if let Some(reason) = objection(&contents, args, &config).or(unannounced) {
         return Err(after_takeover(failed(reason)));
     }
+    contents.notes.extend(note_other_voters(&config, &args.brokers));
     let owner = Owner { number, token, fenced: false };
     contents.finish(&remote, owner, args.without_authorizer).await.map_err(after_takeover)?;
     let restore = plan(&contents.checkpoint, args, node);
@@ -222,6 +218,18 @@ fn check_roles(config: &Config, node: i32) -> Result<(), CliError> {
         return Ok(());
     };
     Err(CliError::Usage(format!("node {node} {problem}")))
+}
+
+/// The voters that `--brokers` omits may be lost.
+fn note_other_voters(config: &Config, brokers: &[i32]) -> Option<String> {
+    let others =
+        config.controller_quorum_voters.iter().filter(|voter| !brokers.is_empty() && !brokers.contains(&voter.id));
+    let ids = Vec::from_iter(others.map(|voter| voter.id.to_string())).join(", ");
+    (!ids.is_empty()).then(|| {
+        format!(
+            "the quorum forms only when all voters run, including {ids}: remove lost ones from controller.quorum.voters"
+        )
+    })
 }
 
 fn check_brokers(brokers: &[i32], node: i32) -> Result<(), CliError> {

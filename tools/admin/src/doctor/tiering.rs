@@ -155,10 +155,17 @@ fn backups(tiering: &Tiering) -> Option<Finding> {
 }
 
 fn checkpoint(tiering: &Tiering) -> Option<Finding> {
+    let error = tiering.checkpoint_error.as_ref()?;
+    // A failing download has its own finding.
+    let mut downloads =
+        tiering.reports.values().flat_map(|it| &it.topics).filter_map(|it| it.download_error.as_deref());
+    if downloads.any(|download| error.ends_with(download)) {
+        return None;
+    }
     let summary =
         "a check of the owner, a checkpoint, a backup, an upload of group offsets or a sweep of the object store fails";
     let finding = Finding::new(Severity::Warning, "tiering-checkpoint-failing", summary)
-        .with_evidence(tiering.checkpoint_error.as_ref()?)
+        .with_evidence(error)
         .with_consequence(
             "A node that cannot confirm the owner uploads nothing. After a failed upload, a restore has outdated data. \
              After a failed sweep, unused objects remain.",

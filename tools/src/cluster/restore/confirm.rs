@@ -3,7 +3,7 @@
 use clap::Args;
 use jackdaw_admin::tiering;
 use jackdaw_broker_core::config::remote::DELETION_HOLD;
-use jackdaw_client::{Client, RESOURCE_BROKER};
+use jackdaw_client::{Client, RESOURCE_BROKER, pattern};
 use jackdaw_terminal::output::{self, CliError, Confirmation, ConnectArgs};
 use jackdaw_terminal::report::Report;
 use serde_json::json;
@@ -41,7 +41,14 @@ async fn check_complete(client: &Client) -> Result<(), CliError> {
     if let Some(error) = tiering.download_error() {
         return Err(CliError::Failed(format!("the restore is incomplete, so nothing was changed: {error}")));
     }
+    let topics = client.topics().await?;
+    let offline = topics.values().filter(|topic| topic.partitions.values().any(|partition| partition.leader < 0));
+    let offline: Vec<&str> = offline.map(|topic| topic.name.as_str()).collect();
     let warnings = [
+        (!offline.is_empty())
+            .then(|| format!("partitions of {} have no leader, and may not be restored yet", pattern::some(&offline))),
+        // This includes the downloads of earlier releases, and of topics that the principal may not describe.
+        tiering.checkpoint_error.clone().filter(|_| !tiering.fenced),
         tiering.downloading().map(|names| format!("the backups of {names} are still being downloaded, which may fail")),
         tiering.fenced.then(|| "this cluster is fenced from the bucket".to_owned()),
         (!tiering.unknown.is_empty()).then(|| "not all brokers have reported whether they download backups".to_owned()),

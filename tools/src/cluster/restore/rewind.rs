@@ -10,7 +10,7 @@ use jackdaw_broker_core::group::records::{OffsetValue, Record};
 use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::checkpoint::offsets::{OffsetsCopy, needs_earlier_copy};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_client::{human, pattern};
+use jackdaw_client::human;
 use jackdaw_tiered::checkpoint::OffsetsId;
 use jackdaw_tiered::{Error, Store};
 
@@ -74,9 +74,8 @@ pub(super) async fn rewind(
 
 impl Rewound {
     fn notes(&self, point_ms: Option<i64>) -> impl Iterator<Item = String> + use<> {
-        let names = |groups: &BTreeSet<String>| {
-            (!groups.is_empty()).then(|| pattern::some(&groups.iter().map(String::as_str).collect::<Vec<_>>()))
-        };
+        // The operator may have to act on each group, so none is omitted.
+        let names = |groups: &BTreeSet<String>| (!groups.is_empty()).then(|| Vec::from_iter(groups.clone()).join(", "));
         let all = names(&self.all).zip(point_ms.map(human::time_text)).map(|(names, time)| {
             format!(
                 "the uploads are complete up to {time}, so the commits of {names} that were copied later are not restored. These \

@@ -27,6 +27,11 @@ fn no_node_starts_on_the_directory_of_an_interrupted_restore() {
     assert!(restore(&bucket, dir.path(), &["--yes"]).expect(1).err.contains("already fenced"));
     let refused = options(&bucket).data_dir(dir.path()).refused();
     assert!(String::from_utf8_lossy(&refused.stderr).contains("repeat that `jackdaw cluster restore`"));
+    let other = TempDir::new().unwrap();
+    let both = format!("log.dirs={},{}", dir.path().display(), other.path().display());
+    let serve = ["serve", "--override", &both, "--override", "listeners=PLAINTEXT://127.0.0.1:0"];
+    assert!(commands::run(Command::new(binary()).args(serve), "").err.contains("was interrupted"));
+    assert!(!other.path().join("meta.properties").exists());
 
     let written = dir.path().join("meta.properties");
     std::fs::write(&written, "").unwrap();
@@ -63,6 +68,8 @@ fn the_cluster_of_a_superseded_restore_compacts_no_restored_record_and_would_kee
     let advice = log.split('`').find_map(|part| part.strip_prefix("jackdaw cluster abandon-bucket ")).unwrap();
     let arguments = Vec::from_iter(["cluster", "abandon-bucket", "--dry-run"].into_iter().chain(advice.split(' ')));
     assert!(jackdaw(&fenced, &arguments).contains("the new owner keeps 1 offsets of table"));
+    let json: serde_json::Value = jackdaw(&fenced, &[&arguments[..], &["--json"]].concat()).parse().unwrap();
+    assert_eq!(json["topics"][0]["kept_offsets"], 1);
 }
 
 #[test]
@@ -75,14 +82,36 @@ fn a_restore_is_not_confirmed_while_a_download_fails() {
     wait_error(&mut new.client(), "offline until its backup is downloaded");
     let confirm = || run(&new, &["cluster", "confirm-restore", "--yes"]);
     assert!(confirm().expect(1).err.contains("the restore is incomplete"));
-    assert!(run(&new, &["doctor", "--json"]).out.contains("backup-download-failing"));
+    let findings = run(&new, &["doctor", "--json"]).out;
+    assert!(findings.contains("backup-download-failing") && !findings.contains("tiering-checkpoint-failing"));
 
     assert!(
         jackdaw(&new, &["topic", "alter", "orders", "-c", "remote.backup.enable=false"])
             .contains("deletes any backups")
     );
     wait_served(&mut new.client(), "orders");
-    assert_eq!(confirm().expect(0).err, "");
+    confirm().expect(0);
+}
+
+#[test]
+fn missing_voters_and_brokers_are_reported() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    let mut old = orders(&bucket, &[3]);
+    requests::add_partitions(&mut old.client(), "orders", 2);
+    wait_restorable(&bucket, "both partitions", |it| it["topics"][0]["partitions"][1].is_object());
+    old.kill();
+    let cluster = bucket.cluster(3).prepare();
+    let config = cluster.config(1).to_str().unwrap();
+    assert!(
+        restore(&bucket, dir.path(), &["--dry-run", "--brokers", "1", "--config", config])
+            .out
+            .contains("including 2, 3")
+    );
+    restore(&bucket, dir.path(), &["--yes", "--brokers", "1,2"]).expect(0);
+    let new = options(&bucket).data_dir(dir.path()).start();
+    assert!(
+        run(&new, &["cluster", "confirm-restore", "--dry-run"]).err.contains("partitions of orders have no leader")
+    );
 }
 
 #[test]

@@ -127,6 +127,17 @@ fn leader_epochs_without_commits_reset_no_group() {
 }
 
 #[test]
+fn a_note_names_all_its_groups() {
+    let bucket = Bucket::new();
+    let (_broker, mut client, _) = start(&bucket);
+    for index in 10..22 {
+        assert_eq!(requests::commit(&mut client, &format!("new-{index}"), TABLE, 1, ""), 0);
+    }
+    commit(&bucket, &mut client, 9);
+    assert_restorable(&bucket, 4, "new-20, new-21. To avoid that");
+}
+
+#[test]
 fn a_commit_of_no_offset_is_restored_at_the_log_start_offset() {
     let bucket = Bucket::new();
     let (_broker, mut client, _) = start(&bucket);
@@ -183,11 +194,10 @@ fn no_replica_compacts_a_reset_until_the_next_coordinator_has_copied_it() {
     wait_offset(&bucket, 4);
     table.write(&mut client, "count", Some("lost"), Some(7));
 
-    // A file in place of their directory fails the uploads of the offsets.
-    let copies = objects_in(&bucket, "/offsets/")[0].parent().unwrap().to_owned();
-    let moved = bucket.path().join("moved");
-    std::fs::rename(&copies, &moved).unwrap();
-    std::fs::write(&copies, "").unwrap();
+    // Directories with their names fail the next uploads of this leader epoch.
+    let latest = objects_in(&bucket, "/offsets/").pop().unwrap();
+    let (prefix, _) = latest.to_str().unwrap().rsplit_once('-').unwrap();
+    (0..100).for_each(|end| drop(std::fs::create_dir(format!("{prefix}-{end}"))));
     let first = cluster.leader(OFFSETS, 0);
     requests::alter_topic(&mut cluster.client(first), OFFSETS, EAGER_COMPACTION);
     replay(&mut cluster.client(first));
@@ -198,11 +208,9 @@ fn no_replica_compacts_a_reset_until_the_next_coordinator_has_copied_it() {
         cluster.produce("witness", 0, &Batch::of(["x".repeat(400)]).key("key"));
         (1..=3).all(|id| is_compacted(cluster, id, "witness")).then_some(())
     });
-    cluster.stop(first);
     assert!((1..=3).all(|id| !is_compacted(&cluster, id, OFFSETS)));
 
-    std::fs::remove_file(&copies).unwrap();
-    std::fs::rename(&moved, &copies).unwrap();
+    cluster.stop(first);
     let others = Vec::from_iter((1..=3).filter(|id| *id != first));
     wait_uploaded(&bucket, 9);
     assert_restorable(&bucket, 1, WAS_RESET);
