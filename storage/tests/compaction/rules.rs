@@ -73,13 +73,14 @@ fn an_additional_lag_holds_the_segments_from_its_offset_on_until_it_has_passed()
     let temp = fast_temp();
     let dir = open(temp.path(), &compacted());
     let log = create(&dir, &compacted());
-    for value in ["1", "2"] {
-        put(&log, "a", value);
+    let [second, third] = [(); 2].map(|()| {
         seal(&log);
-    }
+        log.log_end_offset() - 1
+    });
     let end =
         |now, offset| log.compaction_candidate_with_lag(now, offset, 1000).unwrap().unwrap().first_uncleanable_offset;
-    assert_eq!([end(NOW + 999, 0), end(NOW + 999, 1), end(NOW + 999, 2), end(NOW + 1000, 0)], [0, 1, 2, 2]);
+    assert_eq!([second - 1, second, third].map(|offset| end(NOW + 999, offset)), [0, second, third]);
+    assert_eq!(end(NOW + 1000, 0), third);
 }
 
 #[test]

@@ -291,9 +291,8 @@ fn an_import_that_was_interrupted_keeps_brokers_away_and_is_undone_by_the_next()
     let mark = format!(r#"{{"topics":["{TOPIC_ID}"],"partitions":[["cut",0],["cut",1]]}}"#);
     std::fs::write(folder("import-unfinished"), mark).unwrap();
     let refused = Options::new().data_dir(&target).refused();
-    assert!(
-        String::from_utf8_lossy(&refused.stderr).contains("was interrupted; run `jackdaw log import` into it again")
-    );
+    let error = String::from_utf8_lossy(&refused.stderr);
+    assert!(error.contains("was interrupted") && error.contains("run `jackdaw log import` into it again"));
     import(&source, &target, &[]).expect(0);
     let broker = serve(&target);
     assert_eq!(values(&read_all(&mut broker.client(), "cut", 0)), expected);

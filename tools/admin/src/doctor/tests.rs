@@ -187,9 +187,9 @@ fn each_fault_has_one_finding_whose_command_parses() {
         ("diskless-fallback", |facts| {
             (report(facts).is_suspended, report(facts).diskless_error) = (true, Some(text("denied")))
         }),
-        ("backup-without-store", |facts| report(facts).backup_default = 1),
+        ("backup-without-store", |facts| (report(facts).backup_default, facts.tiering.has_store) = (1, false)),
         ("backup-defaults-differ", |facts| {
-            (facts.tiering.has_store, report(facts).backup_default) = (true, 1);
+            report(facts).backup_default = 1;
             facts.tiering.reports.entry(1).or_default().backup_default = 0;
         }),
         ("backup-downloading", |facts| losing(facts, 0).downloading = vec![0]),
