@@ -272,6 +272,9 @@ impl Fetch {
                     (self.version >= TOPIC_ID_SINCE, matches!(self.client.follower, Some(Ok(_))));
                 let id = broker.fetch_sessions.create(&self.set, size, by_topic_id, is_follower, broker.clock.now_ms());
                 if id != NO_SESSION {
+                    if is_follower {
+                        broker.fetch_sessions.bind_to_connection(id, self.connection.id);
+                    }
                     return id;
                 }
             }

@@ -154,7 +154,6 @@ impl Fetcher {
         self.update_session().await;
         if self.replicas.is_empty() {
             self.peer = None;
-            self.session.forget();
             self.broker.topics.view().miss(self.leader, false);
             return self.rest(None).await;
         }
@@ -177,7 +176,6 @@ impl Fetcher {
             Answered::Interrupted => {}
             Answered::Failed(error) => {
                 tracing::debug!(leader = self.leader, %error, "replica fetch from the leader failed");
-                self.session.restart();
                 self.peer = None;
                 self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
             }
@@ -368,7 +366,7 @@ impl Fetcher {
         self.replicas.back_off(key, self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
     }
 
-    /// Points the peer at the leader's registered address.
+    /// Points the peer at the leader's registered address. A new connection replaces the session.
     fn update_peer(&mut self) -> Result<(), PeerError> {
         let image = self.broker.topics.image();
         if self.peer.is_some() && self.peer_checked_at == image.version {
@@ -381,7 +379,7 @@ impl Fetcher {
             });
         };
         if self.peer.as_ref().is_none_or(|(known, _)| *known != address) {
-            self.session.forget();
+            self.session.restart();
             let config = self.broker.channel.peer_config();
             self.peer = Some((address.clone(), Peer::new(address.0.clone(), address.1, config)));
         }
@@ -420,7 +418,6 @@ impl Fetcher {
             Some(Err(error)) => Answered::Failed(error),
             None => {
                 // New partitions must not wait for a poll that waits for the old ones; on its connection they would.
-                self.session.restart();
                 self.peer = None;
                 Answered::Interrupted
             }
@@ -483,7 +480,7 @@ impl Fetcher {
         if response.error_code != 0 {
             let (leader, code) = (self.leader, response.error_code);
             tracing::debug!(leader, error = %reason(code, None), "resetting the fetch session");
-            self.session.forget();
+            self.session.restart();
             let is_session = matches!(
                 ResponseError::try_from_code(code),
                 Some(ResponseError::FetchSessionIdNotFound | ResponseError::InvalidFetchSessionEpoch)

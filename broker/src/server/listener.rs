@@ -138,6 +138,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
             monitor::scope(monitor, connection::run(stream, info, vitals, broker.clone(), deadline)).await;
         }
         broker.retained_fetches.take(id);
+        broker.fetch_sessions.connection_closed(id);
         broker.share_leader.connection_closed(id);
         broker.connections.leave(id);
         broker.members.connection_closed(broker.clock.monotonic(), id);

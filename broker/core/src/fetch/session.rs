@@ -115,6 +115,8 @@ struct Cache {
     sessions: HashMap<i32, Session>,
     /// The sessions that were removed since the lock was taken.
     removed: Vec<i32>,
+    /// The session that ends with each connection.
+    by_connection: HashMap<u64, i32>,
     by_last_use: BTreeSet<(i64, i32)>,
     evictable_by_all: BTreeSet<Worth>,
     evictable_by_privileged: BTreeSet<Worth>,
@@ -206,6 +208,20 @@ impl Sessions {
         if id != NO_SESSION {
             self.change(|cache| cache.remove(id));
         }
+    }
+
+    /// Ends a session when this connection closes. A follower abandons a request by closing its connection, so it may never
+    /// learn the id of its session.
+    #[doc(hidden)]
+    pub fn bind_to_connection(&self, id: i32, connection: u64) {
+        self.cache.lock().by_connection.insert(connection, id);
+    }
+
+    /// Closes the session that is bound to a connection, if there is one.
+    #[doc(hidden)]
+    pub fn connection_closed(&self, connection: u64) {
+        let id = self.cache.lock().by_connection.remove(&connection);
+        self.close(id.unwrap_or(NO_SESSION));
     }
 
     /// Creates a session of `size` partitions and returns its id, or [`NO_SESSION`] if there is no capacity. A

@@ -141,6 +141,16 @@ async fn partitions_that_come_one_after_the_other_do_not_keep_the_rest_from_a_le
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_first_request_on_a_new_connection_closes_the_previous_session() {
+    let (broker, key, _) = broker_with(&[]).await;
+    let mut fetcher = fetcher_from_far(&broker, key.0).await;
+    fetcher.session.answered(7);
+    fetcher.update_peer().unwrap();
+    let request = fetcher.session.next_request();
+    assert_eq!((request.session_id, request.session_epoch), (7, 0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_takes_longer_than_the_timeout_is_given_up_for_a_while() {
     let settings = [("replica.fetch.wait.max.ms", "1"), ("replica.socket.timeout.ms", "1")];
     let (broker, key, own) = broker_and_topic(&settings, &[]).await;

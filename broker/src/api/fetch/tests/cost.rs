@@ -14,6 +14,7 @@ use jackdaw_storage::Origin;
 
 use super::*;
 use crate::partition::retained_sets::PARTITIONS_PER_CONNECTION;
+use crate::peer::{Peer, PeerConfig};
 use crate::testing::until;
 
 const TOPIC: Uuid = Uuid::from_u128(7_000);
@@ -221,6 +222,22 @@ async fn a_followers_session_still_counts_after_a_late_request_that_it_abandoned
     let counts = partition(&test, 0)
         .with_leader(|state| (state.is_followed_since(since), state.followers()[0].caught_up_at() >= Some(since)));
     assert_eq!(counts, Some((true, true)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_followers_session_ends_with_its_connection_and_a_consumers_does_not() {
+    let test = leader(true).await;
+    let on_new_connection = async |request: FetchRequest| {
+        let peer = Peer::new("127.0.0.1".to_owned(), test.port() as u16, PeerConfig::new("test"));
+        peer.call(&request, 17, Duration::from_secs(20)).await.unwrap()
+    };
+    let full = request(&all_at_start()).with_session_epoch(INITIAL_EPOCH);
+    let consumers = on_new_connection(full.clone()).await.session_id;
+    let follower = ReplicaState::default().with_replica_id(BrokerId(FOLLOWER)).with_replica_epoch(far_epoch(FOLLOWER));
+    assert_ne!(on_new_connection(full.with_replica_state(follower)).await.session_id, NO_SESSION);
+
+    until("only one session is left", || test.broker().fetch_sessions.len() == 1).await;
+    assert_eq!(on_new_connection(request(&[]).with_session_id(consumers).with_session_epoch(1)).await.error_code, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
