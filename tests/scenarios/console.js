@@ -183,13 +183,26 @@ async function main() {
       await page.locator(".preview").getByText(expected).first().waitFor();
     });
     await fill(confirmation);
-    await page.locator(".preview button").click();
+    if (confirmation.password) await page.keyboard.press("Enter");
+    else await page.locator(".preview button").click();
     await click("link", "Continue");
     await page.waitForLoadState();
   }
   const configs = "retention.ms=2d\nsegment.bytes=64MiB";
   await change("create-topic", ["Topics", "Create topic"], { name: "drafts", configs }, "(64MiB)");
   await change("alter-topic", ["drafts", "Alter"], { configs: "retention.ms=1h", partitions: "4" }, "may be deleted");
+  await check("corrected-preview", async () => {
+    await click("link", "Alter");
+    await fill({ configs: "retention.ms=30" });
+    await click("button", "Preview");
+    await see("30 ms");
+    await fill({ configs: "retention.ms=30d" });
+    await click("button", "Alter topic");
+    await see("Nothing was changed");
+    await click("button", "Alter topic");
+    await see("retention.ms: 2592000000 (30d)");
+    await click("link", "Continue");
+  });
   await change("delete-topic", ["Delete"], null, "All records", { confirm: "drafts" });
   await change("add-acl", ["Security", "Add ACL"], { name: MARKUP, principal: "User:alice" }, "first ACL");
   await check("acls", () => see(MARKUP));

@@ -149,7 +149,12 @@ let prefixAt = -Infinity;
 document.addEventListener("keydown", (event) => {
   if (event.target.matches("input, textarea, select")) {
     if (event.key === "Escape") event.target.blur();
-    if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) event.target.form?.requestSubmit();
+    // In a field of a confirmation, Enter confirms; the form's first button would only repeat the preview.
+    const confirm = event.target.closest(".preview")?.querySelector("button");
+    if (event.key === "Enter" && !event.isComposing && (confirm || event.ctrlKey || event.metaKey)) {
+      event.preventDefault();
+      event.target.form?.requestSubmit(confirm);
+    }
     return;
   }
   if (event.ctrlKey || event.metaKey || event.altKey) return;

@@ -81,6 +81,43 @@ fn a_topic_is_created_and_altered_only_as_previewed() {
     console.post(path, &form[..1]).assert(400, "a larger number");
 }
 
+/// Asserts that the button of this name submits the field that the user can edit, and no copy of it.
+#[track_caller]
+fn assert_submits(page: &str, button: &str, field: &str) {
+    let [button, field] = [button, field].map(|name| format!(" name=\"{name}\""));
+    assert_eq!(page.matches(&field).count(), 1, "{page}");
+    assert!(between(page, "<form", "</form>").iter().any(|it| it.contains(&button) && it.contains(&field)), "{page}");
+}
+
+#[test]
+fn a_setting_that_is_corrected_after_its_preview_gets_a_new_preview() {
+    let broker = Broker::start();
+    run(&broker, &["topic", "create", "payments"], "");
+    let (console, path) = (Console::start(&broker, &[]), "/topics/payments/alter");
+    let preview = console.preview(path, &[("configs", "retention.ms=30")]);
+    assert_submits(&preview, "digest", "configs");
+    assert!(preview.contains("30 ms"), "{preview}");
+
+    let corrected = [("configs", "retention.ms=30d")];
+    let second = console.confirm(path, &preview, &corrected);
+    second.assert(400, "Nothing was changed");
+    console.confirm(path, &second.body, &corrected).assert(200, "retention.ms: 2592000000 (30d)");
+}
+
+#[test]
+fn an_offset_reset_that_is_corrected_after_its_preview_gets_a_new_preview() {
+    let broker = Broker::start();
+    run(&broker, &["produce", "orders"], "a\nb\nc\n");
+    run(&broker, &["group", "reset", "billing", "orders", "--offset", "1", "--yes"], "");
+    let (console, path) = (Console::start(&broker, &[]), "/groups/reset?name=billing");
+    let preview = console.preview(path, &[("to", "end")]);
+    assert_submits(&preview, "plan", "to");
+
+    let second = console.confirm(path, &preview, &[("to", "beginning"), ("plan", "orders:0:3")]);
+    second.assert(400, "Nothing was changed").assert(400, "orders:0:0");
+    assert_eq!(console.confirm(path, &second.body, &[("to", "beginning"), ("plan", "orders:0:0")]).status, 303);
+}
+
 #[test]
 fn deleting_a_topic_needs_a_post_with_its_name_and_the_previewed_id() {
     let broker = Broker::start();

@@ -2,7 +2,8 @@
 //!
 //! A change is one function, which every request runs from its start: it declares its [`Change::form`], reads and
 //! validates, passes its effect to [`Change::confirm`], and only then writes. `confirm` succeeds only for a POST with
-//! the digest of that same effect. So the console stores no previews, and one that is out of date is shown again.
+//! the digest of that same effect and the same fields. So the console stores no previews, and one that is out of date is
+//! shown again. The fields and the confirmation are one form, so that a field that was edited after the preview is submitted.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -24,6 +25,7 @@ use crate::visit::{Outcome, Problem, Visit};
 
 /// The longest string of the Kafka protocol.
 const MAX_FIELD_BYTES: usize = i16::MAX as usize;
+pub(super) const OUT_OF_DATE: &str = "The preview was out of date. Check the new one below.";
 
 type Values = BTreeMap<String, String>;
 type Action = for<'a> fn(&'a mut Change) -> Pin<Box<dyn Future<Output = Applied> + Send + 'a>>;
@@ -183,10 +185,8 @@ impl Change {
 
     /// Succeeds if the user has confirmed exactly this effect. Otherwise the page shows it.
     pub(super) fn confirm(&mut self, mut effect: Effect) -> Result<(), Halt> {
-        // The digest detects an outdated preview. It authorizes nothing, so it needs no key.
-        let mut hasher = DefaultHasher::new();
-        (self.title, &effect.rows, &effect.warnings, &effect.state).hash(&mut hasher);
-        let digest = format!("{:x}", hasher.finish());
+        let values = Vec::from_iter(self.fields.iter().map(|field| self.value(field.name)));
+        let digest = digest((self.title, values, &effect.rows, &effect.warnings, &effect.state));
         let Some(halt) = self.check_confirmation(&effect, &digest) else { return Ok(()) };
         let (headings, rows) = (effect.headings, std::mem::take(&mut effect.rows));
         // A link to another page would lose the values of a form.
@@ -202,7 +202,7 @@ impl Change {
         let reason = if self.value("digest").is_empty() {
             return Some(Halt::NeedsInput);
         } else if self.value("digest") != digest {
-            "The preview was out of date. Check the new one below."
+            OUT_OF_DATE
         } else if effect.name_to_confirm.as_ref().is_some_and(|name| name.shown().trim() != self.value("confirm")) {
             "The name does not match."
         } else if effect.needs_password && self.password().is_empty() {
@@ -233,6 +233,13 @@ impl Field {
     fn choices(&self, value: &str) -> Vec<(&'static str, bool)> {
         self.options.iter().map(|option| (*option, *option == value)).collect()
     }
+}
+
+/// Detects an outdated preview. It authorizes nothing, so it needs no key.
+pub(super) fn digest(previewed: impl Hash) -> String {
+    let mut hasher = DefaultHasher::new();
+    previewed.hash(&mut hasher);
+    format!("{:x}", hasher.finish())
 }
 
 pub(super) fn invalid(detail: impl Into<String>) -> Halt {

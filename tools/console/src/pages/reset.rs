@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Redirect};
 use jackdaw_admin::groups::reset::{self, Change, Plan, ResetError, ResetRequest};
 use serde::Deserialize;
 
+use super::change::{OUT_OF_DATE, digest};
 use super::groups::{self, Named};
 use super::messages::{parse_partition, parse_start};
 use crate::show::{Number, Text};
@@ -23,6 +24,14 @@ pub(super) struct Fields {
     /// From the preview: `TOPIC:PARTITION:OFFSET` for each change, separated by spaces.
     plan: Option<String>,
     share: bool,
+    /// From the preview: the digest of the fields that it was created from.
+    digest: Option<String>,
+}
+
+impl Fields {
+    fn current_digest(&self) -> String {
+        digest([&self.topic, &self.partition, &self.to, &self.offset, &self.time])
+    }
 }
 
 #[derive(Template)]
@@ -49,8 +58,14 @@ pub(super) async fn submit(
     Query(Named { name }): Query<Named>,
     Form(fields): Form<Fields>,
 ) -> Outcome {
-    let problem = match &fields.plan {
+    let is_edited = fields.digest.as_ref().is_some_and(|previewed| *previewed != fields.current_digest());
+    let mut new_plan = None;
+    let problem = match fields.plan.as_ref().filter(|_| !is_edited) {
         None => match preview(&visit, &name, &fields).await {
+            Ok(plan) if fields.plan.is_some() => {
+                new_plan = Some(plan);
+                Problem::invalid(format!("Nothing was changed. {OUT_OF_DATE}"))
+            }
             Ok(plan) => return render(&visit, &name, &fields, Some(plan), None).await,
             Err(problem) => problem,
         },
@@ -59,7 +74,7 @@ pub(super) async fn submit(
             Err(problem) => problem,
         },
     };
-    Ok((problem.status, render(&visit, &name, &fields, None, Some(problem.detail)).await?).into_response())
+    Ok((problem.status, render(&visit, &name, &fields, new_plan, Some(problem.detail)).await?).into_response())
 }
 
 async fn render(visit: &Visit, name: &str, fields: &Fields, plan: Option<Plan>, error: Option<String>) -> Outcome {

@@ -92,6 +92,7 @@ pub(super) async fn alter(change: &mut Change) -> Applied {
                        the new records of a key before its old ones.";
         effect.warnings.push(warning.to_owned());
     }
+    let values = Vec::from_iter(effect.rows.iter().map(|row| format!("{}: {}", row.cells[0], row.cells[2])));
     change.confirm(effect)?;
     if has_configs {
         client.alter_configs((RESOURCE_TOPIC, &name), &set, &reset, false).await?;
@@ -100,7 +101,7 @@ pub(super) async fn alter(change: &mut Change) -> Applied {
         let applied = if has_configs { "The settings were changed." } else { "" };
         create_partitions(&client, &name, total, false).await.map_err(|error| failed_after(applied, error))?;
     }
-    Ok(format!("Altered topic {name}."))
+    Ok(format!("Altered topic {name}. {}.", values.join("; ")))
 }
 
 pub(super) async fn delete(change: &mut Change) -> Applied {
@@ -167,7 +168,12 @@ fn may_delete_records(key: &str, before: &str, after: Option<&str>) -> bool {
 }
 
 fn with_unit(key: &str, value: &str) -> String {
-    human::in_words(key, value).map_or_else(|| value.to_owned(), |words| format!("{value} ({words})"))
+    let is_amount = value.parse::<u64>().is_ok();
+    match (human::in_words(key, value), key.rsplit('.').next()) {
+        (Some(words), _) => format!("{value} ({words})"),
+        (None, Some(unit @ ("ms" | "bytes"))) if is_amount => format!("{value} {unit}"),
+        (None, _) => value.to_owned(),
+    }
 }
 
 fn configs(text: &str) -> Result<Vec<(String, String)>, Halt> {
