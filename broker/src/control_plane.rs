@@ -22,10 +22,10 @@
 //!   Their heartbeats carry the controller's address, and the leader replicates to them until they are fenced
 //!   (`control_plane/members.rs`).
 //! - **A quorum forms** only when every configured voter reports that none exists, has no partitions, and has had no
-//!   request from a later voter (`quorum/src/formation.rs`). A voter with an empty log never stands for election, and
+//!   request from a later voter (`broker/quorum/src/formation.rs`). A voter with an empty log never stands for election, and
 //!   votes only for a candidate that knows its directory id. A node with imported metadata forms the quorum alone and
 //!   then adds the others (`control_plane/growth.rs`, which also grows the internal topics).
-//! - **Recovery** from a lost majority is offline (`quorum/src/recovery.rs`, `broker/core/src/controller/recovery.rs`).
+//! - **Recovery** from a lost majority is offline (`broker/quorum/src/recovery.rs`, `broker/core/src/controller/recovery.rs`).
 //!   It starts a new generation of the quorum; every request carries the generation, and nodes of an earlier one exit.
 //! - **Liveness** (`broker/core/src/controller/liveness.rs`): a broker whose connection closes and whose listener
 //!   refuses connections is fenced at once. So is a broker without a heartbeat for `broker.session.timeout.ms`, by the

@@ -7,7 +7,7 @@
 //!   `sweeper`: deletes the objects.
 //!
 //! A leader appends as for any topic. Its followers have separate fetchers for diskless partitions, whose requests accept
-//! *pointers* (`tiered/src/diskless.rs`). Such a fetch waits until the next batches are uploaded. The follower then replaces the
+//! *pointers* (`storage/tiered/src/diskless.rs`). Such a fetch waits until the next batches are uploaded. The follower then replaces the
 //! pointers in the response with those batches, and handles it like any other.
 //!
 //! # Invariants

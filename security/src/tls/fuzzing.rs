@@ -1,4 +1,4 @@
-//! Certificate verification without a handshake, and Java's patterns without a rule, for the targets in `fuzz/`.
+//! Certificate verification without a handshake, and Java's patterns without a rule, for the targets in `tests/fuzz/`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The journal's encoder and scanner on bytes in memory, for the targets in `fuzz/`.
+//! The journal's encoder and scanner on bytes in memory, for the targets in `tests/fuzz/`.
 
 use std::io::Read;
 

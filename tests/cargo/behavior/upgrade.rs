@@ -245,7 +245,7 @@ fn what_earlier_releases_wrote_is_all_there_after_a_stop_and_after_a_kill() {
     assert!(seen >= 2 && seen % 2 == 0, "{seen} fixtures, a stopped and a killed one of each kind");
 }
 
-/// Renames a record type in the quorum's journal, whose frames are described in `quorum/src/frame.rs`.
+/// Renames a record type in the quorum's journal, whose frames are described in `broker/quorum/src/frame.rs`.
 fn rename_record_type(dir: &Path, old: &[u8], new: &[u8]) {
     let path = dir.join("quorum/quorum.journal");
     let mut journal = std::fs::read(&path).unwrap();

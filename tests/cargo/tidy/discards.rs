@@ -75,7 +75,7 @@ fn findings(uses: &[(String, String, usize)]) -> Vec<String> {
 #[test]
 fn only_discard_shortens_or_removes_a_log() {
     let read = |source: &Source| uses(&source.path, &std::fs::read_to_string(top().join(&source.path)).unwrap());
-    let uses: Vec<_> = sources().iter().filter(|it| it.path.starts_with("storage/")).flat_map(read).collect();
+    let uses: Vec<_> = sources().iter().filter(|it| it.path.starts_with("storage/src/")).flat_map(read).collect();
     let unused = ALLOWED.iter().filter(|allowed| !uses.iter().any(|it| it.0 == allowed.0 && it.1 == allowed.1));
     let unused =
         unused.map(|(file, function, _)| format!("{function} in {file} needs no exception: remove it from ALLOWED"));

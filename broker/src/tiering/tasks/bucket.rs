@@ -4,13 +4,13 @@
 //! `offsets` uploads the offsets of each group coordinator, and `restore_point` the time from before which a restore takes them.
 //! `sweeper` deletes garbage unless there is a `hold`.
 //!
-//! `jackdaw cluster restore` creates the next *owner* number in the store (`tiered/src/owner.rs`), turns the newest
+//! `jackdaw cluster restore` creates the next *owner* number in the store (`storage/tiered/src/owner.rs`), turns the newest
 //! checkpoint into records (`broker/core/src/controller/restore.rs`), and writes them as an import does. All restored
 //! replicas are empty, so each leader restarts at its tiered end.
 //!
 //! # Invariants
 //!
-//! - Only the sweeper deletes data (`tiered/src/sweep.rs`). An object is garbage if no head refers to it and no
+//! - Only the sweeper deletes data (`storage/tiered/src/sweep.rs`). An object is garbage if no head refers to it and no
 //!   commit can any more: its generation is used, its leader epoch or owner is over, or its topic is deleted. That
 //!   stays true, however late a deposed controller acts.
 //! - A topic counts as deleted only if it was listed in the store before a majority confirmed the metadata that lacks

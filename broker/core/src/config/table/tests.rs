@@ -169,7 +169,7 @@ const OF_NAMES: &[&str] = &["src/config/table/tests.rs", "src/config/describe/te
 fn words_of_tests() -> BTreeSet<String> {
     let is_of_word = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let mut words = BTreeSet::new();
-    for (path, text) in sources(&["src", "../src", "../../security/src", "../../tests"]) {
+    for (path, text) in sources(&["src", "../src", "../../security/src", "../../tests/cargo"]) {
         let tests = if is_test(&path) && !OF_NAMES.contains(&&*path) { &text } else { "" };
         words.extend(tests.split(|c: char| !is_of_word(c)).map(|word| word.trim_matches('.').to_owned()));
     }

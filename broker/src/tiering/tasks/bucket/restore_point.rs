@@ -1,4 +1,4 @@
-//! Maintains the restore point (`tiered/src/restore_point.rs`) while the cluster has backups. In each checkpoint interval, every
+//! Maintains the restore point (`storage/tiered/src/restore_point.rs`) while the cluster has backups. In each checkpoint interval, every
 //! broker uploads a report, and the active controller combines them (`tracker`).
 
 mod tracker;

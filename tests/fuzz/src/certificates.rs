@@ -15,7 +15,7 @@ const STORE: u8 = 2;
 const JKS: u8 = 3;
 
 const JKS_PASSWORD: &str = "secret";
-const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/tests/fixtures/tls/generated");
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../security/tests/fixtures/tls/generated");
 
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let read = |name: &str| std::fs::read(format!("{FIXTURES}/{name}")).expect("the fixture exists");

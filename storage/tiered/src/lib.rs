@@ -17,9 +17,9 @@
 //!
 //! This crate knows objects and bytes, but no heads: callers name the manifest that the quorum has committed. A segment
 //! object holds the batches unchanged, then an index of blocks of up to 1 MiB with the aborted transactions, and the
-//! epochs and producers at its end (`tiered/src/layout/`). A manifest lists up to 256 objects itself and older ones in
+//! epochs and producers at its end (`storage/tiered/src/layout/`). A manifest lists up to 256 objects itself and older ones in
 //! pages, which later manifests share. All requests run on the store's own runtime (`store`), so futures may be awaited
-//! on any other. Tests, chaos runs and benchmarks inject faults with the S3 server in `tiered/src/mock.rs`.
+//! on any other. Tests, chaos runs and benchmarks inject faults with the S3 server in `storage/tiered/src/mock.rs`.
 //!
 //! # Invariants
 //!

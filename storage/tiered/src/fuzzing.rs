@@ -1,4 +1,4 @@
-//! The encoders and decoders of the object layout on bytes in memory, for the targets in `fuzz/`.
+//! The encoders and decoders of the object layout on bytes in memory, for the targets in `tests/fuzz/`.
 
 use bytes::Bytes;
 

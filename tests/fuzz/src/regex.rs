@@ -11,7 +11,7 @@ const RE2: u8 = 0;
 const JAVA: u8 = 1;
 const RULES: u8 = 2;
 
-const CERTIFICATE: &[u8] = include_bytes!("../../security/tests/fixtures/tls/certificate.pem");
+const CERTIFICATE: &[u8] = include_bytes!("../../../security/tests/fixtures/tls/certificate.pem");
 const PATTERNS: [&str; 8] = [
     r"^(ab|c)+-\d{1,3}$",
     r"(?:[a-c]*?)[^x]\w.?",

@@ -1,4 +1,4 @@
-//! Fuzz targets for Jackdaw's parsers. `fuzz/README.md` describes how to run them.
+//! Fuzz targets for Jackdaw's parsers. `tests/fuzz/README.md` describes how to run them.
 //!
 //! Each target is a module with two functions. `seeds` generates valid inputs. `run` repairs the checksums of an input,
 //! parses it, and panics if a property does not hold.
@@ -45,5 +45,5 @@ libfuzzer_sys::fuzz_target!(init: HARNESS.prepare(), |input: &[u8]| -> libfuzzer
 
 #[cfg(not(feature = "libfuzzer"))]
 fn main() -> Result<(), &'static str> {
-    Err("this build has no libFuzzer: use fuzz/run")
+    Err("this build has no libFuzzer: use tests/fuzz/run")
 }
