@@ -23,7 +23,7 @@ pub fn reserve() -> u16 {
 /// them, and those for other brokers 201 above them.
 pub(crate) struct PortBlock {
     pub(crate) first: u16,
-    /// Marks the block as taken for other processes. `benches/launcher.py` uses the same blocks and marker.
+    /// Marks the block as taken for other processes. `benches/shared/launcher.py` uses the same blocks and marker.
     _marker: TcpListener,
 }
 

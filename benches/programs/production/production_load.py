@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import json
-import os
 import select
 import subprocess
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
-from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from cluster_nodes import Cluster
-from launcher import RUNNING, cpu_seconds
-from runner import HERE, amount, librdkafka_python
+from cpu_usage import Sample, Usage
+from launcher import RUNNING
+from runner import PROGRAMS, amount, librdkafka_python
 
 GROUPS, PRODUCERS = 10, 3
 PARTITIONS_PER_TOPIC = amount(30, quick=3)
@@ -28,14 +27,12 @@ RAMP_S = amount(2, quick=0.1)
 DRAIN_S = 20
 RESPONSE_TIMEOUT_S = 120
 
-Sample = dict[str, float]
-
 
 class Client:
     """A process of production_client.py."""
 
     def __init__(self, *arguments: str) -> None:
-        command = [librdkafka_python(), str(HERE / "production_client.py"), *arguments]
+        command = [librdkafka_python(), str(PROGRAMS / "production/production_client.py"), *arguments]
         self.role = arguments[0]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         RUNNING.add(self.process.pid)
@@ -68,43 +65,6 @@ def call_all(clients: list[Client], *call: object) -> list[Any]:
     for client in clients:
         client.request(*call)
     return [client.response() for client in clients]
-
-
-def compiler_seconds(pid: int) -> float:
-    """CPU time of a Java process's JIT compiler threads; 0 for other processes."""
-    nanoseconds = 0
-    for thread in Path(f"/proc/{pid}/task").iterdir():
-        with suppress(FileNotFoundError, ProcessLookupError):
-            if (thread / "comm").read_text().startswith(("C1 Compiler", "C2 Compiler")):
-                nanoseconds += int((thread / "schedstat").read_text().split()[0])
-    return nanoseconds / 1e9
-
-
-class Usage(NamedTuple):
-    """Cumulative seconds. `brokers` excludes the JIT compiler, which a broker that has run for days no longer needs."""
-
-    wall: float
-    brokers: float
-    compiler: float
-    clients: float
-    idle: float
-
-    @staticmethod
-    def read(cluster: Cluster, clients: list[Client]) -> Usage:
-        compiler = sum(compiler_seconds(pid) for pid in cluster.pids())
-        idle_and_iowait = Path("/proc/stat").read_text().split()[4:6]
-        return Usage(
-            wall=time.monotonic(),
-            brokers=cluster.cpu() - compiler,
-            compiler=compiler,
-            clients=sum(cpu_seconds(client.process.pid) for client in clients),
-            idle=sum(map(int, idle_and_iowait)) / os.sysconf("SC_CLK_TCK"),
-        )
-
-    def since(self, earlier: Usage) -> Sample:
-        """Percentages of one core."""
-        wall, *seconds = (now - then for now, then in zip(self, earlier))
-        return {f"{name}_percent": 100 * value / wall for name, value in zip(self._fields[1:], seconds)}
 
 
 def sleep_until(moment: float) -> None:
@@ -167,9 +127,10 @@ class Load:
         start, end = first + RAMP_S, first + RAMP_S + seconds
         sleep_until(start)
         with observer():
-            before = Usage.read(self.cluster, self.clients)
+            pids = [client.process.pid for client in self.clients]
+            before = Usage.read(self.cluster, pids)
             sleep_until(end)
-            sample = Usage.read(self.cluster, self.clients).since(before)
+            sample = Usage.read(self.cluster, pids).since(before)
         sample["producer_delay_ms"] = 1e3 * max(producer.response() for producer in self.producers)
         missing = self.drain(DRAIN_S)
         windows = call_all(self.consumers, "window", start, end)

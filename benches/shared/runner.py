@@ -12,9 +12,9 @@ import time
 from pathlib import Path
 from typing import Any, TypeVar
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent
-PEER = str(HERE / "peers" / "kafka")
+ROOT = Path(__file__).resolve().parents[2]
+PROGRAMS = ROOT / "benches" / "programs"
+PEER = str(ROOT / "benches" / "peers" / "kafka")
 CLIENTS = Path(os.environ.get("CLIENTS_HOME", Path.home() / ".cache" / "clients"))
 CONFLUENT = "confluent-kafka==2.16.1"
 

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from parts import Results, hardware, origins
 from rounds import compared, medians, with_range
-from runner import HERE, QUICK, ROOT, number
+from runner import PROGRAMS, QUICK, ROOT, number
 
 PAGE, CHART = ROOT / "docs/benchmarks.md", ROOT / "docs/benchmarks.svg"
-BROKER_RESULTS, PRODUCTION_RESULTS = HERE / "one-broker/results.json", HERE / "production.json"
+BROKER_RESULTS, PRODUCTION_RESULTS = PROGRAMS / "one-broker/results.json", PROGRAMS / "production/production.json"
 
 
 class Row(NamedTuple):

@@ -9,9 +9,9 @@ from statistics import median
 import page
 from parts import Results, hardware
 from rounds import with_range
-from runner import HERE, QUICK, ROOT
+from runner import PROGRAMS, QUICK, ROOT
 
-RESULTS, CHART = HERE / "sustained.json", ROOT / "docs/sustained.svg"
+RESULTS, CHART = PROGRAMS / "sustained/sustained.json", ROOT / "docs/sustained.svg"
 # In the order of a run. Kafka's long warm-up also warms up the clients.
 SYSTEMS = {"kafka": "Kafka 4.3.1", "unsynced": "Jackdaw, unsynced", "durable": "Jackdaw, durable"}
 COLORS = {"kafka": "#d1782f", "unsynced": "#2f81f7", "durable": "#2da44e"}
