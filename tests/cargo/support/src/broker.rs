@@ -37,9 +37,8 @@ pub fn binary() -> &'static Path {
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(describes_package)) {
             cargo.env_remove(name);
         }
-        // `--examples` enables the features of the dev-dependencies, so the libraries built for the test are reused.
         let built = cargo
-            .args(["build", "--quiet", "-p", "jackdaw", "-p", "jackdaw-tests", "--bin", "jackdaw", "--examples"])
+            .args(["build", "--quiet", "-p", "jackdaw", "--bin", "jackdaw"])
             .args(["--profile", profile, "--manifest-path"])
             .arg(repository().join("Cargo.toml"))
             .arg("--target-dir")
