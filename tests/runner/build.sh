@@ -10,10 +10,9 @@ given_binary=${JACKDAW_BIN:-}
 # Tests use hard links to the binaries, because a later build with other options replaces cargo's own files.
 export JACKDAW_BIN=${given_binary:-$target/tested/debug/jackdaw}
 release_binary=${given_binary:-$target/tested/release/jackdaw}
-build_limit=3600 # seconds; at its low priority, a build waits for the tests
-export MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always} # for the compiler's jemalloc, which is faster with huge pages
+release_parts=(instructions benchmarks chaos long-chaos short-chaos operator packages kubernetes)
+release_subsets=(idle memory secure-memory) # they measure the broker's memory
 
-gently() { nice -n 19 ionice -t -c 3 "$@"; }
 # For commands that pause brokers with SIGSTOP. In an orphaned process group, as under nohup or CI, the exit of a process in another
 # lane can make Linux send SIGHUP and SIGCONT to the whole group.
 in_own_session() { setsid --wait "$@"; } # PROGRAM ARGUMENT...
@@ -23,20 +22,49 @@ link_binary() { mkdir -p "$target/tested/$1" && ln -f "$target/$1/jackdaw" "$tar
 
 build() { # NAME CMD...
   say "$1 (the first build takes minutes; progress is in ${logs#"$root"/}/$1.log)"
-  within "$build_limit" judge build "$@"
+  judge build "$@"
   succeeded "$1"
 }
 
-# All debug builds enable the same features, those of the whole workspace with its dev-dependencies, so they share every library.
-compile_broker() { cargo build -p jackdaw -p jackdaw-tests --bin jackdaw --examples && link_binary debug; }
-compile_tests() {
-  # Without the second command, cargo leaves out the program `kafka`.
-  { cargo test --workspace --no-run --message-format json-render-diagnostics &&
-    cargo test --workspace --no-run --message-format json-render-diagnostics --test kafka; } >"$scratch/artifacts" &&
-    tests/runner/list_programs.py <"$scratch/artifacts" >"$scratch/programs" && link_binary debug
+# The binary and jackdaw-tests enable the same features, so `cargo run` and all of these builds share their libraries.
+compile_broker() { cargo build && link_binary debug; }
+compile_tests() { # NAME...
+  local name programs=() options
+  for name; do programs+=("$(program_of "$name")"); done
+  options=$(tests/runner/list_programs.py options "${programs[@]}") || return
+  # shellcheck disable=SC2086 # it has several words
+  cargo test --no-run --message-format json-render-diagnostics -p jackdaw-tests $options |
+    tests/runner/list_programs.py executables >"$scratch/programs"
 }
-compile_release() { [[ -n $given_binary ]] || { cargo build --release && link_binary release; }; }
+compile_release() { cargo build --release && link_binary release; }
 
 build_broker() { [[ -n $given_binary ]] || build build-broker compile_broker; }
-build_tests() { [[ -s $scratch/programs ]] || build build-tests compile_tests; }
-build_release() { build build-release compile_release; }
+build_tests() { (($# == 0)) || build build-tests compile_tests "$@"; } # NAME...
+build_release() { [[ -n $given_binary ]] || build build-release compile_release; }
+
+prepare() { # ROW...: installs and compiles what these rows of tiers.txt need, and runs clippy, which is a compiler too
+  local row words name programs=() needs=() pids=() pid
+  for row; do
+    read -ra words <<<"$row"
+    case ${words[1]} in
+      runner | format | tiers | scripts | dependencies) ;;
+      lint) needs+=(clippy) ;;
+      kafka) needs+=(debug) programs+=(kafka) ;;
+      cargo)
+        programs+=("${words[@]:2}")
+        for name in "${words[@]:2}"; do
+          if is_one_of "$name" "${release_subsets[@]}"; then needs+=(release); else needs+=(debug); fi
+        done ;;
+      *) # The clients that use ZooKeeper need the binary for its bridge.
+        if is_one_of "${words[1]}" "${release_parts[@]}"; then needs+=(release)
+        elif [[ -z ${AGAINST:-} || $row =~ \ (java-0\.8|pykafka) ]]; then needs+=(debug); fi ;;
+    esac
+  done
+  install_for rows "$@" & pids+=($!)
+  # Each build has stretches on one core. Those of one profile cannot overlap, because cargo locks their directory.
+  if is_one_of release "${needs[@]}"; then build_release & pids+=($!); fi
+  if is_one_of debug "${needs[@]}"; then build_broker || give_up; fi
+  build_tests "${programs[@]}" || give_up
+  if is_one_of clippy "${needs[@]}"; then lint; fi
+  for pid in "${pids[@]}"; do wait "$pid" || give_up; done
+}

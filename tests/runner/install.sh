@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Sourced by ../run. Installs whatever the parts need before any of them is judged: programs by apt, clients, suites and Kafka's jars
-# by the registries' own tools. What an installer prints is in $logs/install-PART.log or beside what it installs, never in a test's output.
+# by the registries' own tools. What an installer prints is in $logs/install.log or beside what it installs, never in a test's output.
 
 need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwise names them and ends the run
   local program wanted=(cc git ps flock setsid) missing=()
@@ -9,7 +9,8 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     [nc.openbsd]=netcat-openbsd)
   command -v cargo >/dev/null || cannot "Rust 1.95 or later is missing. Install it with rustup."
   case $1 in
-    basic) wanted+=(python3 node npm javac mvn) ;;
+    runner | format | tiers | lint | dependencies) wanted+=(python3) ;;
+    gate) wanted+=(python3 node npm javac mvn) ;;
     programs) wanted+=(python3 curl) ;;
     operator) wanted+=(python3) ;;
     scripts) wanted+=(python3 shellcheck javac mvn) ;;
@@ -25,12 +26,12 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql)
   fi
   case $1 in
-    basic) cargo fmt --version &>/dev/null || rustup component add rustfmt || cannot "rustfmt is missing. Add it to the Rust toolchain." ;;
+    gate) cargo fmt --version &>/dev/null || rustup component add rustfmt || cannot "rustfmt is missing. Add it to the Rust toolchain." ;;
     extended | soak | packages) ((EUID == 0)) || cannot "tests/run $1 needs root, for loop devices, namespaces and chroot." ;;&
     extended)
       wanted+=(shellcheck)
       cargo clippy --version &>/dev/null || rustup component add clippy || cannot "clippy is missing. Add it to the Rust toolchain." ;;&
-    extended | soak | chaos) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime) ;;
+    extended | soak | *chaos) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime) ;;
   esac
   if [[ $1 == extended || $1 == cargo || " ${*:2} " == *" cluster "* ]]; then wanted+=(prometheus); fi
   for program in "${wanted[@]}"; do command -v "$program" >/dev/null || missing+=("${package[$program]:-$program}"); done
@@ -45,10 +46,18 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
 cannot() { echo "$1" >&2; give_up; }
 
 installers() { # PART [NAME...]: a command a line; each does nothing where it was done before
-  local name part=$1 tools='tests/clients/java/tool 4.3.1 install'
+  local name words part=$1 tools='tests/clients/java/tool 4.3.1 install'
   shift
   case $part in
-    cargo) (($#)) && [[ ! " $* " =~ \ (format|pages|kafka)\  ]] || printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
+    rows) for name; do read -ra words <<<"$name"; installers "${words[@]:1}"; done ;;
+    cargo)
+      for name; do
+        case $name in
+          dump_log | pages) printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
+          kafka | zookeeper) installers "$name" ;;
+          cluster) echo tests/clients/seaweedfs ;;
+        esac
+      done ;;
     kafka) printf '%s\n' "$tools" 'benches/peers/kafka install '{4.3.1,3.9.1,2.8.2} ;;
     zookeeper) printf '%s\n' 'tests/clients/zookeeper install' 'benches/peers/kafka install 2.8.2' ;;
     clients)
@@ -64,16 +73,8 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     benchmarks) printf '%s\n' 'benches/peers/kafka install 4.3.1' 'tests/clients/confluent-kafka/run install' ;;
     scenarios) for name in "${@:-default}"; do scenario_installers "$name"; done ;;
     examples)
-      (($#)) || set -- "${extended_examples[@]}" "${soak_examples[@]}"
-      for name; do echo "tests/examples/run $name install"; done ;;
-    chaos) echo 'tests/clients/confluent-kafka/run install' ;;
-    basic) installers clients "${basic_clients[@]}" ;;
-    extended)
-      for part in zookeeper kafka chaos secure scenarios real-data misuse; do installers $part; done | grep -v rust-rdkafka
-      for name in $(names clients | except "${soak_clients[@]}"); do installers clients "$name"; done
-      for name in $(names suites | except "${soak_suites[@]}"); do installers suites "$name"; done
-      echo tests/clients/seaweedfs
-      installers examples "${extended_examples[@]}" ;;
+      for name in ${*:-$(all_examples)}; do echo "tests/examples/run $name install"; done ;;
+    *chaos) echo 'tests/clients/confluent-kafka/run install' ;;
     soak) for name; do soak_installers "$name"; done ;;
   esac
 }
@@ -117,10 +118,10 @@ scenario_installers() { # NAME
 }
 
 install_each() { # PART [NAME...]: a failed installation is retried, and judged, by the test that needs it
-  installers "$@" | awk '!seen[$0]++' |
+  installers "$@" | unique | awk -v skip="${JACKDAW_WITHOUT_RUST_CLIENT:-}" '!(skip && /rust-rdkafka/)' |
     JACKDAW_BIN=none nice -n 10 xargs -r -P 3 -d '\n' -n 1 bash -c '$0 </dev/null || echo "not installed: $0"'
 }
 install_for() { # PART [NAME...]
-  within "$build_limit" judge install "install-$1" install_each "$@"
-  sed -n 's/^not installed: /   &/p' "$logs/install-$1.log"
+  within 3600 judge install install install_each "$@"
+  sed -n 's/^not installed: /   &/p' "$logs/install.log"
 }

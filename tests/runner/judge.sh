@@ -7,12 +7,12 @@
 # shellcheck source=loss.sh
 source "$(dirname "${BASH_SOURCE[0]}")/loss.sh"
 
-limit=1500  # seconds that anything may take; nothing takes half of it
-most=3      # so many may fail at first and pass alone, and all has passed
+limit=1500     # seconds that anything may take after its compilers last worked; nothing takes half of it
+test_limit=300 # seconds for each test of a Rust program
+most=3         # so many may fail at first and pass alone, and all has passed
 ran=$scratch/ran # KIND NAME of whatever was started, a line each
 : >"$ran"
 mkfifo "$scratch/silence" && exec {silence}<>"$scratch/silence" # to wait on without a process that could be left over
-rm -f "$logs"/*.status
 declare -A mended=() # by name: how many of its pieces passed when they were tried again
 unsteady=()          # a line about each of these
 
@@ -37,17 +37,42 @@ end_children() { # of this whole run: asked first, for they tidy up
   done
   kill "${all[@]}" 2>/dev/null
   kill -CONT "${all[@]}" 2>/dev/null
-  for _ in $(seq 100); do kill -0 "${all[@]}" 2>/dev/null || return 0; sleep 0.1; done
+  for _ in $(seq 100); do kill -0 "${all[@]}" 2>/dev/null || break; sleep 0.1; done
   kill -KILL "${all[@]}" 2>/dev/null
+  # A shell can start one more process before it acts on the signal. That has no parent any more, but it has inherited the pipe.
+  for pid in $(find /proc/[0-9]*/fd/"$silence" -lname "*/${scratch##*/}/silence" 2>/dev/null | cut -d / -f 3); do
+    ((pid == $$)) || kill -KILL "$pid" 2>/dev/null
+  done
+}
+
+slow_tests() { # LOG of a test program: the running tests that have taken over 60 s
+  awk '/has been running for over/ {slow[$2]} /^test .* \.\.\. / {delete slow[$2]} END {for (name in slow) print name}' "$1"
+}
+compilers() { # PID: its compilers, with their CPU seconds
+  ps -o comm=,pid=,times= -p "$(below "$1" | xargs)" | grep -E '^(rustc|clippy-driver|rust-lld|cc1|cc1plus) '
+}
+wait_for_timeout() { # PID NAME: prints what has timed out
+  local deadline=$((SECONDS + limit)) before='' now test
+  local -A started=()
+  while ((SECONDS < deadline)); do
+    read -r -t $((limit < 50 ? 1 : 5)) -u "$silence"
+    now=$(compilers "$1")
+    [[ $now == "$before" ]] || deadline=$((SECONDS + limit)) before=$now
+    for test in $(slow_tests "$logs/$2.log"); do
+      : "${started[$test]:=$((SECONDS - 60))}"
+      if ((SECONDS - ${started[$test]} >= test_limit)); then echo "$2 $test timed out after $test_limit s"; return; fi
+    done
+  done
+  echo "$2 timed out after $limit s"
 }
 
 end_hung() { # PID NAME: ends what takes too long, and says in its log what it was doing
   local pid all
-  read -r -t "$limit" -u "$silence"
+  wait_for_timeout "$@" >"$scratch/timeout-$2"
   mapfile -t all < <(below "$1")
-  { echo "FAIL $2 timed out after $limit s; its processes were:"; ps -o pid=,ppid=,etime=,stat=,wchan:20=,args= -p "${all[*]}"
+  { echo "FAIL $(<"$scratch/timeout-$2"); its processes were:"; ps -o pid=,ppid=,etime=,stat=,wchan:20=,args= -p "${all[*]}"
     for pid in "${all[@]}"; do [[ ! -r /proc/$pid/task ]] || { echo "kernel stacks of process $pid:"; cat /proc/"$pid"/task/*/stack 2>/dev/null | sort | uniq -c | sort -rn | head -n 20; }; done
-    awk '/has been running for over/ {slow[$2]=1} /^test .* \.\.\. / {delete slow[$2]} END {for (name in slow) print "FAIL still running: " name}' "$logs/$2.log"
+    slow_tests "$logs/$2.log" | sed 's/^/FAIL still running: /'
   } >"$scratch/hung-$2" 2>&1
   cat "$scratch/hung-$2" >>"$logs/$2.log"
   kill -KILL "${all[@]}" 2>/dev/null
@@ -76,13 +101,14 @@ attempt() { # NAME CMD...: output to $logs/NAME.log; exit status, wall seconds a
 }
 
 judge() { # KIND NAME CMD...
+  rm -f "$logs/$2.status"
   echo "$1 $2" >>"$ran"
   echo "${JACKDAW_BIN:-}" >"$scratch/binary-$2" # for a retry
   rm -f "$logs/$2".again-*
   attempt "${@:2}" && return
   ! is_loss "$1" "$2" || lost "$2"
 }
-within() { local limit=$1; "${@:2}"; } # SECONDS CMD...: with another time limit for what CMD judges
+within() { local limit=$1 test_limit=$1; "${@:2}"; } # SECONDS CMD...: with another time limit for what CMD judges
 succeeded() { # NAME: waits until another lane has run it; fails if it failed
   local status
   until [[ -s $logs/$1.status ]]; do read -r -t 0.2 -u "$silence"; done
@@ -103,21 +129,22 @@ end_at_once() {
 }
 trap end_at_once USR1
 
-at_once() { # COUNT KIND FUNCTION NAME...: FUNCTION NAME for all, COUNT of them at a time
-  local count=$1 kind=$2 function=$3 name pid pids=() alive
-  shift 3
-  for name; do
-    while ((${#pids[@]} >= count)); do
+concurrently() { # COUNT FUNCTION ARGUMENT...: FUNCTION ARGUMENT for each, COUNT of them at a time
+  local argument pid pids=() alive
+  for argument in "${@:3}"; do
+    while ((${#pids[@]} >= $1)); do
       wait -n "${pids[@]}"
       alive=()
       for pid in "${pids[@]}"; do if kill -0 "$pid" 2>/dev/null; then alive+=("$pid"); fi; done
       pids=("${alive[@]}")
     done
-    judge "$kind" "$name" "$function" "$name" &
+    "$2" "$argument" &
     pids+=($!)
   done
-  wait "${pids[@]}" # and not for the broker, which is a child too
+  ((${#pids[@]} == 0)) || wait "${pids[@]}" # and not for the broker, which is a child too
 }
+at_once() { local kind=$2 function=$3; concurrently "$1" judge_one "${@:4}"; } # COUNT KIND FUNCTION NAME...: judges FUNCTION NAME for each
+judge_one() { judge "$kind" "$1" "$function" "$1"; }
 
 failed_tests() { # LOG of a test program: the names of the tests that failed
   awk '
@@ -214,11 +241,11 @@ give_up() { # where nothing could be judged
   exit 2
 }
 
-remember() { # COMMIT TIER...: records the commit if the tree is still unchanged; `passed` needs both tiers that CI runs
+remember() { # COMMIT TIER...: records the commit if the tree is still unchanged; `passed` needs the gate and the whole extended tier
   local tier
   [[ -n $1 && $1 == "$(clean_commit)" ]] || return 0
   for tier in "${@:2}"; do echo "$1" >"$logs/passed-$tier"; done
-  if [[ $(cat "$logs"/passed-{basic,extended} 2>/dev/null) == "$1"$'\n'"$1" ]]; then echo "$1" >"$logs/passed"; fi
+  if [[ $(cat "$logs"/passed-{gate,extended} 2>/dev/null) == "$1"$'\n'"$1" ]]; then echo "$1" >"$logs/passed"; fi
 }
 
 clean_commit() { # prints the commit if the tree holds nothing else

@@ -1,11 +1,11 @@
 # shellcheck shell=bash
 # Sourced by ../run. Runs the Rust test programs that build.sh has built, each with a log and a row in the summary.
-# They run without cargo, whose lock on the target directory would make the test lanes wait for the compile lane.
 
-: "${scratch:?}"
+: "${scratch:?}" "${release_subsets[*]:?}"
 
 # Tests that run apart from the rest of their program, as `PROGRAM FILTER...`. The program itself skips them.
 declare -gA subsets=(
+  [failover]='cluster failover:: lost_logs::'
   [pages]='behavior pages::'
   [idle]='behavior idle::'
   [memory]='bad_input memory::'
@@ -13,20 +13,21 @@ declare -gA subsets=(
   [pipes]='commands faults:: pipe:: bench::'
   [zookeeper]='commands zookeeper_bridge::'
 )
-release_subsets=(idle memory secure-memory) # they measure the broker's memory
-# For programs that mostly wait; the others run one test for each core.
-declare -gA threads=([wire]=4 [behavior]=4 [secure]=4 [kafka]=12)
+# More for programs that mostly wait. A program runs two clusters at a time, so further tests would spend their time limit in a queue.
+# The others run one test for each core, but two at least, because only then does a program report its slow tests.
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) > 2 ? $(nproc) : 2))}
+declare -gA threads=([cluster]=2 [failover]=2 [wire]=4 [behavior]=4 [secure]=4 [kafka]=12)
 
 # Randomized tests run a range of seeds from this one, after their fixed seeds (tests/cargo/seeds).
 export JACKDAW_FRESH_SEED=${JACKDAW_FRESH_SEED:-$SRANDOM}
 
-all_programs() { cut -f 1 "$scratch/programs"; printf '%s\n' "${!subsets[@]}"; }
+all_programs() { tests/runner/list_programs.py names && printf '%s\n' "${!subsets[@]}"; }
+program_of() { local words=${subsets[$1]:-$1}; echo "${words%% *}"; } # NAME
 is_one_of() { [[ " ${*:2} " == *" $1 "* ]]; } # WORD WORD...
 
 execute() { # NAME ARGUMENT...: the executable that has these tests, against the binary that they need
-  local program=${subsets[$1]:-$1} directory executable
-  IFS=$'\t' read -r _ directory executable < <(awk -v name="${program%% *}" '$1 == name' "$scratch/programs")
-  [[ -n $executable ]] || { echo "FAIL $1 is not a test program; the programs are: $(all_programs | sort | xargs)"; return 1; }
+  local directory executable
+  IFS=$'\t' read -r _ directory executable < <(awk -v name="$(program_of "$1")" '$1 == name' "$scratch/programs")
   echo "JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
   local command=(in_own_session)
   # A chaos run in another lane copies the mounts that it sees, and would keep a loop device attached across a power cut.
@@ -53,15 +54,3 @@ run_program() { # NAME [FILTER...]
 }
 
 programs() { local name; for name; do judge cargo "test-$name" run_program "$name"; done; } # NAME...
-doctests() { judge doctests doctests gently cargo test --workspace --doc; }
-
-cargo_tests() { # NAME...: the part `cargo`; without names, all but `kafka`
-  local chosen=("$@") name
-  (($#)) || mapfile -t chosen < <(all_programs | grep -vx kafka)
-  for name in "${release_subsets[@]}"; do
-    if is_one_of "$name" "${chosen[@]}"; then build_release || give_up; break; fi
-  done
-  say "${#chosen[@]} test programs, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
-  programs "${chosen[@]}"
-  (($#)) || doctests
-}

@@ -76,3 +76,16 @@ fn the_architecture_names_every_module_of_the_broker() {
     let top_level = modules.filter(|module| !module.contains('/') && !["lib", "testing"].contains(module));
     assert_eq!(top_level.filter(|module| !page.contains(&format!("`{module}`"))).collect::<Vec<_>>(), [""; 0]);
 }
+
+fn has_doctest(text: &str) -> bool {
+    let comments = text.lines().map(str::trim).filter_map(|line| line.strip_prefix("///").or(line.strip_prefix("//!")));
+    comments.filter_map(|line| line.trim().strip_prefix("```")).step_by(2).any(|language| language != "text")
+}
+
+#[test]
+fn there_is_no_doctest_because_no_tier_would_run_it() {
+    assert!(has_doctest("/// ```\n/// a();\n/// ```") && !has_doctest("//! ```text\n//! a\n//! ```"));
+    let paths = sources().into_iter().map(|source| source.path);
+    let found = paths.filter(|path| has_doctest(&std::fs::read_to_string(top().join(path)).unwrap()));
+    crate::assert_tidy(found.map(|path| format!("{path}: mark the block as `text`, or write a unit test")).collect());
+}
