@@ -66,7 +66,10 @@ impl ProduceRun {
         let waits_for_disk =
             needs_validation || !run.queued.is_empty() || before.as_ref().is_some_and(|before| before.waits_for_disk);
         self.before = Some(Unfinished { appended, waits_for_disk });
-        let (bytes, broker, connection) = (run.bytes, broker.clone(), connection.clone());
+        // If the connection waits for the append, the records are gone before its next request. Counting them until the
+        // response would stop its pipeline for as long as the followers take.
+        let bytes = if waits_for_disk { size_of_val(&run.outcomes[..]) } else { run.bytes };
+        let (broker, connection) = (broker.clone(), connection.clone());
         let deferred_at = broker.clock.monotonic();
         let task = spawn::task(async move {
             if needs_validation {

@@ -71,6 +71,23 @@ async fn a_large_request_is_not_kept_in_memory_while_its_answer_waits() {
     assert!(body.is_unique());
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_that_waited_for_a_disk_do_not_block_later_requests_until_they_are_acknowledged() {
+    let test = TestBroker::start(&[]).await;
+    // Appends that sync are always queued.
+    test.create("t", 1, &[("flush.messages", "1")]);
+    let (ctx, mut run, mut answers) = (test.context(9), ProduceRun::default(), Answers::default());
+    for _ in 0..10 {
+        let body = request(limits::OUTGOING_BYTES / 8);
+        run.add(&ctx, 1, body.clone()).unwrap();
+        run.finish(ctx.broker, ctx.connection, &mut answers).unwrap();
+        assert!(run.waits_for_disk());
+        std::future::poll_fn(|cx| run.poll_disk(cx)).await;
+        assert!(body.is_unique());
+    }
+    assert!(answers.bytes() < limits::OUTGOING_BYTES);
+}
+
 /// Queues one request for each acks, timeout, producer id and sequence number. Returns their error codes after a wait of 2 ms.
 async fn append_late(test: &TestBroker, requests: &[(i16, i32, i64, i32)]) -> Vec<i16> {
     let (ctx, clock, mut run) = (test.context(9), &test.broker().clock, ProduceRun::default());
