@@ -42,6 +42,13 @@ impl Links {
         self.lock().get(from).and_then(|row| row.get(to)).copied().unwrap_or_default()
     }
 
+    /// Whether no link from or to this host has a fault.
+    pub(crate) fn is_intact(&self, host: usize) -> bool {
+        let table = self.lock();
+        let (from, to) = (table.get(host).into_iter().flatten(), table.iter().filter_map(|row| row.get(host)));
+        from.chain(to).all(|link| *link == Link::default())
+    }
+
     /// One packet more was not carried as it should be.
     pub(crate) fn touch(&self) {
         self.touched.fetch_add(1, Ordering::Relaxed);

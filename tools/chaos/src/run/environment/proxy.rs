@@ -1,6 +1,7 @@
 //! The network of a cluster on loopback: nodes and clients reach a node only through its proxy.
 //!
-//! All connections come from 127.0.0.1, so the proxy identifies the source by its socket (`owners`).
+//! All connections come from 127.0.0.1, so the proxy identifies the source by its socket (`owners`). That can take seconds on
+//! a machine with many sockets, longer than nodes wait for each other, so it is done only when a fault depends on it.
 //! A proxy cannot change TCP packets: it simulates packet loss as a retransmission delay, and does not reorder packets.
 
 mod owners;
@@ -15,8 +16,9 @@ use rand::Rng;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::OnceCell;
 
-use super::links::Links;
+use super::links::{Link, Links};
 use owners::Owners;
 
 const CHUNK: usize = 64 << 10;
@@ -27,6 +29,35 @@ const RETRANSMISSION: Duration = Duration::from_millis(200);
 
 /// Process ids of the nodes that run.
 pub(crate) type Pids = Arc<Mutex<BTreeMap<usize, u32>>>;
+
+/// One connection to the proxy of `node`.
+struct Connection {
+    node: usize,
+    /// Of the source and of the proxy.
+    ports: (u16, u16),
+    source: OnceCell<usize>,
+    owners: Arc<Owners>,
+    links: Links,
+}
+
+#[derive(Clone, Copy)]
+enum Direction {
+    ToNode,
+    FromNode,
+}
+
+impl Connection {
+    async fn link(&self, direction: Direction) -> Link {
+        if self.links.is_intact(self.node) {
+            return Link::default();
+        }
+        let source = *self.source.get_or_init(|| self.owners.find(self.ports.0, self.ports.1)).await;
+        match direction {
+            Direction::ToNode => self.links.get(source, self.node),
+            Direction::FromNode => self.links.get(self.node, source),
+        }
+    }
+}
 
 /// Carries connections from `public` to `private`, both on loopback; `private` belongs to a node.
 pub(crate) fn start(public: u16, private: u16, node: usize, links: &Links, pids: &Pids) -> io::Result<()> {
@@ -39,9 +70,10 @@ pub(crate) fn start(public: u16, private: u16, node: usize, links: &Links, pids:
             let Ok((client, peer)) = listener.accept().await else { continue };
             let (links, owners) = (links.clone(), Arc::clone(&owners));
             tokio::spawn(async move {
-                let from = owners.find(peer.port(), public).await;
+                let connection =
+                    Connection { node, ports: (peer.port(), public), source: OnceCell::new(), owners, links };
                 if let Ok(server) = TcpStream::connect(("127.0.0.1", private)).await {
-                    carry(client, server, from, node, &links).await;
+                    carry(client, server, &connection).await;
                 } else {
                     reset(&client);
                 }
@@ -52,26 +84,27 @@ pub(crate) fn start(public: u16, private: u16, node: usize, links: &Links, pids:
 }
 
 /// Both ways, until one ends.
-async fn carry(client: TcpStream, server: TcpStream, from: usize, to: usize, links: &Links) {
+async fn carry(client: TcpStream, server: TcpStream, connection: &Connection) {
     let _ = client.set_nodelay(true).and_then(|()| server.set_nodelay(true));
     let (client_read, client_write) = client.into_split();
     let (server_read, server_write) = server.into_split();
     tokio::select! {
-        () = pump(client_read, server_write, from, to, links) => {}
-        () = pump(server_read, client_write, to, from, links) => {}
+        () = pump(client_read, server_write, connection, Direction::ToNode) => {}
+        () = pump(server_read, client_write, connection, Direction::FromNode) => {}
     }
 }
 
-async fn pump(mut read: OwnedReadHalf, mut write: OwnedWriteHalf, from: usize, to: usize, links: &Links) {
-    let mut chunk = vec![0; CHUNK];
+async fn pump(mut read: OwnedReadHalf, mut write: OwnedWriteHalf, connection: &Connection, direction: Direction) {
+    let (mut chunk, links) = (vec![0; CHUNK], &connection.links);
     while let Ok(length @ 1..) = read.read(&mut chunk).await {
-        if links.get(from, to).cut {
+        let mut link = connection.link(direction).await;
+        if link.cut {
             links.touch();
         }
-        while links.get(from, to).cut {
+        while link.cut {
             tokio::time::sleep(HELD).await;
+            link = connection.link(direction).await;
         }
-        let link = links.get(from, to);
         let (lot, share) = (rand::random::<f64>(), rand::rng().random_range(0.0..1.0));
         if lot < link.reset {
             links.touch();
@@ -94,3 +127,6 @@ async fn pump(mut read: OwnedReadHalf, mut write: OwnedWriteHalf, from: usize, t
 fn reset(stream: &TcpStream) {
     let _ = socket2::SockRef::from(stream).set_linger(Some(Duration::ZERO));
 }
+
+#[cfg(test)]
+mod tests;
