@@ -199,6 +199,7 @@ async function main() {
     await fill({ configs: "retention.ms=30d" });
     await click("button", "Alter topic");
     await see("Nothing was changed");
+    assert.match(errors.pop(), /status of 400/);
     await click("button", "Alter topic");
     await see("retention.ms: 2592000000 (30d)");
     await click("link", "Continue");
