@@ -226,10 +226,11 @@ fn a_stable_group_goes_on_below_the_minimum_of_replicas_and_only_commits_fail() 
     let controller = cluster.controller();
     let victim = others.iter().copied().find(|node| *node != controller).unwrap();
     cluster.kill(victim);
-    let left: Vec<i32> = [1, 2, 3].into_iter().filter(|node| *node != victim).collect();
-    for index in 0..3 {
-        cluster.wait_isr("__consumer_offsets", index, &left);
-    }
+    // Until it knows, it appends the commit, and LeaveGroup waits for that record.
+    cluster.wait_for("the coordinator to know the smaller ISRs", |cluster| {
+        let partitions = cluster.metadata_of(coordinator, Some("__consumer_offsets"))?.topics.pop()?.partitions;
+        partitions.iter().all(|partition| partition.isr_nodes.len() == 2).then_some(())
+    });
     let commit = OffsetCommitRequest::default()
         .with_group_id(id())
         .with_generation_id_or_member_epoch(generation)

@@ -19,16 +19,16 @@ fn voters(cluster: &Cluster) -> Option<usize> {
 }
 
 #[test]
-fn an_observer_has_caught_up_from_its_first_heartbeat() {
+fn an_observer_has_caught_up_from_the_heartbeat_that_unfences_it() {
+    // No later heartbeat arrives during the test. An earlier one may precede the observer's own registration record.
     let options = ClusterOptions::nodes(1).and_brokers(1);
     let mut cluster =
-        options.set("broker.heartbeat.interval.ms", 60_000).set("broker.session.timeout.ms", 180_000).start();
+        options.set("broker.heartbeat.interval.ms", 600_000).set("broker.session.timeout.ms", 1_800_000).start();
     cluster.launch(2);
-    let observer = cluster.wait_for("a heartbeat", |cluster| {
-        let response = cluster.ask(1, 2, &describe_quorum())?;
-        response.topics.first()?.partitions.first()?.observers.first().filter(|it| it.log_end_offset >= 0).cloned()
+    cluster.wait_for("an observer that has caught up", |cluster| {
+        let observer = cluster.ask(1, 2, &describe_quorum())?.topics.pop()?.partitions.pop()?.observers.pop()?;
+        (observer.last_caught_up_timestamp != -1).then_some(())
     });
-    assert_ne!(observer.last_caught_up_timestamp, -1);
 }
 
 #[test]

@@ -33,6 +33,8 @@ fn create(topics: &Topics, name: &str) -> Result<(), CreateTopicError> {
 async fn waiting_changes_share_a_commit_and_each_sees_the_earlier_ones() {
     let test = TestBroker::start(&[]).await;
     let topics = &test.broker().topics;
+    // The command that unfences the broker may still be in flight.
+    drop(topics.store.lock());
     let (entries, first) = (topics.quorum().high_watermark(), topics.quorum().catalog().image().next_producer_id);
     let allocate = || topics.allocate_producer_ids().unwrap().start;
     let mut starts = queued(topics, &[&allocate as &(dyn Fn() -> i64 + Sync); 8]);
