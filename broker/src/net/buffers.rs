@@ -60,6 +60,11 @@ pub(crate) fn make_room(buffer: &mut BytesMut, wanted: usize) {
     }
     // Not `reserve`: it doubles a buffer whose front is used up, again and again.
     let mut larger = take(wanted);
+    if buffer.capacity() == 0 && wanted <= limits::READ_BUFFER_BYTES {
+        // An idle connection has nothing to copy, and no buffer for the pool.
+        *buffer = larger;
+        return;
+    }
     larger.extend_from_slice(buffer);
     give(std::mem::replace(buffer, larger));
 }
