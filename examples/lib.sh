@@ -40,7 +40,7 @@ start() { # COMMAND [ARGUMENT...]: runs a jackdaw command in the background, and
 
 find_binary() { # sets $JACKDAW_BIN
   if [[ -z ${JACKDAW_BIN:-} ]] && ! JACKDAW_BIN=$(type -P jackdaw); then
-    (cd "$repository" && cargo build --release)
+    (cd "$repository" && cargo build --release -p jackdaw)
     JACKDAW_BIN=${CARGO_TARGET_DIR:-$repository/target}/release/jackdaw
   fi
 }

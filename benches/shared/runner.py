@@ -71,7 +71,7 @@ def say(text: str) -> None:
 
 def build() -> str:
     say("building the release binary")
-    subprocess.run(["cargo", "build", "--release", "--quiet"], cwd=ROOT, check=True)
+    subprocess.run(["cargo", "build", "--release", "-p", "jackdaw", "--quiet"], cwd=ROOT, check=True)
     target = os.environ.get("CARGO_TARGET_DIR", ROOT / "target")
     return str(Path(target) / "release" / "jackdaw")
 

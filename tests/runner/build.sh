@@ -26,7 +26,7 @@ build() { # NAME CMD...
   succeeded "$1"
 }
 
-# The binary and jackdaw-tests enable the same features, so `cargo run` and all of these builds share their libraries.
+# The default members and jackdaw-tests enable the same features, so `cargo run` and all of these builds share their libraries.
 compile_broker() { cargo build && link_binary debug; }
 compile_tests() { # NAME...
   local name programs=() options
@@ -36,7 +36,7 @@ compile_tests() { # NAME...
   cargo test --no-run --message-format json-render-diagnostics -p jackdaw-tests $options |
     tests/runner/list_programs.py executables >"$scratch/programs"
 }
-compile_release() { cargo build --release && link_binary release; }
+compile_release() { cargo build --release -p jackdaw && link_binary release; }
 
 build_broker() { [[ -n $given_binary ]] || build build-broker compile_broker; }
 build_tests() { (($# == 0)) || build build-tests compile_tests "$@"; } # NAME...

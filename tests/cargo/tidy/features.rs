@@ -30,7 +30,8 @@ fn the_root_package_enables_the_features_of_the_whole_workspace() {
 
 #[test]
 fn the_tests_reuse_every_library_of_the_binary() {
-    let (binary, workspace) = (features("--package=jackdaw", "normal,build"), features("--workspace", WITH_TESTS));
-    let fix = "has fewer features than in the tests: add them to `test-features` in tools/Cargo.toml";
+    // Without a selection, cargo takes the default members.
+    let (binary, workspace) = (features("--quiet", "normal,build"), features("--workspace", WITH_TESTS));
+    let fix = "has fewer features than in the tests: add them to tests/cargo/features/Cargo.toml";
     crate::assert_tidy(binary.difference(&workspace).map(|package| format!("{package} {fix}")).collect());
 }

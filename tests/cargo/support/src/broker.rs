@@ -38,7 +38,7 @@ pub fn binary() -> &'static Path {
             cargo.env_remove(name);
         }
         let built = cargo
-            .args(["build", "--quiet", "-p", "jackdaw", "--bin", "jackdaw"])
+            .args(["build", "--quiet", "--bin", "jackdaw"])
             .args(["--profile", profile, "--manifest-path"])
             .arg(repository().join("Cargo.toml"))
             .arg("--target-dir")
