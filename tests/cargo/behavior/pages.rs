@@ -450,11 +450,11 @@ fn instead(command: &str) -> Option<&'static str> {
 /// The data directory of the broker that a command starts, if it starts one.
 fn serves(command: &str) -> Option<&str> {
     // It takes the default port, so the next broker with the default directory replaces it.
-    if command.trim_start_matches("target/release/").starts_with("jackdaw dev") && !command.contains(" -- ") {
+    if command.trim_start_matches("target/debug/").starts_with("jackdaw dev") && !command.contains(" -- ") {
         return Some("jackdaw-data");
     }
     let (before, arguments) = command.split_once("jackdaw serve")?;
-    if !before.is_empty() && before != "target/release/" && !before.starts_with("KAFKA_") {
+    if !before.is_empty() && before != "target/debug/" && !before.starts_with("KAFKA_") {
         return None;
     }
     let given = arguments.split("--data-dir ").nth(1).and_then(|rest| rest.split(' ').next());
@@ -508,7 +508,7 @@ fn run(name: &str) -> Vec<String> {
         return Vec::new();
     }
     let scratch = tempfile::tempdir().unwrap();
-    let built = scratch.path().join("target/release");
+    let built = scratch.path().join("target/debug");
     std::fs::create_dir_all(&built).unwrap();
     std::os::unix::fs::symlink(broker::binary(), built.join("jackdaw")).unwrap();
     for folder in ["examples", "benches", "docs"] {
