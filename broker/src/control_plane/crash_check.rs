@@ -5,9 +5,10 @@
 //! replica that ends below another one's high watermark has lost committed records, and is reported as suspect (`high_watermarks`).
 //! A high watermark can be outdated, so a replica whose log is continued by another one also yields to it (`longer_logs`).
 //!
-//! A replica outside the ISR and the ELR proves less than an eligible one: it may have stopped when the snapshot was taken. While an
-//! eligible replica is down, its evidence therefore counts only after `crash.leader.election.wait.ms`, and only if all may have lost
-//! power together. It never counts if a replica has shown that this broker lost committed records.
+//! By default, only running replicas are compared, and a replica without evidence of a loss stays eligible. With a positive
+//! `crash.leader.election.wait.ms`, it also waits for an eligible replica that is down. A replica outside the ISR and the ELR proves
+//! less than that one: it may have stopped when the snapshot was taken. Its evidence therefore counts only after the wait, and only if
+//! all may have lost power together. It never counts if a replica has shown that this broker lost committed records.
 //!
 //! The check runs after the listeners are open and before the broker is unfenced, so brokers that start together can respond to
 //! each other. A broker that is down delays startup only briefly; the partitions that need it wait longer (`suspensions`).
@@ -47,7 +48,7 @@ use longer_logs::{Comparison, Relation};
 
 /// How long a fenced broker that does not respond delays startup.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// The same for one that the controller considers alive.
+/// The same for one that the controller considers alive, if this broker waits for absent replicas.
 const ACTIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -125,7 +126,7 @@ async fn compare_and_report(
     has_crashed: bool,
     earlier: &EarlierSuccessors,
 ) -> Result<Vec<Successor>, Refused> {
-    let is_wait_over = !has_crashed || suspensions::wait(broker).is_zero();
+    let is_wait_over = !has_crashed || suspensions::wait(broker) < POLL_INTERVAL;
     let verdicts = verdicts(broker, eligible, is_wait_over, earlier).await;
     let (image, mut incomplete, mut successors, mut unconfirmed) =
         (broker.topics.image(), Vec::new(), Vec::new(), Vec::new());
@@ -256,16 +257,16 @@ async fn verdicts(
     let has_loss = !incomplete.is_empty();
     let had_loss = broker.lifecycle.has_lost_records.fetch_or(has_loss, Ordering::Relaxed);
     let (image, trusts_ineligible) = (broker.topics.image(), is_wait_over && !has_loss && !had_loss);
+    let waits = waits_for_absent_replicas(broker);
     let verdict_of = |&id: &PartitionId| {
         let others = compared.remove(&id).unwrap_or_default();
         let located = locate(broker, &image, id).filter(|_| longer_logs::is_comparable(broker, id));
         let judged = located.map(|(it, rules)| {
             let stands_in = |other: &Comparison| trusts_ineligible && may_have_lost_power_too(&image, it, other);
             let was_longer = |replica| earlier.contains(&(id, replica));
-            match verdict(it, rules, broker.node_id(), &others, stands_in) {
-                Verdict::Trusted | Verdict::Succeeded(_)
-                    if !rules.unclean && lacks_longer_log(it, &others, was_longer) =>
-                {
+            let waits = waits && !rules.unclean;
+            match verdict(it, rules.min_insync_replicas, waits, broker.node_id(), &others, stands_in) {
+                Verdict::Trusted | Verdict::Succeeded(_) if waits && lacks_longer_log(it, &others, was_longer) => {
                     tracing::warn!(
                         topic = image.topic_by_id(id.0).map(|it| &*it.name),
                         partition = id.1,
@@ -339,8 +340,12 @@ fn merge_comparison(known: &mut BTreeMap<PartitionId, Comparison>, new: Comparis
     }
 }
 
+fn waits_for_absent_replicas(broker: &Broker) -> bool {
+    !suspensions::wait(broker).is_zero()
+}
+
 fn timeout_for(broker: &Broker, other: i32) -> Duration {
-    if broker.topics.image().is_active(other) { ACTIVE_TIMEOUT } else { TIMEOUT }
+    if waits_for_absent_replicas(broker) && broker.topics.image().is_active(other) { ACTIVE_TIMEOUT } else { TIMEOUT }
 }
 
 /// Whether `other` may have left the ISR in a power failure of all replicas, after which nothing was committed. Otherwise the
@@ -352,11 +357,12 @@ fn may_have_lost_power_too(image: &Image, partition: &PartitionImage, other: &Co
     losses::has_crashed(image, other.replica.broker) && !other.lacks_disk && !partition.elr().iter().any(has_shut_down)
 }
 
-/// Judges the replica of `node` by the `others` that have responded. `stands_in` selects those that are not eligible, but count
-/// in place of an eligible replica that is down.
+/// Judges the replica of `node` by the `others` that have responded. If it `waits` for an eligible replica that is down,
+/// `stands_in` selects those that are not eligible, but count in its place.
 fn verdict(
     partition: &PartitionImage,
-    rules: ElectionDefaults,
+    min_insync_replicas: i32,
+    waits: bool,
     node: i32,
     others: &[Comparison],
     stands_in: impl Fn(&Comparison) -> bool,
@@ -377,11 +383,11 @@ fn verdict(
             it.lacks_disk || it.relation == Relation::Offline || is_withheld || is_outdated
         })
     };
-    let awaits_one = !rules.unclean && awaited_by(partition, node).any(is_absent);
+    let awaits_one = waits && awaited_by(partition, node).any(is_absent);
     let was_eligible = |it: &Comparison| it.is_suspended || is_counted_on(partition, it.replica.broker);
     let is_evidence = |it: &&Comparison| !awaits_one || was_eligible(it) || stands_in(it);
     // A committed tail would be on a second replica. An empty log may have replaced that one.
-    let is_tail_uncommitted = rules.min_insync_replicas > 1
+    let is_tail_uncommitted = min_insync_replicas > 1
         && others.len() + 1 == partition.replicas.len()
         && others
             .iter()

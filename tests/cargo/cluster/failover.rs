@@ -100,6 +100,22 @@ fn a_frozen_leader_is_replaced_and_follows_when_it_wakes() {
     assert_eq!(texts(&cluster.read_all("frozen", 0)), expected(20));
 }
 
+#[test]
+fn two_of_three_nodes_serve_after_a_crash_of_all_although_the_third_stays_silent() {
+    let mut cluster = ClusterOptions::nodes(3).set("min.insync.replicas", 2).start();
+    cluster.create_topic("orders", 3, 3, &[]);
+    let producer = Producer::new(&cluster);
+    (0..3).for_each(|index| _ = cluster.produce("orders", index, &producer.batch(0, 10)));
+    cluster.ids().into_iter().for_each(|id| cluster.pause(id));
+    cluster.kill_all(&[1, 2]);
+    [1, 2].into_iter().for_each(|id| cluster.launch(id));
+    for index in 0..3 {
+        cluster.wait_isr("orders", index, &[1, 2]);
+        cluster.produce("orders", index, &producer.batch(10, 10));
+        assert_eq!(texts(&cluster.read_all("orders", index)), expected(20), "[DATA_LOSS]");
+    }
+}
+
 /// Far below `broker.session.timeout.ms` and `replica.lag.time.max.ms`, and far above what it takes on a busy machine.
 const SOON: Duration = Duration::from_secs(15);
 

@@ -1,4 +1,5 @@
-//! A crashed replica that no other one confirms *suspends* its eligibility while another eligible replica is down.
+//! With a positive `crash.leader.election.wait.ms`, a crashed replica that no other one confirms *suspends* its eligibility while
+//! another eligible replica is down.
 //!
 //! It leaves the ELR, so the absent replica leads when it returns. Until some replica leads, nothing can be committed, and this
 //! one has as much as before. So the broker repeats the comparison, and resumes the eligibility if another replica confirms it.

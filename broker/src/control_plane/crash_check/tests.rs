@@ -6,7 +6,6 @@ use std::sync::mpsc;
 
 use bytes::Bytes;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::controller::testing::DEFAULTS;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::extensions::{
     COMMITTED_ENDS_TAG, LONGER_LOGS_TAG, RELATIONS_TAG, read_longs, read_partition_values,
@@ -143,8 +142,7 @@ fn replica_that_has_responded_before_it_became_eligible_is_awaited() {
     partition.rare.get_or_insert_default().elr = vec![1, 2];
     for relation in [Relation::Replaces, Relation::Skipped] {
         let other = comparison(relation, false);
-        let rules = ElectionDefaults { min_insync_replicas: 1, ..DEFAULTS };
-        assert!(matches!(verdict(&partition, rules, 1, &[other], |_| false), Verdict::Unconfirmed), "[DATA_LOSS]");
+        assert!(matches!(verdict(&partition, 1, true, 1, &[other], |_| false), Verdict::Unconfirmed), "[DATA_LOSS]");
     }
 }
 

@@ -1,4 +1,5 @@
-//! A snapshot from the last seconds of a running broker looks like a crash, so a crashed replica needs the evidence of other replicas.
+//! A snapshot from the last seconds of a running broker looks like a crash, so with `crash.leader.election.wait.ms` a crashed
+//! replica needs the evidence of other replicas.
 
 use std::fs;
 use std::process::Command;
@@ -18,7 +19,8 @@ pub(super) fn cluster_of(replicas: &[i32]) -> Cluster {
 }
 
 fn empty_cluster_of(replicas: &[i32]) -> Cluster {
-    let mut cluster = ClusterOptions::nodes(1).and_brokers(replicas.len() as i32).set("min.insync.replicas", 2).start();
+    let options = ClusterOptions::nodes(1).and_brokers(replicas.len() as i32).set("min.insync.replicas", 2);
+    let mut cluster = options.set("crash.leader.election.wait.ms", 300_000).start();
     replicas.iter().for_each(|id| cluster.launch(*id));
     replicas.iter().for_each(|id| wait_active(&cluster, *id, true));
     create_topic(&cluster, "orders", replicas);
@@ -57,7 +59,7 @@ fn wait_active(cluster: &Cluster, id: i32, is_active: bool) {
 
 /// Lets a crashed replica that is not eligible confirm another one from now on.
 pub(super) fn end_wait(cluster: &Cluster) {
-    cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=0"]);
+    cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=1"]);
 }
 
 fn wait_until_awaited(cluster: &Cluster, id: i32) {
@@ -391,6 +393,17 @@ fn two_of_three_crashed_replicas_recover_when_the_wait_ends() {
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
     start(&mut cluster, 4);
     end_wait(&cluster);
+    assert_records(&cluster, &[3, 4], 1);
+}
+
+#[test]
+fn waiting_replica_leads_when_the_wait_is_disabled() {
+    let mut cluster = cluster_of(&[2, 3, 4]);
+    stop(&mut cluster, 4);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    [3, 4].into_iter().for_each(|id| start(&mut cluster, id));
+    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
+    cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=0"]);
     assert_records(&cluster, &[3, 4], 1);
 }
 

@@ -142,13 +142,13 @@ pub(super) const BROKER_DEFS: &[Def] = &[
     row(
         "crash.leader.election.wait.ms",
         Long,
-        Some("300000"),
+        Some("0"),
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "Jackdaw only. After an unclean shutdown, how long a broker's partitions wait for an eligible replica that is down. \
-         Afterwards, if all replicas have crashed, any of them can confirm their logs. If this broker's disk was rolled back, \
-         records that only the absent replica has are then set aside.",
+        "Jackdaw only. A positive value guards against disks that silently undo synced writes: after an unclean shutdown, \
+         a broker's partitions wait for an eligible replica that is down. After this time, if all replicas have crashed, any \
+         of them can confirm their logs. With 0, they do not wait.",
     ),
     row(
         "recovery.leader.election.wait.ms",
