@@ -142,7 +142,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has discarded records that may have been committed"
-          description: A leader that lacked them was elected uncleanly, or after a crash. The broker keeps them for a limited time.
+          description: A leader that lacked them was elected uncleanly. The broker keeps them for a limited time.
 
       - alert: JackdawRecordsMayBeLost
         expr: jackdaw_partitions_with_possible_loss > 0

@@ -100,8 +100,12 @@ impl Request<'_> {
     /// The description, while nothing is kept yet.
     fn entry(&self) -> Entry {
         let first_offset = self.offsets.start;
+        // A leader's high watermark can pass its own sync. If recovery truncates below it, the replica is suspect, and only the
+        // election shows whether the partition has lost anything.
+        let is_committed =
+            first_offset.max(self.restart_offset) < self.high_watermark && self.reason != Reason::Recovery;
         let severity = match self.reason.may_lose_records() {
-            true if first_offset.max(self.restart_offset) < self.high_watermark => Severity::Incident,
+            true if is_committed => Severity::Incident,
             true if first_offset < self.unconfirmed_end.max(self.restart_offset) => Severity::Unconfirmed,
             _ if matches!(self.reason, Reason::Displaced | Reason::Restored) => Severity::Unconfirmed,
             _ => Severity::Ordinary,

@@ -417,10 +417,11 @@ fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
         let mut offline = Vec::new();
         for (index, partition) in (0..).zip(&topic.image.partitions) {
             let counts = partition.leader == node || partition.isr.contains(&node);
-            let alone = partition.replicas.len() < 2;
+            // An only replica that is open still serves fetches.
+            let is_last_resort = partition.replicas.len() < 2 && topic.partition(index).is_ok();
             let is_replica = partition.replicas.contains(&node);
             let is_new = topic.is_creating(index as usize) && !hung.contains(&(topic.name().clone(), index as usize));
-            if is_replica && !alone && !is_new && !topic.partition(index).is_ok_and(is_served) {
+            if is_replica && !is_last_resort && !is_new && !topic.partition(index).is_ok_and(is_served) {
                 offline.push(((!counts, !has_heir(partition)), (topic.id(), index)));
             }
         }

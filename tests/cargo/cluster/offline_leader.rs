@@ -48,3 +48,23 @@ fn another_broker_reports_the_partition_as_offline_and_elects_a_replica_that_can
     assert!(is_elected && output.contains("1 of 1"), "{output}");
     assert_eq!(leader(&cluster), Some(3));
 }
+
+#[test]
+fn health_fails_for_an_unreplicated_partition_whose_disk_was_replaced() {
+    let disks = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let mut cluster = ClusterOptions::nodes(1).and_brokers(1).set("broker.heartbeat.interval.ms", 100).start();
+    cluster.configure(2, "log.dirs", format!("{},{}", disks[0].path().display(), disks[1].path().display()));
+    cluster.start_node(2);
+    cluster.create_topic("orders", 1, 2, &[("min.insync.replicas", "1")]);
+    cluster.jackdaw(&["topic", "reassign", "orders", "--replicas", "2", "--yes"]);
+    cluster.wait_isr("orders", 0, &[2]);
+    cluster.produce("orders", 0, &numbered(0, 5));
+    cluster.stop(2);
+    std::fs::remove_dir_all(disks.iter().find(|disk| disk.path().join("orders-0").exists()).unwrap()).unwrap();
+    cluster.start_node(2);
+    cluster.wait_for("the partition to be reported", |cluster| {
+        let is_elected = cluster.metadata_of(1, Some("orders"))?.topics[0].partitions[0].leader_id.0 == 2;
+        let (is_healthy, output) = run(cluster, &["cluster", "health"]);
+        (is_elected && !is_healthy && output.contains("1 partition is offline")).then_some(())
+    });
+}

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use jackdaw_client::{Client, ClientError};
+use jackdaw_client::{Client, ClientError, Partition};
 use serde::Serialize;
 
 use crate::disks::{self, Disk};
@@ -144,7 +144,7 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
         Ok((quorum, found, overview)) => {
             (status.quorum, status.moving, adding) = (quorum, Some(found.len()), found);
             if let Some(overview) = overview {
-                add_elections(&mut status, &overview);
+                add_elections(&mut status, &overview, &topics);
             }
         }
         Err(error) => {
@@ -177,8 +177,17 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
 }
 
 /// Adds the awaited brokers, and counts a partition whose leader's log is offline as one without a leader.
-fn add_elections(status: &mut Status, overview: &elections::Overview) {
+fn add_elections(status: &mut Status, overview: &elections::Overview, topics: &Topics) {
     status.election_wait = elections::describe_wait(overview);
+    // An only replica stays in the ISR, so the metadata shows no trouble.
+    for topic in topics.values() {
+        let is_hidden =
+            |(index, it): &(&i32, &Partition)| !is_troubled(it) && overview.has_offline_leader(&topic.name, **index);
+        status
+            .troubled
+            .extend(topic.partitions.iter().filter(is_hidden).map(|(index, it)| troubled(&topic.name, *index, it)));
+    }
+    status.troubled.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
     for it in &mut status.troubled {
         if it.leader >= 0 && overview.has_offline_leader(&it.topic, it.partition) {
             it.leader = -1;
@@ -215,24 +224,31 @@ fn count(members: &Members, topics: &Topics) -> Status {
     };
     for topic in topics.values() {
         for (&index, partition) in &topic.partitions {
-            let is_under_replicated = partition.in_sync.len() < partition.replicas.len();
             status.partitions += 1;
             status.without_leader += usize::from(partition.leader < 0);
-            status.under_replicated += usize::from(is_under_replicated);
+            status.under_replicated += usize::from(partition.in_sync.len() < partition.replicas.len());
             status.not_led_by_preferred += usize::from(partition.replicas.first() != Some(&partition.leader));
-            if partition.leader < 0 || is_under_replicated {
-                status.troubled.push(Troubled {
-                    topic: topic.name.clone(),
-                    partition: index,
-                    leader: partition.leader,
-                    replicas: partition.replicas.clone(),
-                    in_sync: partition.in_sync.clone(),
-                    ..Troubled::default()
-                });
+            if is_troubled(partition) {
+                status.troubled.push(troubled(&topic.name, index, partition));
             }
         }
     }
     status
+}
+
+fn is_troubled(partition: &Partition) -> bool {
+    partition.leader < 0 || partition.in_sync.len() < partition.replicas.len()
+}
+
+fn troubled(topic: &str, index: i32, partition: &Partition) -> Troubled {
+    Troubled {
+        topic: topic.to_owned(),
+        partition: index,
+        leader: partition.leader,
+        replicas: partition.replicas.clone(),
+        in_sync: partition.in_sync.clone(),
+        ..Troubled::default()
+    }
 }
 
 fn nodes(members: &Members, quorum: Option<&Quorum>, topics: &Topics) -> Vec<Node> {

@@ -3,10 +3,10 @@
 //!
 //! No record stores them: every node derives them, and only while `__share_group_state` exists.
 //!
-//! The *uncertain elections* are always derived: those of a replica outside the ISR that was not eligible, or whose partition has a
-//! replica that crashed. Any other leader has every committed record, so the tail that a follower then truncates had none.
+//! The *uncertain elections* are always derived: those of a replica that was not eligible. Any other leader has every committed
+//! record, also after a crash, so the tail that a follower then truncates had none.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -71,7 +71,7 @@ pub(super) fn record_elections<'a>(
     let uncertain = changed.clone().into_iter().filter_map(|(index, after)| {
         let before = &topic.partitions[index as usize];
         let loss = Loss { index, after_epoch: before.leader_epoch, unclean_epoch: None };
-        is_uncertain(&image.crashed_brokers, before, after).then_some(loss)
+        is_uncertain(before, after).then_some(loss)
     });
     record(&mut image.uncertain_elections, id, uncertain);
     if image.topic(SHARE_GROUP_STATE).is_none() {
@@ -110,16 +110,10 @@ pub(super) fn forget_crash_if_caught_up(image: &mut Image, broker: i32) {
     }
 }
 
-fn is_uncertain(crashed: &BTreeSet<i32>, before: &PartitionImage, after: &PartitionImage) -> bool {
-    let is_from_outside = after.leader != PartitionImage::NO_LEADER && !before.isr.contains(&after.leader);
-    if !is_from_outside || before.replicas.len() < 2 {
-        return false;
-    }
-    if before.elr().contains(&after.leader) {
-        return before.replicas.iter().any(|replica| crashed.contains(replica));
-    }
+fn is_uncertain(before: &PartitionImage, after: &PartitionImage) -> bool {
+    let is_ineligible = after.leader != PartitionImage::NO_LEADER && !may_lead(before, after.leader);
     // A reassignment can add a replica to the ISR and elect it in one change.
-    before.leader == PartitionImage::NO_LEADER || after.is_recovering()
+    is_ineligible && before.replicas.len() > 1 && (before.leader == PartitionImage::NO_LEADER || after.is_recovering())
 }
 
 fn may_lead(partition: &PartitionImage, broker: i32) -> bool {

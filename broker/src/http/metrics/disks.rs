@@ -82,7 +82,7 @@ fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
     scrape.gauge_rows("jackdaw_discard_open_incidents", help, &rows, |entries| {
         entries.iter().filter(|kept| kept.entry.severity == Severity::Incident).count()
     });
-    let help = "Entries of records that may have been committed, discarded after an unclean election or a crash";
+    let help = "Entries of records that may have been committed, discarded after an unclean election";
     scrape.gauge_rows("jackdaw_discard_displaced_entries", help, &rows, |entries| {
         entries.iter().filter(|kept| kept.entry.reason == Reason::Displaced).count()
     });

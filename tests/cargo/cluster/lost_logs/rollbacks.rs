@@ -5,7 +5,8 @@ use std::fs;
 use jackdaw_test_support::Cluster;
 
 use super::snapshots::{
-    assert_records, cluster_of, crash, end_wait, produce, roll_back_with_a_stale_replica, start, stop, take_snapshot,
+    assert_records, cluster_of, crash, elect_uncleanly, end_wait, produce, roll_back_with_a_stale_replica, start, stop,
+    take_snapshot,
 };
 use super::{WRITE_TIME, leader};
 
@@ -182,9 +183,9 @@ fn assert_loss_is_reported_until_its_file_is_deleted(cluster: &mut Cluster) {
 }
 
 #[test]
-fn doctor_reports_the_records_that_a_snapshot_of_the_last_seconds_has_displaced() {
+fn doctor_reports_the_records_that_the_unclean_election_of_a_snapshot_has_displaced() {
     let mut cluster = roll_back_with_a_stale_replica(0);
-    end_wait(&cluster);
+    elect_uncleanly(&cluster);
     cluster.wait_isr("orders", 0, &[2, 4]);
     start(&mut cluster, 3);
     let finding = |cluster: &Cluster| {

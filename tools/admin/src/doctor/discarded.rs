@@ -20,8 +20,7 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
         }
         for entries in by_dir(&stats.unconfirmed_discards) {
             let summary = format!(
-                "broker {id} has discarded records in {} that may have been committed, after an election that followed a crash \
-                 or was unclean",
+                "broker {id} has discarded records in {} that may have been committed, after an unclean election",
                 entries[0].log_dir
             );
             findings

@@ -36,7 +36,7 @@ fn partitions_that_crash_together_share_an_entry() {
 }
 
 #[test]
-fn election_from_the_elr_is_uncertain_after_a_crash_and_not_after_the_next_controlled_shutdown() {
+fn election_from_the_elr_is_never_uncertain_and_a_controlled_shutdown_ends_a_crash() {
     let defaults = ElectionDefaults { min_insync_replicas: 2, unclean: false };
     for is_shut_down in [false, true] {
         let (mut catalog, id) = (Catalog::default(), Uuid::from_u128(7));
@@ -51,12 +51,13 @@ fn election_from_the_elr_is_uncertain_after_a_crash_and_not_after_the_next_contr
         for record in brokers.chain([crash]).chain(shutdown).chain([topic]).chain(states) {
             catalog.apply(&record).unwrap();
         }
-        assert_eq!(last_uncertain_election(catalog.image(), id, 0).is_some(), !is_shut_down);
+        assert_eq!(last_uncertain_election(catalog.image(), id, 0), None);
+        assert_eq!(has_crashed(catalog.image(), 2), !is_shut_down);
     }
 }
 
 #[test]
-fn restart_before_a_crashed_replica_has_caught_up_leaves_the_election_uncertain() {
+fn crash_outlasts_a_restart_before_the_catch_up_and_the_election_of_an_ineligible_replica_is_uncertain() {
     let defaults = ElectionDefaults { min_insync_replicas: 2, unclean: false };
     let (mut catalog, id) = (Catalog::default(), Uuid::from_u128(7));
     let register = |epoch, unclean| Record::BrokerRegistered {
@@ -75,7 +76,8 @@ fn restart_before_a_crashed_replica_has_caught_up_leaves_the_election_uncertain(
         change(-1, vec![], vec![1]),
         Record::BrokerInControlledShutdown { broker: 2, epoch: 9, defaults },
         register(10, false),
-        change(1, vec![1], vec![]),
+        change(-1, vec![], vec![1]),
+        change(2, vec![2], vec![]),
     ];
     let brokers = [1, 2].into_iter().flat_map(|broker| registered(broker, registration(broker, broker.into())));
     let (election, before) = history.split_last().unwrap();
