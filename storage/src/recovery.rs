@@ -19,6 +19,7 @@ mod remote;
 mod restored;
 mod resume;
 mod segments;
+mod stale;
 mod torn;
 mod txns;
 
@@ -142,6 +143,10 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
         unsynced: Vec::new(),
         rebuilt_until: None,
     };
+    // The segments of a quarantined log may have been copied from another replica, under other names.
+    if !listing.was_quarantined {
+        loader.discard_stale_segments(&mut listing)?;
+    }
     loader.find_lost_segments(&listing)?;
     loader.load_segments(&listing)?;
     if loader.damage.is_none() && listing.expected.last().map(|last| &last.base) > listing.logs.keys().next_back() {
@@ -234,7 +239,7 @@ impl Loader<'_> {
         let mut walker = Walker::new(&file, 0, listing.logs[&base], base);
         while let Ok(Some(_)) = walker.next(|_| Want::Header) {}
         let within = rest[..empty].partition_point(|base| *base < walker.next_offset());
-        self.discard_segments(&rest[..within], listing)?;
+        self.discard_segments(&rest[..within], Reason::Recovery, listing)?;
         Ok(within)
     }
 
@@ -245,14 +250,14 @@ impl Loader<'_> {
             return Ok(());
         }
         self.cut_bytes += bases.iter().map(|base| listing.logs[base]).sum::<u64>();
-        self.discard_segments(bases, listing)?;
+        self.discard_segments(bases, Reason::Recovery, listing)?;
         Ok(self.request.disk.sync_dir(&self.request.path)?)
     }
 
     /// Discards segments that were not loaded.
-    fn discard_segments(&self, bases: &[i64], listing: &Listing) -> Result<(), OpenError> {
+    fn discard_segments(&self, bases: &[i64], reason: Reason, listing: &Listing) -> Result<(), OpenError> {
         let parts = bases.iter().map(|base| whole_part(&self.request.path, *base, listing.logs[base])).collect();
-        discard_parts(&self.request, Reason::Recovery, self.request.log_start.unwrap_or(0), parts, |permit| {
+        discard_parts(&self.request, reason, self.request.log_start.unwrap_or(0), parts, |permit| {
             let mut segments = bases.iter().map(|base| self.segment_at(*base, End { offset: *base, size: 0 }));
             segments.try_for_each(|segment| permit.remove_segment(&segment, 0))
         })

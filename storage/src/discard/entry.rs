@@ -38,7 +38,7 @@ pub enum Reason {
     Tiered,
     /// The replica was reassigned to another broker.
     Reassigned,
-    /// Another log directory has a log of this partition that reaches as far.
+    /// Another log directory has a log of this partition that reaches as far, or a compacted segment covers these.
     Duplicate,
     /// The copy for a move between log directories was interrupted by a shutdown or crash.
     UnfinishedMove,

@@ -103,7 +103,7 @@ impl Loader<'_> {
     }
 
     /// The end offset of the last segment that begins at or below `offset`; `None` if there is none, or it is corrupt.
-    fn end_of_segment_at(&self, offset: i64, listing: &Listing) -> Result<Option<i64>, StorageError> {
+    pub(super) fn end_of_segment_at(&self, offset: i64, listing: &Listing) -> Result<Option<i64>, StorageError> {
         let Some((&base, &len)) = listing.logs.range(..=offset).next_back() else { return Ok(None) };
         let file = self.segment_at(base, End { offset: base, size: 0 }).open_read()?;
         end_of_batches(&file, base, 0..len)

@@ -9,6 +9,7 @@ mod random;
 mod removal;
 mod rules;
 mod sink;
+mod stale;
 mod superseded;
 mod transactions;
 
