@@ -55,7 +55,7 @@ pub(crate) enum Records<'a> {
 /// `store` is `None` if the log has outlived its directory: the next startup then finds the entry.
 ///
 /// # Errors
-/// Those of `remove`. If the disk fails or no file can be opened before that, the log is unchanged.
+/// Those of `remove`. If the disk fails, no file can be opened, or committed records do not fit before that, the log is unchanged.
 pub(crate) fn discard<T>(
     store: Option<&Store>,
     request: &Request<'_>,

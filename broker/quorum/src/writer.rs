@@ -3,6 +3,8 @@
 //! Whatever waits when a sync has ended is written together and synced once. What finds no room is tried again until there is
 //! some: nobody was told that it is there, so what a try left behind is cut off before the next one. Any other failure is the last one: nothing is written
 //! after it.
+//!
+//! Disk space for the next appends is reserved in advance, so a node keeps applying metadata when another program fills its disk.
 
 use std::collections::VecDeque;
 use std::io;
@@ -177,6 +179,10 @@ impl State {
                 }
                 Step::Rewrite { payloads, done } => done(self.unless_failed(|state| state.rewrite(&payloads))),
                 Step::Reserve { bytes, done } => done(self.reserve(bytes)),
+            }
+            if self.failed.is_none() {
+                // Without space, the rest of the reserve is used, and the next step retries.
+                let _ = self.reserve(AHEAD / 2);
             }
             self.left.store(self.reserved.saturating_sub(self.length), Ordering::Relaxed);
         }

@@ -75,9 +75,10 @@ impl Flusher {
         space.filter(|_| self.is_available())
     }
 
-    /// Waits for the disk. Discarded records count as free, because they are evicted when space is needed.
+    /// Waits for the disk. Discarded records count as free if they are evicted when space is needed.
     pub(crate) fn measure_space(&self) {
-        let discarded: u64 = self.dir.discarded().iter().map(|kept| kept.bytes).sum();
+        let discarded: u64 =
+            self.dir.discarded().iter().filter(|kept| kept.yields_space()).map(|kept| kept.bytes).sum();
         let space = |(capacity, usable): (u64, u64)| Space {
             capacity,
             used: capacity.saturating_sub(usable).saturating_sub(discarded),

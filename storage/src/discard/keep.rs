@@ -3,12 +3,12 @@
 //! A whole segment is renamed in two steps, because a rename between directories may not survive a crash: the entry gets a
 //! hard link, and the log loses its name afterwards. The entry is built under a name that startup deletes.
 
-use std::io::IoSlice;
+use std::io::{ErrorKind, IoSlice};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use super::entry::{DESCRIPTION, Entry, Reason};
-use super::store::{Store, remove_unlisted};
+use super::entry::{DESCRIPTION, Entry, Reason, Severity};
+use super::store::{LOW_SPACE, Store, remove_unlisted};
 use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::names::{base_of, file_name, temporary_name};
@@ -42,8 +42,14 @@ impl From<StorageError> for Failure {
 
 impl Failure {
     /// The cause, if the log may be shortened nevertheless. Otherwise the error, and the caller retries or the disk is offline.
-    fn tolerated(self, disk: &Disk) -> Result<String, StorageError> {
+    /// Committed records wait for disk space, because they may be the only copy.
+    fn tolerated(self, disk: &Disk, severity: Severity) -> Result<String, StorageError> {
+        let is_committed = severity == Severity::Incident;
         match self {
+            Failure::NoSpace(FULL | LOW_SPACE) if is_committed => {
+                Err(StorageError::io("set committed records aside in", disk.root(), ErrorKind::StorageFull.into()))
+            }
+            Failure::Storage(error) if is_committed && error.is_full_disk() => Err(error),
             Failure::NoSpace(cause) => Ok(cause.to_owned()),
             Failure::Storage(error) if error.is_want_of_descriptors() || disk.check_online().is_err() => Err(error),
             Failure::Storage(error) => Ok(error.to_string()),
@@ -60,7 +66,7 @@ pub(super) fn files(
     path: &Path,
 ) -> Result<Option<String>, StorageError> {
     if let Some(cause) = store.rejection(disk) {
-        return Ok(Some(cause.to_owned()));
+        return Failure::NoSpace(cause).tolerated(disk, entry.severity).map(Some);
     }
     let staging = disk.root().join(temporary_name());
     let failure = match build(disk, store, parts, entry, &staging, path) {
@@ -69,7 +75,7 @@ pub(super) fn files(
             entry.kept_from = entry.end_offset;
             remove_unlisted(disk, &staging);
             remove_unlisted(disk, path);
-            Failure::Storage(error).tolerated(disk).map(Some)
+            Failure::Storage(error).tolerated(disk, entry.severity).map(Some)
         }
     };
     // If the copy filled the disk, appends must not wait for the next periodic probe.
@@ -91,7 +97,7 @@ fn build(
     for part in parts.iter().rev() {
         let to = staging.join(file_name(part.base, "log"));
         if let Err(failure) = keep_part(disk, store, part, entry, &to) {
-            cause = Some(failure.tolerated(disk)?);
+            cause = Some(failure.tolerated(disk, entry.severity)?);
             disk.remove_file(&to)?;
             break;
         }
@@ -120,7 +126,7 @@ fn keep_part(disk: &Disk, store: &Store, part: &Part, entry: &Entry, to: &Path) 
         let wanted = COPY_CHUNK.min(part.bytes.end - position) as usize;
         let read = source.read_at(&mut buffer[..wanted], position)?;
         if read == 0 {
-            return Err(StorageError::io("read", &part.path, std::io::ErrorKind::UnexpectedEof.into()).into());
+            return Err(StorageError::io("read", &part.path, ErrorKind::UnexpectedEof.into()).into());
         }
         copy.write_all_at(disk, &mut [IoSlice::new(&buffer[..read])], position - part.bytes.start)?;
         position += read as u64;

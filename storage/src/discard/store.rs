@@ -17,7 +17,7 @@ use crate::names::temporary_name;
 /// Bounds the memory and the inodes that small entries take.
 const MAX_ENTRIES: usize = 10_000;
 const OVER_SHARE: &str = "they exceed log.discarded.max.disk.percent";
-const LOW_SPACE: &str = "the disk is nearly full";
+pub(super) const LOW_SPACE: &str = "the disk is nearly full";
 
 /// How long discarded records are kept, and how much space they may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +46,14 @@ pub struct Kept {
     pub bytes: u64,
     /// False if not even the description could be written.
     is_on_disk: bool,
+}
+
+impl Kept {
+    /// Whether it is evicted when the disk needs space. A stray and an incident may be the only copies of their records.
+    #[must_use]
+    pub fn yields_space(&self) -> bool {
+        self.entry.reason != Reason::Stray && self.entry.severity != Severity::Incident
+    }
 }
 
 /// The entries of one log directory.
@@ -149,10 +157,10 @@ impl Store {
 
     /// Why nothing can be kept at present.
     pub(super) fn rejection(&self, disk: &Disk) -> Option<&'static str> {
-        if disk.is_full() {
-            return Some(FULL);
+        if self.limits.lock().retention_ms == 0 {
+            return Some("log.discarded.retention.ms is 0");
         }
-        (self.limits.lock().retention_ms == 0).then_some("log.discarded.retention.ms is 0")
+        disk.is_full().then_some(FULL)
     }
 
     /// Finds space for a copy of `bytes`, if necessary by evicting less valuable entries. Returns the cause if there is none.
@@ -214,17 +222,13 @@ impl Store {
                 self.remove(disk, kept)?;
             }
         }
-        let (entries, (total, usable)) = (self.by_value(), disk.total_and_usable()?);
-        let bytes: u64 = entries.iter().map(|kept| kept.bytes).sum();
+        let bytes = |entries: &[Arc<Kept>]| entries.iter().map(|kept| kept.bytes).sum::<u64>();
+        let (entries, share) = (self.by_value(), self.share_of(disk.total_and_usable()?.0));
+        self.evict(disk, &entries, bytes(&entries).saturating_sub(share), OVER_SHARE)?;
+        let (mut entries, usable) = (self.by_value(), disk.total_and_usable()?.1);
+        entries.retain(|kept| kept.yields_space());
         // They take no more than they leave free, so they are released well before the disk is full.
-        let (over_share, over_free) =
-            (bytes.saturating_sub(self.share_of(total)), bytes.saturating_sub(usable).div_ceil(2));
-        self.evict(
-            disk,
-            &entries,
-            over_share.max(over_free),
-            if over_share >= over_free { OVER_SHARE } else { LOW_SPACE },
-        )
+        self.evict(disk, &entries, bytes(&entries).saturating_sub(usable).div_ceil(2), LOW_SPACE)
     }
 
     /// Evicts entries from a full disk, one severity at a time, until it has space again. Returns whether it has.
@@ -232,7 +236,7 @@ impl Store {
         let _changing = self.changing.lock();
         Severity::ALL.into_iter().any(|severity| {
             let mut victims = self.by_value();
-            victims.retain(|kept| kept.entry.severity == severity && kept.bytes > 0);
+            victims.retain(|kept| kept.entry.severity == severity && kept.yields_space() && kept.bytes > 0);
             // The next probe retries after a failure.
             !victims.is_empty() && self.evict(disk, &victims, u64::MAX, FULL).is_ok() && disk.probe_space()
         })

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use jackdaw_protocol::records::{Batch, Codec};
-use jackdaw_storage::discard::Reason;
+use jackdaw_storage::discard::{Limits, Reason};
 use jackdaw_storage::{Append, FileSystem, Log, LogConfig, LogDir, OpenMode, Origin, ReadError};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -126,6 +126,9 @@ fn truncation_below_the_checkpointed_recovery_point_works_on_a_full_disk() {
     assert_eq!(values(&log).len(), 98);
 }
 
+/// Otherwise a truncation of committed records waits for space to keep them.
+const KEEP_NOTHING: Limits = Limits { retention_ms: 0, disk_percent: 10 };
+
 /// A log of 100 committed and checkpointed batches of three records, in several segments, on a full disk.
 fn full_log(path: &Path) -> (Arc<Metered>, LogDir, Arc<Log>) {
     let (disk, dir) = open_metered(path);
@@ -134,6 +137,7 @@ fn full_log(path: &Path) -> (Arc<Metered>, LogDir, Arc<Log>) {
         append(&log, &batch(&["a", "b", "c"])).unwrap();
     }
     log.set_high_watermark(300);
+    dir.set_discard_limits(KEEP_NOTHING);
     log.flush().unwrap();
     dir.checkpoint().unwrap();
     disk.is_full.store(true, Ordering::SeqCst);
@@ -218,6 +222,7 @@ fn on_a_full_disk_a_truncation_lowers_the_cleaned_offset_even_across_two_sectors
     let path = temp.path().join("cleaner-offset-checkpoint");
     std::fs::write(&path, format!("{head}210\n")).unwrap();
     let (disk, dir) = open_metered(temp.path());
+    dir.set_discard_limits(KEEP_NOTHING);
     disk.is_full.store(true, Ordering::SeqCst);
     only_log(&dir).truncate_to(99).unwrap();
     assert_eq!(std::fs::read_to_string(path).unwrap(), format!("{head}099\n"));

@@ -13,6 +13,8 @@ struct Small {
     file: Arc<Mutex<Vec<u8>>>,
     capacity: Arc<AtomicU64>,
     broken: Arc<AtomicBool>,
+    /// The length that the open file can reach whatever the capacity.
+    reserved: u64,
 }
 
 impl Disk for Small {
@@ -31,7 +33,7 @@ impl Disk for Small {
     fn append(&self, _: &str, length: u64) -> io::Result<Box<dyn Append>> {
         self.file.lock().truncate(usize::try_from(length).unwrap());
         let (file, capacity, broken) = (self.file.clone(), self.capacity.clone(), self.broken.clone());
-        Ok(Box::new(Small { file, capacity, broken }))
+        Ok(Box::new(Small { file, capacity, broken, reserved: 0 }))
     }
 
     fn run(&self, _: Writer) -> io::Result<Option<JoinHandle<()>>> {
@@ -49,9 +51,19 @@ impl Append for Small {
             return Err(io::Error::other("broken"));
         }
         let mut file = self.file.lock();
-        let room = usize::try_from(self.capacity.load(Ordering::SeqCst)).unwrap().saturating_sub(file.len());
+        let room = usize::try_from(self.capacity.load(Ordering::SeqCst).max(self.reserved))
+            .unwrap()
+            .saturating_sub(file.len());
         file.extend(bytes.iter().take(room));
         if room < bytes.len() { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+    }
+
+    fn reserve(&mut self, length: u64, more: u64) -> io::Result<()> {
+        if length + more > self.capacity.load(Ordering::SeqCst) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        self.reserved = length + more;
+        Ok(())
     }
 
     fn sync(&mut self) -> io::Result<()> {
@@ -195,4 +207,15 @@ fn damage_anywhere_in_a_rewritten_journal_is_no_torn_tail() {
     // And what comes behind it is read.
     assert!(tried.append(b"b"));
     assert_eq!(tried.stored().len(), 6);
+}
+
+#[test]
+fn appends_continue_in_reserved_space_when_the_disk_fills() {
+    for step in [Tried::append, Tried::rewrite] {
+        let mut tried = Tried::with(2 * AHEAD);
+        assert!(step(&mut tried, b"before"));
+        tried.disk.capacity.store(0, Ordering::SeqCst);
+        assert!((0..1000).all(|_| tried.append(&[7; 500])));
+        assert_eq!(tried.stored().len(), 1001);
+    }
 }

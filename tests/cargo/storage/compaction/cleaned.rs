@@ -34,6 +34,7 @@ fn a_cut_that_found_no_room_for_the_cleaned_offset_lowers_it_at_the_next_try() {
     is_full.store(true, Ordering::SeqCst);
     log.truncate_to(until - 1).unwrap_err();
     is_full.store(false, Ordering::SeqCst);
+    assert!(dir.probe_space());
     log.truncate_to(until - 1).unwrap();
     let file = temp.path().join("cleaner-offset-checkpoint");
     assert_eq!(bytes_of(&file), format!("0\n1\n{TOPIC} 0 {}\n", until - 1).as_bytes());

@@ -76,7 +76,7 @@ fn explained(finding: Finding, incidents: &[DiscardIncident]) -> Finding {
         .with_evidence(evidence.join("; "))
         .with_consequence(
             "The partition may lack acknowledged records. The broker erases its copy after log.discarded.retention.ms, or \
-             earlier if its disk fills or the partition deletes those offsets.",
+             earlier if it exceeds log.discarded.max.disk.percent or the partition deletes those offsets.",
         )
         .with_fix(
             "On the broker's host, list the entries with this command, print their records with --records, and produce them \

@@ -110,7 +110,7 @@ impl Choice {
     ) -> Choice {
         let allows_unclean = rules.unclean;
         let policy = Policy::of(partition, allows_unclean);
-        let best = best(&replicas, partition.last_known_elr());
+        let best = best(&candidates(policy, partition, &replicas), partition.last_known_elr());
         let awaited = awaited(policy, partition, &replicas, rules.min_insync_replicas);
         let wait = best.and_then(|best| match policy {
             Policy::Operator => None,
@@ -155,6 +155,15 @@ impl Choice {
             Policy::Unclean | Policy::Operator => false,
         }
     }
+}
+
+/// The replicas that can be elected without being named. One that is being added may have copied nothing yet, so it competes only
+/// if all logs are known. After a recovery, the reassignment may have been complete.
+fn candidates(policy: Policy, partition: &PartitionImage, replicas: &[Replica]) -> Vec<Replica> {
+    let are_all_known = replicas.iter().all(|it| matches!(it.state, ReplicaState::Intact(_)));
+    let may_compete =
+        |it: &Replica| are_all_known || policy == Policy::Recovery || !partition.adding().contains(&it.broker);
+    replicas.iter().copied().filter(may_compete).collect()
 }
 
 /// The replicas that may yet turn out to have the best log.

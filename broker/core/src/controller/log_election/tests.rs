@@ -419,3 +419,16 @@ fn an_outdated_log_competes_only_in_the_election_of_an_operator() {
         assert_eq!(scene.elect_now(None), Ok(best));
     }
 }
+
+#[test]
+fn replica_that_is_being_added_leads_only_if_the_operator_names_it() {
+    let mut scene = Scene::down();
+    scene.cluster.configure("t", UNCLEAN, "true");
+    let state =
+        PartitionState { replicas: vec![2, 1], adding: vec![2], removing: vec![1], ..scene.partition().state() };
+    scene.commit(&[Record::PartitionChanged { id: scene.id().0, partition: 0, state }]);
+    scene.start(2, EMPTY);
+    assert_eq!([0, 2 * UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None; 2], "[DATA_LOSS]");
+    assert_eq!(scene.elect_now(None), Err(ElectError::NobodyEligible.into()));
+    assert_eq!(scene.elect_now(Some(2)), Ok(2));
+}
