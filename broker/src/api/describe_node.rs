@@ -13,12 +13,12 @@ use jackdaw_protocol::extensions::{
     UNENFORCED_ACLS_TAG, write_longs,
 };
 use jackdaw_protocol::messages::describe_node_response::{
-    ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, TopicTraffic,
+    ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, StrayPartitions, TopicTraffic,
 };
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse, ResponseError, StrBytes, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
-use jackdaw_storage::ProcessUsage;
 use jackdaw_storage::discard::{Entry, Reason, Severity};
+use jackdaw_storage::{LogDir, ProcessUsage};
 
 use super::shared::group::wire;
 use super::shared::response_budget::ResponseLimit;
@@ -80,6 +80,7 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
         .with_apis(broker.requests.read().iter().map(api).collect())
         .with_discard_incidents(discarded(ctx, |entry| entry.severity == Severity::Incident))
         .with_unconfirmed_discards(discarded(ctx, |entry| entry.reason == Reason::Displaced))
+        .with_strays(broker.flushers().iter().map(|flusher| strays(flusher.dir())).collect())
         .with_unknown_tagged_fields(safeguards(ctx).collect())
 }
 
@@ -122,6 +123,15 @@ fn discarded(ctx: &Context<'_>, is_wanted: impl Fn(&Entry) -> bool) -> Vec<Disca
         }));
     }
     incidents
+}
+
+fn strays(dir: &LogDir) -> StrayPartitions {
+    let mut strays = dir.discarded();
+    strays.retain(|kept| kept.entry.reason == Reason::Stray);
+    StrayPartitions::default()
+        .with_log_dir(wire(&dir.path().to_string_lossy()))
+        .with_partitions(clamp(strays.len()))
+        .with_bytes(strays.iter().map(|kept| kept.bytes.cast_signed()).sum())
 }
 
 fn clamp(count: usize) -> i32 {

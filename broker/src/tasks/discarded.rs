@@ -2,13 +2,17 @@
 //! the report of possible losses.
 //!
 //! Deletions are found by comparing each entry with the present state, so those that this broker has missed count too.
+//!
+//! Strays arise at startup, so their retention begins there, and an operator has that long to notice those of an earlier release.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::controller::recovery::is_recovered;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
+use jackdaw_broker_core::metadata::losses;
 use jackdaw_storage::discard::{Entry, Kept, Reason, Severity};
 use jackdaw_storage::{LogDir, StorageError};
 use uuid::Uuid;
@@ -42,13 +46,19 @@ async fn expire_loss_report(broker: &Arc<Broker>) {
 
 /// Each log directory has its own loop, so a slow disk delays no other.
 async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
-    let (mut known_topics, mut has_warned) = (HashSet::new(), false);
+    let (mut known_topics, mut has_warned, began) = (HashSet::new(), false, broker.clock.monotonic());
     for round in 0_u64.. {
-        dir.set_discard_limits(broker.config().discard_limits());
+        let limits = broker.config().discard_limits();
+        dir.set_discard_limits(limits);
         // Before the image is read, which then knows the topics of all these entries.
         let entries = dir.discarded();
         if !entries.is_empty() && dir.is_online() {
-            let deletions = deletions(broker, &entries, &mut known_topics, round.is_multiple_of(REMOTE_ROUNDS)).await;
+            let mut deletions =
+                deletions(broker, &entries, &mut known_topics, round.is_multiple_of(REMOTE_ROUNDS)).await;
+            let uptime = broker.clock.monotonic().saturating_sub(began);
+            if uptime >= Duration::from_millis(limits.retention_ms.unsigned_abs()) {
+                deletions.extend(replaced_strays(broker, &entries));
+            }
             let (on_thread, now_ms) = (dir.clone(), broker.clock.now_ms());
             let removed = spawn::blocking(move || remove(&on_thread, &deletions, now_ms)).await;
             // The panic hook reports a panic, and the directory reports that it is full or offline.
@@ -122,6 +132,26 @@ async fn deletions(
     let starts: ByPartition<i64> = leaders.log_start_offsets(partitions).await;
     deletions.extend(remote.iter().filter_map(|(partition, kept)| deletion(kept, *starts.get(partition)?)));
     deletions
+}
+
+fn replaced_strays(broker: &Broker, entries: &[Arc<Kept>]) -> Vec<Deletion> {
+    let image = broker.topics.image();
+    let deletion = |kept: &Arc<Kept>| {
+        tracing::info!(entry = &*kept.name, "removing an expired stray, because its partition has a full ISR");
+        (kept.name.clone(), i64::MAX)
+    };
+    entries.iter().filter(|kept| is_replaced_stray(&image, broker.node_id(), &kept.entry)).map(deletion).collect()
+}
+
+/// Whether the entry is a stray whose committed records another broker has. After a recovery of the quorum or an unclean
+/// election, a full ISR does not show that.
+fn is_replaced_stray(image: &Image, node: i32, entry: &Entry) -> bool {
+    let topic = image.topic_by_id(entry.topic_id).filter(|_| entry.reason == Reason::Stray && !is_recovered(image));
+    topic.and_then(|topic| topic.partitions.get(usize::try_from(entry.partition).ok()?)).is_some_and(|partition| {
+        partition.isr.len() == partition.replicas.len()
+            && partition.isr.iter().any(|replica| *replica != node && image.is_active(*replica))
+            && losses::last_uncertain_election(image, entry.topic_id, entry.partition).is_none()
+    })
 }
 
 /// Whether `retention.bytes` may have moved the log start offset. The records that reuse the offsets of lost ones must not displace

@@ -121,6 +121,15 @@ api! {
             /// The same for records that may have been committed, and that an uncertain election has displaced.
             #[doc(hidden)]
             unconfirmed_discards: Vec<DiscardIncident> [tag 3],
+            /// One for each open log directory; none from an earlier release.
+            #[doc(hidden)]
+            strays: Vec<StrayPartitions> [tag 8],
+        }
+        #[doc(hidden)]
+        pub struct StrayPartitions {
+            log_dir: StrBytes,
+            partitions: i32,
+            bytes: i64,
         }
         #[doc(hidden)]
         pub struct DiscardIncident {

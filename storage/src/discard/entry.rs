@@ -42,7 +42,7 @@ pub enum Reason {
     Duplicate,
     /// The copy for a move between log directories was interrupted by a shutdown or crash.
     UnfinishedMove,
-    /// The metadata does not account for the log. It may be the only copy, so it neither expires nor is evicted.
+    /// The metadata does not account for the log. It may be the only copy, so it is never evicted, and the broker decides when it expires.
     Stray,
     /// A user deleted the topic. Nothing is kept.
     Deleted,

@@ -203,6 +203,11 @@ impl Store {
     /// Removes the entries that have expired or were deleted by hand, and evicts what exceeds the budget.
     pub(crate) fn expire(&self, disk: &Disk, now_ms: i64) -> Result<(), StorageError> {
         let _changing = self.changing.lock();
+        for stray in self.list().iter().filter(|kept| kept.entry.reason == Reason::Stray) {
+            if !disk.exists(&disk.root().join(&*stray.name))? {
+                self.entries.lock().remove(&stray.name);
+            }
+        }
         let (entries, retention_ms) = (self.by_value(), self.limits.lock().retention_ms);
         if entries.is_empty() {
             return Ok(());

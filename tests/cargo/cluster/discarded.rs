@@ -152,6 +152,54 @@ fn uncommitted_tail_of_a_crashed_leader_is_no_finding() {
 }
 
 #[test]
+fn uncommitted_tail_is_no_finding_after_a_crash_of_all_replicas() {
+    let mut cluster = start(|options| options, &[("min.insync.replicas", "2")]);
+    cluster.kill(3);
+    cluster.wait_isr(TOPIC, 0, &[2]);
+    assert_eq!(cluster.try_produce(TOPIC, 0, 1, &numbered(3, 3)).unwrap().error_code, 0);
+    cluster.kill(2);
+    cluster.start_node(3);
+    cluster.wait_for("the first record of broker 3", |cluster| {
+        cluster.partition(TOPIC, 0).filter(|it| it.leader_id.0 == 3)?;
+        cluster.try_produce(TOPIC, 0, 1, &numbered(3, 1)).filter(|it| it.error_code == 0)
+    });
+    cluster.start_node(2);
+    wait_entries(&cluster, &["reason", "incident"], &json!([["diverged", false]]));
+    let report = doctor(&cluster);
+    assert!(!report.contains("records-discarded]"), "{report}");
+}
+
+#[test]
+fn stray_is_reported_and_expires_while_its_partition_has_a_full_isr_elsewhere() {
+    let mut cluster = start(|options| options, &[("min.insync.replicas", "1")]);
+    cluster.stop(2);
+    cluster.jackdaw(&["topic", "reassign", TOPIC, "--partition", "0", "--replicas", "3,1", "--yes"]);
+    cluster.wait_isr(TOPIC, 0, &[1, 3]);
+    cluster.start_node(2);
+    let report = cluster.wait_for("the finding", |it| Some(doctor(it)).filter(|it| it.contains("[stray-partitions]")));
+    assert!(report.contains("broker 2 keeps 1 stray partition"), "{report}");
+    let listed: Value =
+        serde_json::from_str(&cluster.jackdaw(&["log-dir", "list", "--broker", "2", "--json"])).unwrap();
+    let bytes = listed[0]["stray_bytes"].as_f64().unwrap();
+    assert!(bytes > 0.0 && Scrape::of(&cluster.said(2)).all("jackdaw_stray_bytes") == [bytes], "{listed}");
+
+    cluster.stop(3);
+    cluster.wait_for("broker 2 to know the smaller ISR", |cluster| {
+        (cluster.metadata_of(2, Some(TOPIC))?.topics[0].partitions[0].isr_nodes.len() == 1).then_some(())
+    });
+    cluster.create_topic("probe", 1, 2, &[]);
+    cluster.produce("probe", 0, &numbered(0, 1));
+    cluster.jackdaw(&["topic", "reassign", "probe", "--partition", "0", "--replicas", "1", "--yes"]);
+    wait_entries(&cluster, &["reason"], &json!([["stray"], ["reassigned"]]));
+    cluster.jackdaw(&["config", "set", "--all-brokers", "log.discarded.retention.ms=1"]);
+    wait_entries(&cluster, &["reason"], &json!([["stray"]]));
+
+    cluster.start_node(3);
+    wait_entries(&cluster, &["reason"], &json!([]));
+    cluster.wait_for("the end of the finding", |it| (!doctor(it).contains("[stray-partitions]")).then_some(()));
+}
+
+#[test]
 fn size_based_retention_of_the_records_in_their_place_does_not_remove_lost_ones() {
     let unclean = ("unclean.leader.election.enable", "true");
     let configs = [("min.insync.replicas", "1"), unclean, ("retention.bytes", "1"), ("segment.ms", "1")];

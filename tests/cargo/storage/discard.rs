@@ -217,7 +217,7 @@ fn recovery_keeps_what_follows_a_corrupt_batch() {
 }
 
 #[test]
-fn a_full_disk_evicts_ordinary_entries_then_unconfirmed_ones_then_incidents_and_never_a_stray() {
+fn a_full_disk_evicts_ordinary_entries_then_unconfirmed_ones_and_never_an_incident_or_a_stray() {
     /// Full while the entries of any of these partitions have records.
     struct FullWhile(std::sync::Mutex<Vec<i32>>, std::path::PathBuf);
     impl FileSystem for FullWhile {
@@ -244,7 +244,7 @@ fn a_full_disk_evicts_ordinary_entries_then_unconfirmed_ones_then_incidents_and_
     recovered.truncate_to(0).unwrap();
     dir.discard(&[filled(&dir, 0, 20)], Reason::Reassigned).unwrap();
     dir.set_aside(&filled(&dir, 3, 20)).unwrap();
-    for partition in 0..3 {
+    for partition in 0..2 {
         disk.0.lock().unwrap().push(partition);
         assert!(append(&live, &batch(&["rejected"])).is_err() && dir.is_full());
         assert!(dir.probe_space());
@@ -253,7 +253,11 @@ fn a_full_disk_evicts_ordinary_entries_then_unconfirmed_ones_then_incidents_and_
         let with_records = entries.iter().filter(|kept| !in_files(&dir, kept).is_empty());
         assert_eq!(with_records.map(|kept| kept.entry.partition).collect::<Vec<_>>(), Vec::from_iter(partition + 1..4));
     }
-    assert!(dir.discarded().iter().any(|kept| kept.entry.severity == Severity::Incident), "it is still reported");
+    disk.0.lock().unwrap().push(2);
+    assert!(append(&live, &batch(&["rejected"])).is_err() && !dir.probe_space());
+    dir.expire_discarded(NOW).unwrap();
+    let kept: Vec<_> = dir.discarded().iter().map(|kept| (kept.entry.partition, in_files(&dir, kept))).collect();
+    assert_eq!(kept, [(2, expected(0..20)), (3, expected(0..20))], "[DATA_LOSS]");
 }
 
 #[test]
@@ -273,11 +277,56 @@ fn a_large_entry_is_evicted_before_an_older_small_one_of_its_severity() {
 }
 
 #[test]
-fn an_incident_on_a_full_disk_is_reported_although_nothing_is_kept() {
+fn committed_records_are_truncated_only_when_the_disk_has_space_to_keep_them() {
+    for offset in [0, 17] {
+        let temp = fast_temp();
+        let disk = Arc::new(Faulty::new(temp.path()));
+        let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+        let log = filled(&dir, 0, 20);
+        disk.set_room(Some(0));
+        assert!(log.truncate_to(offset).unwrap_err().is_full_disk());
+        assert!(!log.truncate_in_place(offset, false, Reason::Diverged).unwrap());
+        assert_eq!(BTreeMap::from_iter(read_all(&log)), expected(0..20), "[DATA_LOSS]");
+        disk.set_room(None);
+        assert!(dir.probe_space());
+        log.truncate_to(offset).unwrap();
+        assert_eq!(all_kept(&dir), expected(offset..20), "[DATA_LOSS]");
+    }
+}
+
+#[test]
+fn torn_write_below_the_high_watermark_is_no_incident() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    let log = filled(&dir, 0, 20);
+    append(&log, &batch(&["synced only by the followers"])).unwrap();
+    log.set_high_watermark(21);
+    dir.checkpoint().unwrap();
+    drop((log, dir)); // a crash
+    let last = data_files(&partition_path(temp.path())).pop().unwrap();
+    let file = std::fs::File::options().write(true).open(&last).unwrap();
+    file.set_len(file.metadata().unwrap().len() - 1).unwrap();
+    let dir = open(temp.path(), &tiny());
+    let entry = only_entry(&dir).entry.clone();
+    assert_eq!((entry.first_offset, entry.high_watermark, entry.severity), (20, 21, Severity::Unconfirmed));
+}
+
+#[test]
+fn stray_that_the_operator_deletes_is_no_longer_listed() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    std::fs::remove_dir_all(dir.set_aside(&filled(&dir, 0, 20)).unwrap()).unwrap();
+    dir.expire_discarded(NOW).unwrap();
+    assert_eq!(dir.discarded(), []);
+}
+
+#[test]
+fn an_incident_is_reported_although_the_settings_keep_nothing() {
     let temp = fast_temp();
     let disk = Arc::new(Faulty::new(temp.path()));
     let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
     let log = filled(&dir, 0, 20);
+    dir.set_discard_limits(Limits { retention_ms: 0, disk_percent: 10 });
     disk.set_room(Some(0));
     log.truncate_to(17).unwrap();
     dir.expire_discarded(NOW).unwrap();

@@ -42,6 +42,9 @@ pub struct NodeStats {
     /// The same for records that may have been committed.
     #[serde(skip)]
     pub(crate) unconfirmed_discards: Vec<DiscardIncident>,
+    /// The log directories that have stray partitions.
+    #[serde(skip)]
+    pub(crate) strays: Vec<describe_node_response::StrayPartitions>,
     /// The end of a hold on deletions that is in effect; negative if the controller has not set it yet.
     #[serde(skip)]
     pub(crate) deletion_hold_until_ms: Option<i64>,
@@ -164,6 +167,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         apis: response.apis.iter().map(api).collect(),
         discard_incidents: response.discard_incidents.iter().map(incident).collect(),
         unconfirmed_discards: response.unconfirmed_discards.iter().map(incident).collect(),
+        strays: response.strays.iter().filter(|it| it.partitions > 0).cloned().collect(),
         deletion_hold_until_ms: tagged(DELETION_HOLD_TAG),
         unenforced_acls: tagged(UNENFORCED_ACLS_TAG),
         rolled_back_to_ms: tagged(ROLLED_BACK_TAG),

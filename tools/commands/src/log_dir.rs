@@ -3,6 +3,7 @@
 mod directories;
 mod moves;
 
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
@@ -90,8 +91,15 @@ fn size(bytes: Option<u64>) -> String {
 }
 
 async fn list(client: &Client, broker: Option<i32>, report: &mut Report) -> Result<(), CliError> {
-    let mut rows = Vec::new();
+    let (mut rows, mut strays) = (Vec::new(), BTreeMap::new());
     for (broker, Directory { disk, is_cordoned, current, future }) in describe(client, broker, None, report).await? {
+        if let Entry::Vacant(entry) = strays.entry(broker) {
+            let found = directories::stray_bytes(client, broker).await;
+            entry.insert(
+                found.inspect_err(|error| report.failed(&format!("broker {broker}: {error}"))).unwrap_or_default(),
+            );
+        }
+        let stray_bytes = strays[&broker].get(&disk.path).copied();
         let state = match &disk.error {
             _ if disk.offline => "offline",
             Some(error) => {
@@ -105,13 +113,14 @@ async fn list(client: &Client, broker: Option<i32>, report: &mut Report) -> Resu
         report.entry(json!({
             "broker": broker, "path": disk.path, "state": state, "replicas": counts[0], "future_replicas": counts[1],
             "log_bytes": disk.log_bytes, "usable_bytes": disk.usable_bytes, "total_bytes": disk.total_bytes,
+            "stray_bytes": stray_bytes,
         }))?;
         let mut row = vec![broker.to_string(), disk.path, state.to_owned()];
         row.extend(counts.map(|count| count.map(|count| count.to_string()).unwrap_or_default()));
-        row.extend([disk.log_bytes, disk.usable_bytes, disk.total_bytes].map(size));
+        row.extend([disk.log_bytes, disk.usable_bytes, disk.total_bytes, stray_bytes].map(size));
         rows.push(row);
     }
-    report.table(&["BROKER", "DIRECTORY", "STATE", "REPLICAS", "INCOMING", "SIZE", "FREE", "CAPACITY"], &rows)
+    report.table(&["BROKER", "DIRECTORY", "STATE", "REPLICAS", "INCOMING", "SIZE", "FREE", "CAPACITY", "STRAYS"], &rows)
 }
 
 async fn replicas(

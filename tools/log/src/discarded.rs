@@ -21,7 +21,7 @@ use entry::Found;
 /// A broker keeps what it truncates from a log, and replicas that it no longer hosts, for log.discarded.retention.ms.
 /// Each truncation or removal is an entry: a directory in the log directory. An incident is an entry with records
 /// below the replica's high watermark. The records of an unconfirmed entry may have been committed too, because the
-/// broker had restarted and knew only an older high watermark. Stray partitions are listed too; they do not expire.
+/// broker had restarted and knew only an older high watermark. Stray partitions are listed too.
 ///
 /// With --records, prints the records of the given entries in the form that `jackdaw produce --json` reads, with their
 /// partition, timestamp, key, value and headers. Transaction markers and the records of aborted transactions are never

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use jackdaw_protocol::messages::{
-    AlterReplicaLogDirsRequest, ApiKey, DescribeClusterRequest, DescribeLogDirsRequest, DescribeLogDirsResponse,
-    MetadataRequest, ResponseError,
+    AlterReplicaLogDirsRequest, ApiKey, ApiVersionsRequest, DescribeClusterRequest, DescribeLogDirsRequest,
+    DescribeLogDirsResponse, MetadataRequest, ResponseError,
 };
 use jackdaw_test_support::Options;
 use jackdaw_test_support::fake::{FakeBroker, with_nodes};
@@ -51,6 +51,10 @@ impl TwoDirectories {
         let (proxy, real) = (FakeBroker::listen(), self.cli.broker.address());
         let address = proxy.address();
         proxy.answer(move |request| match request.api {
+            // It forwards only Kafka's APIs.
+            ApiKey::ApiVersions => request.forward_changed::<ApiVersionsRequest>(real, |it| {
+                it.api_keys.retain(|api| ApiKey::try_from(api.api_key).is_ok());
+            }),
             ApiKey::Metadata => request.forward_changed::<MetadataRequest>(real, |it| with_nodes(it, &[address])),
             ApiKey::DescribeCluster => {
                 request.forward_changed::<DescribeClusterRequest>(real, |it| it.brokers[0].port = address.port().into())

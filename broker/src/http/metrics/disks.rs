@@ -78,6 +78,9 @@ fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
     scrape.gauge_rows("jackdaw_discarded_bytes", help, &rows, |entries| {
         entries.iter().filter(|kept| kept.entry.reason != Reason::Stray).map(|kept| kept.bytes).sum::<u64>()
     });
+    scrape.gauge_rows("jackdaw_stray_bytes", "Size of the stray partitions in the log directory", &rows, |entries| {
+        entries.iter().filter(|kept| kept.entry.reason == Reason::Stray).map(|kept| kept.bytes).sum::<u64>()
+    });
     let help = "Entries of discarded committed records that have neither expired nor been deleted";
     scrape.gauge_rows("jackdaw_discard_open_incidents", help, &rows, |entries| {
         entries.iter().filter(|kept| kept.entry.severity == Severity::Incident).count()

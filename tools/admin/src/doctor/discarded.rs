@@ -1,6 +1,8 @@
-//! The check for discarded records that were committed, or may have been, and for records that a broker's disks have lost.
+//! The check for discarded records that were committed, or may have been, for strays, and for records that a broker's disks have lost.
 
+use indicatif::HumanBytes;
 use jackdaw_client::{escape, human};
+use jackdaw_protocol::messages::describe_node_response::StrayPartitions;
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
@@ -14,6 +16,7 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     for (id, stats) in facts.status.nodes.iter().filter_map(|node| Some((node.id, node.stats.as_ref()?))) {
         findings.extend(stats.possible_losses.map(|partitions| possible_loss(id, partitions)));
         findings.extend(stats.rolled_back_to_ms.map(|time_ms| rollback(id, time_ms)));
+        findings.extend(stats.strays.iter().map(|it| strays(id, it)));
         for entries in by_dir(&stats.discard_incidents) {
             let summary = format!("broker {id} has discarded committed records in {}", entries[0].log_dir);
             findings.push(explained(Finding::new(Severity::Critical, "committed-records-discarded", summary), entries));
@@ -44,6 +47,20 @@ fn possible_loss(id: i32, partitions: i64) -> Finding {
              --from-offset OFFSET`, where OFFSET is the partition's end offset in that file, and pass them to `jackdaw produce \
              --json`. Then delete the file.",
         )
+}
+
+fn strays(id: i32, strays: &StrayPartitions) -> Finding {
+    let StrayPartitions { log_dir, partitions, bytes, .. } = strays;
+    let counted =
+        if *partitions == 1 { "1 stray partition".to_owned() } else { format!("{partitions} stray partitions") };
+    Finding::new(Severity::Warning, "stray-partitions", format!("broker {id} keeps {counted} in {log_dir}"))
+        .with_evidence(format!("{} of logs that the metadata does not assign to it", HumanBytes(bytes.unsigned_abs())))
+        .with_consequence(
+            "They take disk space. A stray expires log.discarded.retention.ms after startup if its partition has a full ISR \
+             elsewhere, and has had no unclean election. Any other one stays.",
+        )
+        .with_fix("On the broker's host, list them with this command, and delete the directories that you do not need.")
+        .with_command(format!("jackdaw log discarded {}", escape::last_argument(log_dir)))
 }
 
 fn rollback(id: i32, time_ms: i64) -> Finding {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use jackdaw_admin::disks::{self, Disk};
 use jackdaw_admin::members::{self, Broker};
 use jackdaw_client::{Client, ClientError, Topic, topic_name};
-use jackdaw_protocol::messages::DescribeLogDirsRequest;
 use jackdaw_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use jackdaw_protocol::messages::{DescribeLogDirsRequest, DescribeNodeRequest};
 use jackdaw_terminal::output::CliError;
 
 pub(super) type TopicPartition = (String, i32);
@@ -60,4 +60,14 @@ pub(super) async fn describe(
     }
     directories.sort_by(|one, other| one.disk.path.cmp(&other.disk.path));
     Ok(directories)
+}
+
+/// The size of the stray partitions in each directory. Apache Kafka and earlier releases report none.
+pub(super) async fn stray_bytes(client: &Client, broker: i32) -> Result<BTreeMap<String, u64>, ClientError> {
+    let response = match client.broker(broker).await?.send(&DescribeNodeRequest::default().with_max_topics(0)).await {
+        Err(ClientError::Unsupported { .. }) => return Ok(BTreeMap::new()),
+        response => response?,
+    };
+    ClientError::check("stray partitions", response.error_code, response.error_message.as_deref())?;
+    Ok(response.strays.iter().map(|it| (it.log_dir.to_string(), it.bytes.unsigned_abs())).collect())
 }
