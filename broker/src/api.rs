@@ -26,8 +26,8 @@ use jackdaw_protocol::messages::{
     UnregisterControllerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use jackdaw_protocol::messages::{
-    AdvanceTieredHeadsRequest, AlterMirrorRequest, DescribeMirrorsRequest, ReportMirrorPartitionsRequest,
-    SyncSchemasRequest,
+    AdvanceTieredHeadsRequest, AlterMirrorRequest, DescribeMirrorsRequest, PrepareHandoverRequest,
+    ReportMirrorPartitionsRequest, SyncSchemasRequest,
 };
 use jackdaw_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
@@ -122,6 +122,7 @@ mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
+mod prepare_handover;
 pub mod produce;
 mod push_telemetry;
 mod quorum;
@@ -379,6 +380,7 @@ pub static TABLE: &[Row] = &[
         .served_on(Scope::Everywhere)
         .asks(&[(Describe, Cluster), (Describe, Topic)]),
     row::<SyncSchemasRequest>("SyncSchemas").exclusive().asks(&[(ClusterAction, Cluster)]),
+    row::<PrepareHandoverRequest>("PrepareHandover").asks(&[(ClusterAction, Cluster)]),
     QUORUM,
 ];
 

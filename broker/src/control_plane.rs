@@ -4,6 +4,7 @@
 //! - `crash_check`: finds the replicas that have lost committed records in a crash.
 //! - `write_times`: both sides of the detection of a log directory that was rolled back.
 //! - `copy_ids`, `missing_disks`: records the current copy of a log; tracks the replicas of an absent disk.
+//! - `handover`: both sides of a planned change of leader.
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
@@ -40,6 +41,7 @@ pub(crate) mod copy_ids;
 pub(crate) mod crash_check;
 mod features;
 pub(crate) mod growth;
+pub(crate) mod handover;
 pub(crate) mod join;
 pub(crate) mod lifecycle;
 pub(crate) mod log_elections;

@@ -1,7 +1,7 @@
 //! One partition: its log, its role, and the requests that wait for its records or acknowledgements.
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
-//!   them to the log. `role_change`: changes of role while a write is in flight.
+//!   them to the log. `role_change`: changes of role while a write is in flight. `handover`: planned changes of leader.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
@@ -35,6 +35,7 @@ mod fetcher_link;
 mod flush_scheduler;
 mod flusher;
 pub mod follower;
+mod handover;
 mod hang_watch;
 pub(crate) mod invalidations;
 mod lag_watch;
@@ -54,7 +55,7 @@ mod view;
 mod workers;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
@@ -156,6 +157,8 @@ pub struct Partition {
     copied: Mutex<Option<Box<resume::Copied>>>,
     /// On a leader: the next check for lagging followers includes this partition.
     is_lag_watched: AtomicBool,
+    /// The leader epoch of the last handover; -1 if there was none.
+    handover_epoch: AtomicI32,
     /// On a follower: the link to the fetcher.
     fetcher_link: Mutex<FetcherLink>,
     /// Consumers, who wait for the high watermark.
@@ -221,6 +224,7 @@ impl Partition {
             produced: AtomicU64::new(0),
             consumed: AtomicU64::new(0),
             is_lag_watched: AtomicBool::new(false),
+            handover_epoch: AtomicI32::new(-1),
             fetcher_link: Mutex::default(),
             fetchers: FetchWaiters::default(),
             replica_fetchers: FetchWaiters::default(),

@@ -25,8 +25,9 @@
 //! - A suspect replica is neither opened nor created while it is in the ISR or the ELR, or its previous broker epoch
 //!   could join them (`topics/suspects.rs`). Its registration removes it from both, even as their last member
 //!   (`broker/core/src/controller/registration/suspects.rs`).
-//! - After a crash, an eligible replica yields to a running one that has its whole log and more, and waits for an
-//!   eligible one that is down (`control_plane/crash_check.rs`).
+//! - After a crash, an eligible replica yields to a running one that has its whole log and more. It waits for one that is
+//!   down only with a positive `crash.leader.election.wait.ms` (`control_plane/crash_check.rs`).
+//! - Before a planned change of leader, the ISR fetches all that acks=1 has acknowledged (`control_plane/handover.rs`).
 //! - No log is created beside a stray with its topic id: the stray is taken back as a suspect replica, or marked as
 //!   superseded (`topics/strays.rs`).
 //! - A request in a follower's session counts as a fetch of each idle partition in it, for the ISR and for confirming

@@ -32,6 +32,7 @@ mod acls;
 mod cluster;
 pub mod error_codes;
 mod groups;
+mod handover;
 mod log_dirs;
 mod mirrors;
 mod monitoring;
@@ -62,6 +63,7 @@ described! {
     acls: DescribeAcls, CreateAcls, DeleteAcls;
     cluster: ApiVersions, AddRaftVoter, UnregisterController;
     groups: OffsetCommit, OffsetFetch, DeleteGroups;
+    handover: #[doc(hidden)] PrepareHandover;
     log_dirs: AlterReplicaLogDirs, DescribeLogDirs;
     mirrors: AlterMirror, DescribeMirrors, ReportMirrorPartitions;
     monitoring: DescribeClients, DescribeNode;

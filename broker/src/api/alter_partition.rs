@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use super::{Context, Handler, Reply, errors};
 use crate::balancer;
-use crate::control_plane::{copy_ids, log_elections};
+use crate::control_plane::{copy_ids, handover, log_elections};
 
 const BROKER_EPOCHS_SINCE: i16 = 3;
 const UNKNOWN_EPOCH: i64 = -1;
@@ -45,6 +45,7 @@ impl Handler for AlterPartitionRequest {
         let defaults = election_defaults(&ctx.broker.config());
         let version = ctx.api_version;
         let changed = ctx.broker.blocking(|| {
+            handover::prepare(ctx.broker, |image| changes_of_removed_leaders(&self, image, version, defaults));
             ctx.broker.topics.store().change(|catalog| {
                 let mut records = Vec::new();
                 let response = decide(self, catalog.image(), version, defaults, &mut records);
@@ -116,6 +117,28 @@ fn decide(
         TopicData::default().with_topic_id(id).with_partitions(partitions)
     });
     AlterPartitionResponse::default().with_topics(topics.collect())
+}
+
+/// The records of the partitions whose leader a reassignment removes. A change of their ISR can complete it.
+fn changes_of_removed_leaders(
+    request: &AlterPartitionRequest,
+    image: &Image,
+    version: i16,
+    defaults: ElectionDefaults,
+) -> Vec<Record> {
+    let leader = request.broker_id.0;
+    let record = |id: Uuid, asked: &Asked| {
+        let partition = image.topic_by_id(id)?.partitions.get(usize::try_from(asked.partition_index).ok()?)?;
+        if !partition.removing().contains(&leader) {
+            return None;
+        }
+        isr::change(image, leader, &change(id, asked, version), defaults).ok()?.record
+    };
+    request
+        .topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().filter_map(|it| record(topic.topic_id, it)))
+        .collect()
 }
 
 fn change(topic: Uuid, asked: &Asked, version: i16) -> IsrChange {

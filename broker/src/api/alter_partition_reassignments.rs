@@ -18,6 +18,7 @@ use jackdaw_security::acl::Operation;
 use super::errors::{self, Failure};
 use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
+use crate::control_plane::handover;
 
 impl Handler for AlterPartitionReassignmentsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterPartitionReassignmentsResponse> {
@@ -27,8 +28,10 @@ impl Handler for AlterPartitionReassignmentsRequest {
         let defaults = election_defaults(&ctx.broker.config());
         // Older versions do not ask: the default is to allow it.
         let other_factor = self.allow_replication_factor_change;
-        let changed =
-            ctx.broker.blocking(|| ctx.broker.topics.change(|catalog| reassignments(catalog.image(), &self, defaults)));
+        let changed = ctx.broker.blocking(|| {
+            handover::prepare(ctx.broker, |image| reassignments(image, &self, defaults).0);
+            ctx.broker.topics.change(|catalog| reassignments(catalog.image(), &self, defaults))
+        });
         let answer = AlterPartitionReassignmentsResponse::default()
             .with_error_message(None)
             .with_allow_replication_factor_change(other_factor);

@@ -19,6 +19,7 @@ use super::errors::{self, Failure};
 use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
+use crate::control_plane::handover;
 use crate::topics::ChangeError;
 
 const PREFERRED: i8 = 0;
@@ -58,14 +59,16 @@ fn elect_preferred(
     asked: Option<&[TopicPartitions]>,
 ) -> Result<Vec<ReplicaElectionResult>, ChangeError> {
     let defaults = election_defaults(&broker.config());
-    broker.topics.change(|catalog| {
-        let (image, offline, mut records) = (catalog.image(), broker.members.offline(), Vec::new());
+    let decide = |image: &Image| {
+        let (offline, mut records) = (broker.members.offline(), Vec::new());
         let results = results(image, asked, |topic, index| {
             records.push(elect(image, &offline, topic, index, Wanted::Preferred, defaults)?);
             Ok(())
         });
         (records, results)
-    })
+    };
+    handover::prepare(broker, |image| decide(image).0);
+    broker.topics.change(|catalog| decide(catalog.image()))
 }
 
 fn elect_unclean(

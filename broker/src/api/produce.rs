@@ -314,7 +314,9 @@ impl ProduceRun {
             {
                 if *last_offset < 0 {
                     count_error(&item.partition, self.outcomes[item.outcome].error_code);
-                } else if waits_for_isr(pending.acks, &item.partition) {
+                } else if waits_for_isr(pending.acks, &item.partition)
+                    || (pending.acks == 1 && item.partition.may_miss_handover(*epoch))
+                {
                     waits_for_others |= item.partition.leads_others();
                     syncs.push((item.outcome - first, item.partition.durable(last_offset + 1, *epoch)));
                 }
@@ -510,6 +512,12 @@ fn admit(
     partition.check_leader(-1).map_err(|error| Failure::from(errors::not_served(&error)))?;
     if partition.mirror().is_read_only() {
         return Err(not_writable(ctx, partition));
+    }
+    if acks == 1 && partition.is_handing_over() {
+        return Err(Failure::with(
+            ResponseError::NotLeaderOrFollower,
+            "the leadership is moving to another broker: retry",
+        ));
     }
     if waits_for_isr(acks, partition) && !partition.has_min_isr() {
         let (wanted, in_sync) = partition.in_sync();

@@ -12,6 +12,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use parking_lot::Mutex;
 
 use crate::broker::Broker;
+use crate::control_plane::handover;
 use crate::spawn;
 use crate::topics::ChangeError;
 
@@ -95,11 +96,15 @@ impl Rounds {
         let loads = shared.clone();
         drop(shared);
         let (decision, status) = self.balancer.round(&image, &loads, &settings, now);
-        let has_change = decision.change(&image).is_some();
+        let planned = decision.change(&image);
+        let has_change = planned.is_some();
         let pause = if has_change || status.moving_count > 0 { BUSY_PAUSE } else { IDLE_PAUSE };
         self.paused_until = now + MAX_PAUSE.min(pause * image.partition_count() as u32);
         let is_throttle_unused = image.cluster_configs.contains_key(THROTTLE) && status.moving_count == 0;
         publish(broker, status);
+        if let Some(planned) = planned {
+            handover::prepare_for(broker, &image, &planned.records);
+        }
         if has_change && let Some(change) = broker.topics.store().change_balancer(&decision)? {
             log(&change, &image);
             if change.records.is_empty() {

@@ -31,7 +31,7 @@ use jackdaw_protocol::messages::{
 use uuid::Uuid;
 
 use super::call::{ChannelError, call_controller};
-use super::write_times;
+use super::{handover, write_times};
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::partition::{Flusher, Partition};
@@ -483,6 +483,9 @@ pub(crate) async fn leave(broker: &Arc<Broker>) {
     if !wanted || broker.lifecycle.epoch() < 0 || !has_others(broker) {
         return;
     }
+    let partitions = broker.topics.registry().topics().flat_map(|topic| topic.partitions()).cloned().collect();
+    // Before the heartbeat task can request the shutdown.
+    handover::begin(partitions).await;
     broker.lifecycle.stopping.store(true, Ordering::Release);
     loop {
         match beat(broker, &heartbeat(broker, true, &offline_partitions(broker).0)).await {

@@ -415,7 +415,7 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
 }
 
 /// Where other brokers reach this one.
-fn address(broker: &Broker, id: i32, epoch: i64) -> Option<(String, u16)> {
+pub(super) fn address(broker: &Broker, id: i32, epoch: i64) -> Option<(String, u16)> {
     let catalog = broker.topics.quorum().catalog();
     let image = catalog.image();
     let known = image.broker_of_epoch(id, epoch).map(|known| &known.registration.listeners);

@@ -233,6 +233,8 @@ pub struct Leader {
     deleted: i64,
     /// `replica.stall.time.max.ms`.
     stall_max: Duration,
+    /// When a handover expires.
+    handover_until: Duration,
     /// Set once the partition has been diskless in this leader epoch.
     windows: Option<Box<Windows>>,
 }
@@ -266,6 +268,7 @@ impl Leader {
             committed: 0,
             deleted: 0,
             stall_max: DEFAULT_STALL_MAX,
+            handover_until: Duration::ZERO,
             windows: None,
         }
     }
@@ -348,7 +351,25 @@ impl Leader {
 
     /// Whether every follower in the ISR has fetched from an offset at which its log agrees with this one.
     pub(crate) fn has_isr_fetched(&self) -> bool {
-        self.followers.iter().all(|follower| follower.end.is_some() || !self.counts(follower.id))
+        self.has_isr_reached(i64::MIN)
+    }
+
+    /// Whether every follower in the ISR has fetched from `offset` or beyond.
+    pub(super) fn has_isr_reached(&self, offset: i64) -> bool {
+        self.followers.iter().all(|follower| follower.end >= Some(offset) || !self.counts(follower.id))
+    }
+
+    /// Begins or prolongs a handover, unless no follower could take over.
+    pub(super) fn begin_handover(&mut self, until: Duration) -> bool {
+        let has_successor = self.followers.iter().any(|follower| self.counts(follower.id));
+        if has_successor {
+            self.handover_until = until;
+        }
+        has_successor
+    }
+
+    pub(super) fn is_handing_over(&self, now: Duration) -> bool {
+        now < self.handover_until
     }
 
     /// Where the log of a follower starts, as far as it has said.

@@ -10,6 +10,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
+use crate::control_plane::handover;
 use crate::spawn;
 use crate::topics::ChangeError;
 
@@ -60,6 +61,7 @@ fn balance(broker: &Broker) {
     let defaults = election_defaults(&broker.config());
     // Without anything to do, which is the rule, no command is held up.
     while !leaders::balance(&broker.topics.image(), defaults).is_empty() {
+        handover::prepare(broker, |image| leaders::balance(image, defaults));
         let changed = broker.topics.change(|catalog| {
             let records = leaders::balance(catalog.image(), defaults);
             let count = records.len();

@@ -3,7 +3,7 @@
 mod copied_logs;
 mod missing_disks;
 mod rollbacks;
-mod snapshots;
+pub(crate) mod snapshots;
 
 use std::fs;
 use std::path::Path;

@@ -15,6 +15,7 @@ mod diskless;
 mod failover;
 mod formation;
 mod groups;
+mod handover;
 mod health;
 mod loggers;
 mod lost_logs;

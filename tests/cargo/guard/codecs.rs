@@ -205,6 +205,7 @@ subjects! {
     DescribeNodeRequest,
     AdvanceTieredHeadsRequest,
     SyncSchemasRequest,
+    PrepareHandoverRequest,
     AlterMirrorRequest,
     DescribeMirrorsRequest,
     ReportMirrorPartitionsRequest,

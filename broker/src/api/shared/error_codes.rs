@@ -39,6 +39,7 @@ error_codes! {
     }
     AddRaftVoterResponse { error_code }
     SyncSchemasResponse { error_code }
+    PrepareHandoverResponse { error_code }
     AdvanceTieredHeadsResponse { error_code, partitions { error_code } }
     AllocateProducerIdsResponse { error_code }
     AlterClientQuotasResponse { entries { error_code } }

@@ -54,7 +54,7 @@ throttled! {
     with:
         AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, AddRaftVoterResponse,
         AdvanceTieredHeadsResponse,
-        SyncSchemasResponse,
+        SyncSchemasResponse, PrepareHandoverResponse,
         AllocateProducerIdsResponse, AlterClientQuotasResponse, AlterConfigsResponse,
         AlterPartitionReassignmentsResponse, AlterPartitionResponse, AlterReplicaLogDirsResponse,
         AlterShareGroupOffsetsResponse, AlterUserScramCredentialsResponse, ApiVersionsResponse,

@@ -66,6 +66,7 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
         }
         DescribeClientsRequest::KEY => return body(version, DescribeClientsRequest::default()),
         SyncSchemasRequest::KEY => return body(version, SyncSchemasRequest::default()),
+        PrepareHandoverRequest::KEY => return body(version, PrepareHandoverRequest::default()),
         DescribeNodeRequest::KEY => return body(version, DescribeNodeRequest::default()),
         DescribeTieringRequest::KEY => {
             return body(version, DescribeTieringRequest::default().with_topics(vec![thing.topic()]));

@@ -27,7 +27,7 @@ fn empty_cluster_of(replicas: &[i32]) -> Cluster {
     cluster
 }
 
-pub(super) fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
+pub(crate) fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
     let mut create = requests::create_request(name, -1, &[]);
     create.topics[0].replication_factor = -1;
     let ids = replicas.iter().copied().map(BrokerId).collect();

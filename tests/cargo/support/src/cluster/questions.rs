@@ -118,8 +118,20 @@ impl Cluster {
         if leader < 1 {
             return None;
         }
+        self.produce_to(leader, topic, index, acks, batch)
+    }
+
+    /// The same to this node.
+    pub fn produce_to(
+        &self,
+        id: i32,
+        topic: &str,
+        index: i32,
+        acks: i16,
+        batch: &Batch,
+    ) -> Option<PartitionProduceResponse> {
         let request: ProduceRequest = requests::produce_request(topic, index, acks, batch.bytes());
-        let mut answer = self.ask(leader, requests::PRODUCE, &request)?;
+        let mut answer = self.ask(id, requests::PRODUCE, &request)?;
         answer.responses.pop()?.partition_responses.pop()
     }
 
