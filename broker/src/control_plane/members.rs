@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select_ok;
+use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
 use jackdaw_broker_core::controller::registration::{
@@ -41,6 +42,8 @@ const MOMENT: Duration = Duration::from_millis(20);
 const ANSWER_WITHIN: Duration = Duration::from_millis(400);
 /// If this process stood still, everything that has arrived by then is read within this time.
 const READ_WITHIN: Duration = Duration::from_millis(100);
+/// A probe that ends later shows that this process is starved, and nothing about the broker.
+const LATE_AFTER: Duration = Duration::from_millis(750);
 /// It is asked so often, on connections of their own: the packet that opens one may be lost.
 const QUESTIONS: u32 = 3;
 /// A learner of the quorum that is there answers its leader several times as often.
@@ -334,11 +337,17 @@ fn begin_or_end(broker: &Broker, now: Duration, begins: bool) {
         liveness.end();
         return;
     }
+    liveness.set_unresponsive_timeout(unresponsive_timeout(&broker.config()));
     // As decided, and not as published: a broker that came in just before the last controller ended is looked after
     // too.
     let catalog = broker.topics.quorum().catalog();
     let active = catalog.image().brokers.iter().filter(|(_, known)| !known.fenced);
     liveness.begin(now, active.map(|(id, known)| (*id, known.registration.epoch)));
+}
+
+fn unresponsive_timeout(config: &Config) -> Duration {
+    let explicit = config.get("broker.unresponsive.timeout.ms").and_then(|ms| ms.trim().parse().ok());
+    Duration::from_millis(explicit.unwrap_or(config.broker_session_timeout_ms / 6))
 }
 
 fn look(broker: &Broker, now: Duration) -> (Due, Duration) {
@@ -400,7 +409,7 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
         });
         match fenced.await {
             Ok(Ok(true)) => {
-                tracing::warn!(brokers = ?gone, "fenced brokers (id, epoch) that stopped sending heartbeats; moving leadership of their partitions");
+                tracing::warn!(brokers = ?gone, "fenced brokers (id, epoch) that have stopped, sent no heartbeat in time, or responded neither to their followers nor to a probe; moving leadership of their partitions");
                 // One that comes back asks for it again, maybe with another disk or address.
                 gone.iter().for_each(|(id, _)| learns(&broker, *id, None));
                 return;
@@ -425,13 +434,19 @@ pub(super) fn address(broker: &Broker, id: i32, epoch: i64) -> Option<(String, u
 
 /// Finds out whether a broker answers that somebody misses.
 async fn ask(broker: Arc<Broker>, id: i32, epoch: i64) {
+    let began = broker.clock.monotonic();
     let found = match address(&broker, id, epoch) {
         None => Dialed::Unknown,
         Some((host, port)) => question(&host, port, &broker.channel.peer_config()).await,
     };
     tracing::debug!(broker = id, ?found, "probed a broker whose heartbeats stopped");
-    let due = broker.members.liveness.lock().asked(broker.clock.monotonic(), id, epoch, found);
-    act(&broker, due);
+    let now = broker.clock.monotonic();
+    if found == Dialed::Unknown && now.saturating_sub(began) > LATE_AFTER {
+        broker.members.liveness.lock().probe_was_late(id, epoch);
+    } else {
+        let due = broker.members.liveness.lock().asked(now, id, epoch, found);
+        act(&broker, due);
+    }
     broker.members.news.notify_one();
 }
 

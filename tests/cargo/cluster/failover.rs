@@ -120,7 +120,7 @@ fn two_of_three_nodes_serve_after_a_crash_of_all_although_the_third_stays_silent
 const SOON: Duration = Duration::from_secs(15);
 
 fn patient_cluster() -> Cluster {
-    let options = ClusterOptions::nodes(3).set("min.insync.replicas", 2);
+    let options = ClusterOptions::nodes(3).set("min.insync.replicas", 2).set("broker.unresponsive.timeout.ms", 1500);
     options.set("broker.session.timeout.ms", 60_000).set("replica.lag.time.max.ms", 60_000).start()
 }
 
@@ -182,7 +182,7 @@ fn a_frozen_leader_is_replaced_long_before_its_session_ends_be_it_the_controller
 #[test]
 fn a_frozen_leader_with_one_follower_is_replaced_long_before_its_session_ends() {
     let options = ClusterOptions::nodes(3).set("broker.session.timeout.ms", 60_000);
-    let cluster = options.set("replica.lag.time.max.ms", 60_000).start();
+    let cluster = options.set("replica.lag.time.max.ms", 60_000).set("broker.unresponsive.timeout.ms", 1500).start();
     cluster.create_topic("two", 1, 2, &[]);
     replace_frozen_leader(&cluster, "two", 0);
 }

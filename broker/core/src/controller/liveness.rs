@@ -4,6 +4,9 @@
 //! there, its process has ended. One that answers nothing any more is noticed by its session, and before that by those who
 //! follow it: whom somebody misses is asked, and given up if it does not answer. Time is the monotonic clock's; a pause of this
 //! process itself, or of its disk, is held against nobody.
+//!
+//! Fencing a broker that is only busy makes it and the others busier. So one that returns in the same broker epoch gets the whole
+//! session timeout for a while.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,6 +24,10 @@ pub const INTRODUCTION: Duration = Duration::from_millis(20);
 pub const SURE_FOR: Duration = Duration::from_secs(1);
 /// Brokers that miss another one say so with each heartbeat; older reports count no more.
 const MISSED_FOR: Duration = Duration::from_secs(3);
+/// How long it takes until followers miss a broker, and its first probe has failed.
+const FIRST_PROBE_FAILED: Duration = Duration::from_millis(1500);
+/// How long a broker that was wrongly suspected gets the whole session timeout.
+const BACKOFF: Duration = Duration::from_secs(300);
 /// Stands among those who miss a broker for the voters that elected another controller in its place.
 const VOTERS: i32 = -1;
 
@@ -62,6 +69,8 @@ struct Session {
     asking: bool,
     /// It did not answer that.
     is_silent: bool,
+    /// When it has failed its probes for too long; none if it has responded to the last one.
+    unresponsive_at: Option<Duration>,
     /// Until then it may take itself for the leader of what it led.
     sure_until: Duration,
 }
@@ -77,6 +86,7 @@ impl Session {
             missed_by: BTreeMap::new(),
             asking: false,
             is_silent: false,
+            unresponsive_at: None,
             sure_until: heard + SURE_FOR,
         }
     }
@@ -92,21 +102,37 @@ impl Session {
 
     /// Whether those who follow it and this controller wait in vain for it.
     fn is_lost(&self, now: Duration) -> bool {
-        self.is_silent && now >= self.sure_until && self.is_missed(now)
+        self.lost_at(now).is_some_and(|at| at <= now)
+    }
+
+    /// When it is lost, if it stays silent.
+    fn lost_at(&self, now: Duration) -> Option<Duration> {
+        self.unresponsive_at.filter(|_| self.is_silent && self.is_missed(now)).map(|at| at.max(self.sure_until))
     }
 }
 
 /// The sessions of all brokers that are not fenced.
 pub struct Liveness {
     session: Duration,
+    /// `broker.unresponsive.timeout.ms`
+    unresponsive_timeout: Duration,
     sessions: BTreeMap<i32, Session>,
+    /// The brokers that were fenced before their session timed out, each with its epoch then and the end of its backoff.
+    suspected: BTreeMap<i32, (i64, Duration)>,
     looked: Duration,
 }
 
 impl Liveness {
     /// Knows nobody. A broker that is not heard for `session` (`broker.session.timeout.ms`) is given up.
     pub fn new(session: Duration) -> Liveness {
-        Liveness { session, sessions: BTreeMap::new(), looked: Duration::ZERO }
+        let (sessions, suspected) = Default::default();
+        Liveness { session, unresponsive_timeout: FIRST_PROBE_FAILED, sessions, suspected, looked: Duration::ZERO }
+    }
+
+    /// Sets how long a broker may respond neither to its followers nor to probes. Internal.
+    #[doc(hidden)]
+    pub fn set_unresponsive_timeout(&mut self, timeout: Duration) {
+        self.unresponsive_timeout = timeout;
     }
 
     /// This controller becomes the active one: these brokers are not fenced, and begin with full sessions. Where one has no
@@ -156,8 +182,8 @@ impl Liveness {
             && connection.is_some()
             && before.is_missed(now)
         {
-            let Session { missed_by, asking, sure_until, .. } = before;
-            session = Session { missed_by, asking, sure_until, ..session };
+            let Session { missed_by, asking, unresponsive_at, sure_until, .. } = before;
+            session = Session { missed_by, asking, unresponsive_at, sure_until, ..session };
         }
         let is_sure = session.missed_by.is_empty();
         self.sessions.insert(broker, session);
@@ -183,17 +209,35 @@ impl Liveness {
         session.asking = false;
         match found {
             Dialed::Taken => {
-                session.is_silent = false;
+                (session.is_silent, session.unresponsive_at) = (false, None);
                 session.missed_by.clear();
             }
-            Dialed::Unknown => session.is_silent = true,
+            Dialed::Unknown => {
+                let was_suspected =
+                    self.suspected.get(&broker).is_some_and(|(then, until)| *then == epoch && now < *until);
+                let timeout =
+                    if was_suspected { self.unresponsive_timeout.max(self.session) } else { self.unresponsive_timeout };
+                session.is_silent = true;
+                session.unresponsive_at.get_or_insert(now + timeout.saturating_sub(FIRST_PROBE_FAILED));
+            }
             Dialed::Refused => {}
+        }
+        if session.is_lost(now) {
+            self.suspected.insert(broker, (epoch, now + BACKOFF));
         }
         if found == Dialed::Refused || session.is_lost(now) {
             self.sessions.remove(&broker);
             due.fence.push((broker, epoch));
         }
         due
+    }
+
+    /// A probe has ended so late that this process may have missed the response. It is repeated. Internal.
+    #[doc(hidden)]
+    pub fn probe_was_late(&mut self, broker: i32, epoch: i64) {
+        if let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch == epoch) {
+            (session.asking, session.is_silent) = (false, false);
+        }
     }
 
     /// A connection closed. If a broker was heard on it, it is to be dialled at once: then true.
@@ -232,12 +276,15 @@ impl Liveness {
             // We were stopped, or starved: the messages that the brokers sent meanwhile are still unread.
             for session in self.sessions.values_mut() {
                 session.heard = (session.heard + pause).min(now);
+                session.is_silent = false;
             }
         }
         let mut due = Due::default();
         let patience = self.session;
         self.sessions.retain(|broker, session| {
-            if now.saturating_sub(session.heard) < patience && !session.is_lost(now) {
+            if session.is_lost(now) {
+                self.suspected.insert(*broker, (session.epoch, now + BACKOFF));
+            } else if now.saturating_sub(session.heard) < patience {
                 return true;
             }
             due.fence.push((*broker, session.epoch));
@@ -275,8 +322,7 @@ impl Liveness {
     /// How long [`Liveness::tick`] may wait from now, if nothing happens before.
     pub fn wait(&self, now: Duration) -> Duration {
         let session = |session: &Session| {
-            let is_almost_lost = session.is_silent && session.is_missed(now);
-            let ends = if is_almost_lost { session.sure_until } else { session.heard + self.session };
+            let ends = (session.heard + self.session).min(session.lost_at(now).unwrap_or(Duration::MAX));
             let dial = session.dial_at.filter(|_| !session.dialing).unwrap_or(ends);
             ends.min(dial).saturating_sub(now)
         };

@@ -200,3 +200,11 @@ async fn a_process_that_takes_a_question_and_says_nothing_is_told_from_one_that_
     let _ = full.await;
     assert_eq!(question("127.0.0.1", port, &config).await, Dialed::Refused);
 }
+
+#[test]
+fn unresponsive_timeout_follows_the_session_timeout_unless_it_is_set() {
+    let timeout = |settings| unresponsive_timeout(&jackdaw_broker_core::config::testing::config(settings)).as_millis();
+    assert_eq!(timeout(&[]), 1500);
+    assert_eq!(timeout(&[("broker.session.timeout.ms", "60000")]), 10_000);
+    assert_eq!(timeout(&[("broker.session.timeout.ms", "60000"), ("broker.unresponsive.timeout.ms", "2000")]), 2000);
+}

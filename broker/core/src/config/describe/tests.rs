@@ -69,6 +69,7 @@ const OWN: &[&str] = &[
     "schema.validation.level",
     "replica.recovery.max.bytes.per.second",
     "replica.recovery.override.bytes.per.second",
+    "broker.unresponsive.timeout.ms",
     "crash.leader.election.wait.ms",
     "group.state.max.bytes",
     "log.check.compressed.records",

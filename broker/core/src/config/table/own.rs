@@ -140,6 +140,16 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          durable with one sync. 0 disables the journal: each partition is then synced separately.",
     ),
     row(
+        "broker.unresponsive.timeout.ms",
+        Int,
+        None,
+        Check::Range(1500, i32::MAX as i64),
+        Medium,
+        ReadOnly,
+        "Jackdaw only. How long a broker may respond neither to its followers nor to the controller's probes before it is \
+         fenced. The default is a sixth of broker.session.timeout.ms, and at least 1500. The active controller's value applies.",
+    ),
+    row(
         "crash.leader.election.wait.ms",
         Long,
         Some("0"),

@@ -235,3 +235,53 @@ fn the_broker_of_this_process_is_asked_nothing() {
     assert!(!liveness.missed(at(500), 2, &[3]));
     assert_eq!(liveness.tick(at(500)), Due::default());
 }
+
+/// Broker 1 responds to nothing from `from` on. Returns how long after its first failed probe it is fenced.
+fn time_until_fenced(liveness: &mut Liveness, from: u64, epoch: i64) -> u64 {
+    liveness.tick(at(from));
+    liveness.heard(at(from), 1, epoch, Some(10));
+    let first = from + 1500;
+    let is_fenced = |now: &u64| {
+        liveness.heard(at(*now), 2, 200, Some(20));
+        liveness.missed(at(*now), 2, &[1]);
+        [liveness.tick(at(*now)), liveness.asked(at(*now), 1, epoch, Dialed::Unknown)]
+            .iter()
+            .any(|due| due.fence == [(1, epoch)])
+    };
+    (first..).step_by(500).find(is_fenced).unwrap() - first
+}
+
+#[test]
+fn unresponsive_timeout_delays_the_fencing() {
+    let mut liveness = two();
+    liveness.set_unresponsive_timeout(Duration::from_secs(4));
+    assert_eq!(time_until_fenced(&mut liveness, 0, 100), 2500);
+}
+
+#[test]
+fn wrongly_suspected_broker_gets_its_whole_session_until_it_restarts_or_the_backoff_ends() {
+    let mut liveness = two();
+    assert_eq!(time_until_fenced(&mut liveness, 0, 100), 0);
+    assert_eq!(time_until_fenced(&mut liveness, 10_000, 100), 7500);
+    assert_eq!(time_until_fenced(&mut liveness, 400_000, 100), 0);
+    assert_eq!(time_until_fenced(&mut liveness, 410_000, 101), 0);
+}
+
+#[test]
+fn probe_that_failed_before_a_delay_of_the_controller_is_repeated() {
+    let delays: [fn(&mut Liveness) -> u64; 2] = [
+        |liveness| {
+            liveness.probe_was_late(1, 100);
+            1500
+        },
+        |_| 3000,
+    ];
+    for delay in delays {
+        let mut liveness = two();
+        liveness.missed(at(100), 2, &[1]);
+        assert_eq!(liveness.tick(at(100)), asked(1, 100));
+        assert_eq!(liveness.asked(at(600), 1, 100, Dialed::Unknown), Due::default());
+        let now = delay(&mut liveness);
+        assert_eq!(liveness.tick(at(now)), asked(1, 100));
+    }
+}
