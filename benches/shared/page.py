@@ -1,4 +1,4 @@
-"""The generated parts of docs/benchmarks.md: its tables, and the chart docs/benchmarks.svg."""
+"""The generated parts of the benchmark pages: their tables, and the chart docs/benchmarks.svg."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from rounds import compared, medians, with_range
 from runner import PROGRAMS, QUICK, ROOT, number
 
 PAGE, CHART = ROOT / "docs/benchmarks.md", ROOT / "docs/benchmarks.svg"
+FEATURES_PAGE = ROOT / "docs/reference/feature-benchmarks.md"
 BROKER_RESULTS, PRODUCTION_RESULTS = PROGRAMS / "one-broker/results.json", PROGRAMS / "production/production.json"
 
 
@@ -97,17 +98,8 @@ STORAGE = [
     *rows("compact 1 GiB", "compaction, none", ("CPU s", "cpu_s"), MIB),
     *rows("compact 1 GiB, lz4", "compaction, lz4", ("CPU s", "cpu_s"), MIB),
 ]
-REPLICATED = [
-    Row(workload, metric, "replicated produce", key, systems=systems)
-    for workload, systems in (
-        ("produce, page cache", ("jackdaw, page cache", "kafka")),
-        ("produce, fsync", ("jackdaw", "kafka, flush.messages=1")),
-    )
-    for metric, key in (("CPU s/GiB", "CPU-s per GiB"), ("MiB/s", "MiB/s"))
-]
+# Replicated produce is left out: Kafka does not keep up with it after its short warm-up.
 CLUSTER = [
-    *REPLICATED,
-    *rows("1,000 records/s, default settings", "replicated produce", ("p50 µs", "p50 us")),
     *rows("`kill -9` of the leader", "failover", ("failover ms", "leader, java")),
     *rows("`kill -9` of leader and controller", "failover", ("failover ms", "leader+controller, java")),
     *rows("controlled shutdown", "failover", ("failover ms", "clean stop, java")),
@@ -223,6 +215,12 @@ def overload(values: dict[str, float]) -> str:
     return "; ".join(remarks)
 
 
+def kafka_is_comparable(results: Results, part: str) -> bool:
+    """The values of an overloaded Kafka measure its backlog, so the table omits them."""
+    samples = results["found"][part].get("kafka", {})
+    return "offered" not in samples or keeps_up(medians(samples))
+
+
 def production(results: Results) -> str:
     """The table of `benches/production`, and a line for each measurement in which something did not keep up."""
     failures = [f"- Failed: {failure}" for failure in results["failed"]]
@@ -230,7 +228,11 @@ def production(results: Results) -> str:
         return "\n".join(failures or ["No results are saved."]) + "\n"
     wanted = [row for part, title in parts for row in rows(title, part, *PRODUCTION_METRICS)]
     duration = f"{results['rounds']} round{'s' * (results['rounds'] != 1)} of {results['seconds']:g} s"
-    lines = [*table(part_samples(results, wanted)), f"- {hardware(results['machine'])}; {duration}."]
+    measured = [
+        (row, [ours, theirs if kafka_is_comparable(results, row.part) else []])
+        for row, (ours, theirs) in part_samples(results, wanted)
+    ]
+    lines = [*table(measured), f"- {hardware(results['machine'])}; {duration}."]
     for part, title in parts:
         for system, samples in results["found"][part].items():
             if "offered" in samples and (remark := overload(medians(samples))):
@@ -281,8 +283,9 @@ def write(program: str, section: str) -> None:
     if QUICK:
         return
     begin, end = f"<!-- begin: written by benches/{program} -->", f"<!-- end: benches/{program} -->"
-    head, rest = PAGE.read_text().split(begin)
-    PAGE.write_text(f"{head}{begin}\n\n{section}\n{end}{rest.split(end)[1]}")
+    page = PAGE if begin in PAGE.read_text() else FEATURES_PAGE
+    head, rest = page.read_text().split(begin)
+    page.write_text(f"{head}{begin}\n\n{section}\n{end}{rest.split(end)[1]}")
 
 
 def write_broker(results: Results) -> None:

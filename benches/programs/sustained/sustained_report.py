@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from itertools import takewhile
 from math import log10
 from statistics import median
 
@@ -29,8 +30,8 @@ def is_sustained(rate: int, step: Step) -> bool:
 
 
 def highest_rate(steps: dict[str, Step]) -> int:
-    """0 if no rate was sustained."""
-    return max((int(rate) for rate, step in steps.items() if is_sustained(int(rate), step)), default=0)
+    """The last rate before the first one that was not sustained; 0 if there is none."""
+    return max(takewhile(lambda rate: is_sustained(rate, steps[str(rate)]), sorted(map(int, steps))), default=0)
 
 
 def limit(steps: dict[str, Step]) -> str:
@@ -54,6 +55,7 @@ def table(results: Results) -> str:
         steps = [found[system].get(str(rate_of[system])) for system in found]
         lines.append(f"| {title} | {' | '.join(with_range(step[key]) if step else '-' for step in steps)} |")
 
+    add("at that rate: end-to-end p99 ms", "p99_ms", highest)
     add("at that rate: brokers' CPU s/GiB", "cpu_s_per_gib", highest)
     if common := min(highest.values()):
         at_common = dict.fromkeys(found, common)
