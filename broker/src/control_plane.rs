@@ -1,9 +1,9 @@
 //! This node's exchanges with the active controller, and its work as the active controller.
 //!
 //! - `join`, `lifecycle`: startup, registration, heartbeats and controlled shutdown.
-//! - `crash_check`: finds the replicas that have lost committed records in a crash.
 //! - `write_times`: both sides of the detection of a log directory that was rolled back.
-//! - `copy_ids`, `missing_disks`: records the current copy of a log; tracks the replicas of an absent disk.
+//! - `copy_ids`: records the current copy of a log.
+//! - `upgrade`: what a rolling upgrade from version 0.1.0 needs after a crash.
 //! - `handover`: both sides of a planned change of leader.
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
@@ -38,7 +38,6 @@ pub(crate) mod auto_create;
 pub(crate) mod call;
 pub(crate) mod confirm_coordinator;
 pub(crate) mod copy_ids;
-pub(crate) mod crash_check;
 mod features;
 pub(crate) mod growth;
 pub(crate) mod handover;
@@ -47,6 +46,6 @@ pub(crate) mod lifecycle;
 pub(crate) mod log_elections;
 pub(crate) mod log_reports;
 pub(crate) mod members;
-pub(crate) mod missing_disks;
 pub(crate) mod producer_ids;
+pub(crate) mod upgrade;
 pub(crate) mod write_times;

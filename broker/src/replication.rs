@@ -15,6 +15,20 @@
 //! directory. A partition that is being truncated, or that waits for a slow disk, leaves the fetch session
 //! until that is done.
 //!
+//! # The fault model
+//!
+//! A disk keeps what it has synced, or shows that it has not (`docs/durability.md`). A new rule must name a fault inside that model.
+//! `tests/model` checks the first four of these six:
+//!
+//! 1. A record is committed when the whole ISR has synced it, and has the minimum size (`partition/leader.rs`).
+//! 2. A replica stays eligible until a leader may have committed without it, also through a crash. A leader confirms a smaller ISR
+//!    before it uses it (`broker/core/src/metadata/eligibility.rs`).
+//! 3. Startup gives each log one verdict: intact, suspect or absent (`topics/verdict.rs`).
+//! 4. Only the controller elects: a running eligible replica at once, or else the best log when all have reported. Anything else
+//!    needs an operator or the unclean setting (`broker/core/src/controller/log_election.rs`).
+//! 5. Records are set aside before they are erased, and only a possible loss raises an alarm (`storage/src/discard.rs`).
+//! 6. Moves add before they remove, and a leader hands over at its log end (`control_plane/handover.rs`).
+//!
 //! # Invariants
 //!
 //! - A follower's fetch offset means that its disk has every record below it, unless it is below a high watermark that this leader
@@ -23,13 +37,10 @@
 //!   still has every record that it acknowledged and stays eligible. With `write.caching=true`, or on another disk, it
 //!   leaves the ISR and the ELR.
 //! - A suspect replica is neither opened nor created while it is in the ISR or the ELR, or its previous broker epoch
-//!   could join them (`topics/suspects.rs`). Its registration removes it from both, even as their last member
+//!   could join them (`topics/verdict/suspects.rs`). Its registration removes it from both, even as their last member
 //!   (`broker/core/src/controller/registration/suspects.rs`).
-//! - After a crash, an eligible replica yields to a running one that has its whole log and more. It waits for one that is
-//!   down only with a positive `crash.leader.election.wait.ms` (`control_plane/crash_check.rs`).
-//! - Before a planned change of leader, the ISR fetches all that acks=1 has acknowledged (`control_plane/handover.rs`).
 //! - No log is created beside a stray with its topic id: the stray is taken back as a suspect replica, or marked as
-//!   superseded (`topics/strays.rs`).
+//!   superseded (`topics/verdict/strays.rs`).
 //! - A request in a follower's session counts as a fetch of each idle partition in it, for the ISR and for confirming
 //!   the leadership (`partition/leader/session.rs`). A partition that is removed from the session, or fails, stops
 //!   counting before that request does.

@@ -31,7 +31,7 @@ use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
 use crate::control_plane::{
-    copy_ids, crash_check, growth, join, lifecycle, log_elections, log_reports, members, missing_disks, write_times,
+    copy_ids, growth, join, lifecycle, log_elections, log_reports, members, upgrade, write_times,
 };
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
@@ -416,12 +416,10 @@ impl Running {
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
         monitor.enter(Phase::Starting("opening the partitions"));
         spawn::in_place(|| lifecycle::store_incarnation(&broker));
-        spawn::in_place(|| broker.topics.verify_copied_logs());
-        spawn::in_place(|| missing_disks::find(&broker));
+        spawn::in_place(|| broker.topics.inspect_disks());
         broker.topics.enable_copy_ids();
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
         let replaces_logs = broker.topics.has_withheld_replicas() || broker.topics.awaits_copy_ids();
-        broker.lifecycle.suspect_logs.lock().extend(broker.topics.suspect_replicas());
         authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
         broker.set_metadata_state(MetadataState::Current);
         spawn::in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
@@ -477,7 +475,7 @@ impl Running {
             // This opens the connection for heartbeats, whose task stays on the runtime that opened it.
             let joining = broker.clone();
             self.liveness
-                .spawn(async move { lifecycle::join(&joining).await })
+                .spawn(async move { lifecycle::join_at_startup(&joining).await })
                 .await
                 .map_err(std::io::Error::other)??;
             tasks.push(spawn::task(copy_ids::run(broker.clone())));
@@ -493,18 +491,15 @@ impl Running {
             tasks.push(port.serve(broker.clone(), runtime).await?);
         }
         if broker.cluster.roles().broker {
-            monitor.enter(Phase::Starting("comparing the logs with other replicas"));
-            let checked = broker.clone();
-            let report = self.liveness.spawn(async move { crash_check::run(&checked).await });
-            report.await.map_err(std::io::Error::other)??;
             if replaces_logs {
                 monitor.enter(Phase::Starting("recording the copy ids of logs"));
                 copy_ids::wait_until_recorded(&broker).await;
             }
             tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
-            tasks.push(spawn::task(crash_check::suspensions::run(broker.clone())));
-            tasks
-                .extend(broker.flushers().iter().map(|it| spawn::task(write_times::store(broker.clone(), it.clone()))));
+            for flusher in broker.flushers() {
+                tasks.push(spawn::task(upgrade::suspensions::resume(broker.clone(), flusher.dir().clone())));
+                tasks.push(spawn::task(write_times::store(broker.clone(), flusher.clone())));
+            }
             if replaces_logs {
                 spawn::in_place(|| broker.topics.wait_for_queued_logs());
             }

@@ -7,8 +7,8 @@
 //!   metadata quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
 //! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `role_retries`
-//!   (roles of busy logs), `moves`, `copy_ids` (which copy of a log is current); at startup `log_dirs`, `found_logs`, `known_dirs`, `strays` and `suspects`
-//!   (logs that may have lost records) with `loss_report`.
+//!   (roles of busy logs), `moves`, `copy_ids` (which copy of a log is current); at startup `log_dirs` and `verdict` (whether
+//!   each log is intact).
 //!
 //! # Metadata changes
 //!
@@ -36,13 +36,10 @@ mod commands;
 mod copy_ids;
 mod dynamic;
 mod error;
-mod found_logs;
 mod hosting;
-mod known_dirs;
 pub(crate) mod log_dirs;
 mod log_queues;
 mod log_worker;
-mod loss_report;
 mod metadata_store;
 mod mirrors;
 mod moves;
@@ -54,10 +51,9 @@ pub mod registry;
 mod role_retries;
 pub mod seed;
 pub mod store;
-mod strays;
-mod suspects;
 mod timed_disk;
 mod update;
+mod verdict;
 
 #[doc(hidden)]
 pub use crate::compat::topics::*;
@@ -81,7 +77,6 @@ pub use commands::CreatedTopic;
 pub(crate) use copy_ids::Entries as CopyIdEntries;
 pub use dynamic::AlterBrokerConfigsError;
 pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
-use found_logs::FoundLogs;
 use hosting::Hosting;
 pub use hosting::Listener;
 pub(crate) use metadata_store::{Caller, MetadataStore};
@@ -93,6 +88,8 @@ pub use registry::{FindError, Registry, Topic};
 pub use store::MetadataError as OpenError;
 pub use store::MetadataError;
 use store::{Store, TAKEN_OVER_AT_ONCE};
+use verdict::FoundLogs;
+pub(crate) use verdict::MissingLogs;
 
 /// How often [`Topics::call_while`] checks its condition.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -142,9 +139,7 @@ impl Topics {
             self.begin_alone(&found)?;
         }
         self.hosting.publish(&mut found, true);
-        self.hosting.sync_new_ids(&found);
-        self.hosting.note_offline(&found);
-        self.hosting.log_suspects();
+        self.finish_verdicts(&found);
         self.hosting.published.wait_for_all_logs(None);
         Ok(())
     }

@@ -62,7 +62,7 @@
 //!   the old segments finish with them.
 //! - **Move to another log directory** (`storage/src/dir/future.rs`, `broker/src/topics/moves.rs`). A copy grows until
 //!   it takes over. A crash at that moment, or a failed disk that returns, leaves two logs of one name; startup takes
-//!   the one with the later leader epoch, or else the larger end offset (`broker/src/topics/found_logs.rs`).
+//!   the one with the later leader epoch, or else the larger end offset (`broker/src/topics/verdict/found_logs.rs`).
 //! - **Startup after a clean shutdown** (`storage/src/dir/startup.rs`). One file (`storage/src/closed.rs`) has the
 //!   state of all logs, so an idle partition needs no descriptor or map. Another lists the complete time indexes
 //!   (`dir/known_times.rs`).

@@ -1,7 +1,7 @@
 //! The cluster metadata: topics, brokers, configs and ACLs. Pure: records in, one immutable image out.
 //!
 //! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
-//! brokers join or leave), `election` (leader election and eligibility), `access` (security metadata and quotas), `mirrors`
+//! brokers join or leave), `election` and `eligibility` (which replica leads, and which may), `access` (security metadata and quotas), `mirrors`
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those), `rewinds` (their truncations),
 //! `losses` (the epochs after which partitions may have lost records), `write_times` (the last write of each log directory),
 //! `copy_ids` (the current copy of each log that was moved or replaced), `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
@@ -34,6 +34,8 @@ pub mod checkpoint;
 #[doc(hidden)]
 pub mod copy_ids;
 pub mod election;
+#[doc(hidden)]
+pub mod eligibility;
 pub mod features;
 mod footprint;
 pub mod growth;

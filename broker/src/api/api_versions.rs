@@ -4,7 +4,7 @@
 //! may name supported features whose lowest level is 0. In version 5 a client may name the cluster and node that it
 //! expects, and gets `REBOOTSTRAP_REQUIRED` if its metadata has led it to another (KIP-1242).
 //!
-//! The telemetry APIs are listed only with `metrics.listener`, and our monitoring APIs only to our own tools.
+//! The telemetry APIs are listed only with `metrics.listener`, and our monitoring APIs and features only to our own tools.
 
 use jackdaw_broker_core::metadata::features;
 use jackdaw_protocol::extensions::{MONITORING_KEYS, OWN_SOFTWARE_NAME, QUORUM_KEY};
@@ -54,9 +54,10 @@ impl Handler for ApiVersionsRequest {
             }
             let image = ctx.broker.topics.image();
             response.finalized_features_epoch = i64::try_from(image.version).unwrap_or(i64::MAX);
-            response.supported_features.reserve(features::ALL.len());
-            response.finalized_features.reserve(features::ALL.len());
-            for feature in features::ALL.iter().filter(|feature| feature.is_supported()) {
+            let listed = if is_own_tool { features::ALL } else { features::OF_KAFKA };
+            response.supported_features.reserve(listed.len());
+            response.finalized_features.reserve(listed.len());
+            for feature in listed.iter().filter(|feature| feature.is_supported()) {
                 // Clients of version 3 do not know that there may be a level 0.
                 if feature.min > 0 || ctx.api_version >= LEVEL_0_SINCE {
                     response.supported_features.push(

@@ -255,14 +255,16 @@ fn settle(broker: &Broker, pending: &Pending, response: &mut DeleteRecordsRespon
 }
 
 /// The offline replicas in the ELR that may still have the records. `None` while another electable replica has yet to follow,
-/// or the metadata is behind the leader's ISR.
+/// the ISR is not confirmed, or the metadata is behind the leader's ISR.
 fn offline_holders(broker: &Broker, pending: &Pending) -> Option<Vec<i32>> {
     let (partition, image) = (&pending.partition, broker.topics.image());
     if image.tiered.head(partition.topic_id(), partition.index()).is_some_and(|head| head.log_start >= pending.start) {
         return Some(Vec::new()); // every leader applies the start of the head
     }
     let state = image.topic_by_id(partition.topic_id())?.partitions.get(usize::try_from(partition.index()).ok()?)?;
-    if partition.with_leader(|leader| leader.partition_epoch() > state.partition_epoch) == Some(true) {
+    if partition.awaits_isr_confirmation()
+        || partition.with_leader(|leader| leader.partition_epoch() > state.partition_epoch) == Some(true)
+    {
         return None;
     }
     let reported = |id: i32| partition.with_leader(|leader| leader.log_start_of(id)).flatten().unwrap_or(0).max(0);

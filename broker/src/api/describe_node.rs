@@ -90,7 +90,7 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, Bytes)> {
     let until_ms = broker.config().deletion_hold_until_ms();
     let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
     let acls = if broker.authorizer.is_none() { broker.topics.image().access.acls.len() } else { 0 };
-    let rolled_back_ms = broker.lifecycle.rolled_back_to_ms.get().map_or(0, |time| (*time).max(1));
+    let rolled_back_ms = broker.topics.rolled_back_to_ms().map_or(0, |time| time.max(1));
     let corrupt: usize = broker.flushers().iter().map(|flusher| flusher.dir().corrupt_partitions()).sum();
     let fields = [
         (ROLLED_BACK_TAG, rolled_back_ms),
@@ -100,7 +100,7 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, Bytes)> {
         (UNENFORCED_ACLS_TAG, clamp(acls).into()),
     ];
     let numbers = fields.into_iter().filter(|(_, value)| *value != 0).map(|(tag, value)| (tag, write_longs(&[value])));
-    numbers.chain(broker.lifecycle.missing_logs.awaited_dirs().map(|dirs| (ABSENT_DIRS_TAG, dirs.clone().into())))
+    numbers.chain(broker.topics.missing_logs().awaited_dirs().map(|dirs| (ABSENT_DIRS_TAG, dirs.clone().into())))
 }
 
 fn discarded(ctx: &Context<'_>, is_wanted: impl Fn(&Entry) -> bool) -> Vec<DiscardIncident> {

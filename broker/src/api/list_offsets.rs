@@ -27,7 +27,7 @@ use tokio::time::timeout;
 
 use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
-use crate::control_plane::crash_check::{committed_ends, longer_logs};
+use crate::control_plane::upgrade::comparison::{committed_ends, longer_logs};
 use crate::partition::Partition;
 use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
 use crate::spawn;

@@ -3,17 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use jackdaw_balancer::status::Status;
 use jackdaw_broker_core::controller::balancer::loads::Loads;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::Liveness;
-use jackdaw_broker_core::controller::log_election::{LogElections, PartitionId};
-use jackdaw_broker_core::controller::registration::successors::Suspension;
-use jackdaw_broker_core::metadata::write_times::{DirTimes, WriteTimes};
+use jackdaw_broker_core::controller::log_election::LogElections;
+use jackdaw_broker_core::metadata::write_times::WriteTimes;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{Notify, watch};
 
@@ -34,53 +33,6 @@ pub struct Lifecycle {
     pub(crate) refused: watch::Sender<Option<Refused>>,
     /// Counts the heartbeats: not each can name every partition on a failed or full disk.
     pub(crate) turn: AtomicUsize,
-    /// The partitions whose ELR this broker has left after a crash, and may rejoin.
-    pub(crate) suspensions: Mutex<BTreeMap<PartitionId, Suspension>>,
-    /// Another replica has shown that one of this broker's logs lost committed records in a crash, so others may have too.
-    pub(crate) has_lost_records: AtomicBool,
-    pub(crate) missing_logs: MissingLogs,
-    /// The replicas that this startup has reported as suspect, until they rejoin the ISR or are in the report of possible losses.
-    pub(crate) suspect_logs: Mutex<HashSet<PartitionId>>,
-    /// What the controller had recorded for this broker's log directories at its registration.
-    pub(crate) recorded_write_times: Mutex<DirTimes>,
-    /// The last write time of a log directory that startup found rolled back.
-    pub(crate) rolled_back_to_ms: OnceLock<i64>,
-}
-
-/// The replicas whose current logs were not on this broker's disks at startup, until they rejoin the ISR.
-#[derive(Default)]
-pub(crate) struct MissingLogs {
-    pub(crate) partitions: Mutex<HashSet<PartitionId>>,
-    /// Whether any of them is still eligible.
-    pub(crate) is_any_eligible: AtomicBool,
-    /// The ids of the missing directories. Held across IO.
-    pub(crate) disks: Mutex<Vec<String>>,
-    pub(crate) is_store_due: AtomicBool,
-    /// Those that are no longer eligible, and whose original logs have returned with their disk.
-    pub(crate) returned: OnceLock<HashSet<PartitionId>>,
-    /// The missing directories, for an operator.
-    pub(crate) description: OnceLock<String>,
-}
-
-impl MissingLogs {
-    pub(crate) fn contains(&self, id: PartitionId) -> bool {
-        self.partitions.lock().contains(&id)
-    }
-
-    /// Whether this replica's log is no evidence of what the replica had before its disk vanished.
-    pub(crate) fn lacks_disk(&self, id: PartitionId) -> bool {
-        self.contains(id) && !self.returned.get().is_some_and(|returned| returned.contains(&id))
-    }
-
-    /// Whether a missing directory may have a newer log of this replica.
-    pub(crate) fn may_be_outdated(&self, id: PartitionId) -> bool {
-        self.description.get().is_some() && self.contains(id)
-    }
-
-    /// Describes the missing directories, while a replica on them is eligible.
-    pub(crate) fn awaited_dirs(&self) -> Option<&String> {
-        self.description.get().filter(|_| self.is_any_eligible.load(Ordering::Relaxed))
-    }
 }
 
 impl Default for Lifecycle {
@@ -92,12 +44,6 @@ impl Default for Lifecycle {
             news: Notify::new(),
             refused: watch::Sender::new(None),
             turn: AtomicUsize::new(0),
-            suspensions: Mutex::default(),
-            has_lost_records: AtomicBool::new(false),
-            missing_logs: MissingLogs::default(),
-            suspect_logs: Mutex::default(),
-            recorded_write_times: Mutex::default(),
-            rolled_back_to_ms: OnceLock::new(),
         }
     }
 }

@@ -57,6 +57,18 @@ pub(crate) async fn join(broker: &Arc<Broker>) -> Result<(), Refused> {
     Ok(())
 }
 
+/// The first [`join`]. Its response shows which log directories were rolled back, and a further registration reports their replicas.
+///
+/// # Errors
+/// As [`join`].
+pub(crate) async fn join_at_startup(broker: &Arc<Broker>) -> Result<(), Refused> {
+    join(broker).await?;
+    for report in broker.blocking(|| broker.topics.find_rollbacks()).chunks(REPORTED_AT_ONCE) {
+        register(broker, report).await?;
+    }
+    Ok(())
+}
+
 /// One registration, which reports these suspect replicas. Repeating it keeps the broker epoch.
 async fn register(broker: &Arc<Broker>, suspects: &[(Uuid, i32)]) -> Result<(), Refused> {
     register_with(broker, SUSPECTS_TAG, write_partitions(suspects)).await
@@ -75,7 +87,7 @@ pub(super) async fn register_with(broker: &Arc<Broker>, tag: i32, report: Bytes)
         let trouble = match outcome {
             Ok(answer) if answer.error_code == 0 => {
                 if let Some(recorded) = answer.unknown_tagged_fields.get(&WRITE_TIMES_TAG) {
-                    write_times::note_recorded(broker, recorded);
+                    broker.topics.note_recorded_write_times(write_times::decode(recorded));
                 }
                 registered(broker, answer.broker_epoch);
                 return Ok(());

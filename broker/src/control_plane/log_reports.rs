@@ -6,18 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::{Leaderless, LogEnd, ReplicaState, Report, encode_reports};
-use jackdaw_broker_core::controller::registration::successors::may_have_more;
-use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::extensions::LOG_REPORTS_TAG;
 use jackdaw_protocol::messages::{AlterPartitionRequest, BrokerId};
 use tokio::sync::Notify;
 
 use super::call::call_controller;
-use super::missing_disks;
 use crate::broker::Broker;
-use crate::cluster::state::MissingLogs;
-use crate::spawn;
-use crate::topics::{FindError, Topic};
+use crate::topics::{FindError, MissingLogs, Topic};
 
 /// The time between two checks of the logs, and of whether the controller still has their reports.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -57,8 +52,7 @@ impl Reporter {
         let (registry, broker) = (self.broker.topics.registry(), self.broker.clone());
         self.sent.follow(&registry.image);
         let (node, epoch) = (broker.node_id(), broker.lifecycle.epoch());
-        missing_disks::update(&broker, &registry.image);
-        check_suspects(&broker, &registry.image);
+        broker.topics.update_verdicts(&registry.image, epoch);
         if self.sent.is_empty() {
             return false;
         }
@@ -69,8 +63,7 @@ impl Reporter {
                 let partition = topic.image.partitions.get(id.1 as usize);
                 let Some(partition) = partition.filter(|it| it.replicas.contains(&node)) else { continue };
                 has_replica = true;
-                if let Some(state) =
-                    state_of(topic, id.1, &broker.lifecycle.missing_logs).filter(|it| Some(*it) != *sent)
+                if let Some(state) = state_of(topic, id.1, broker.topics.missing_logs()).filter(|it| Some(*it) != *sent)
                 {
                     reports.push(Report { partition: id, leader_epoch: partition.leader_epoch, state });
                 }
@@ -109,34 +102,6 @@ impl Reporter {
             }
         }
         true
-    }
-}
-
-/// Forgets the suspect replicas that have rejoined the ISR, and reports those whose partitions have no replica left that is eligible
-/// or may become so.
-fn check_suspects(broker: &Arc<Broker>, image: &Image) {
-    let (node, mut losses) = (broker.node_id(), Vec::new());
-    // Until then, the ISR may be from before the report.
-    let is_unfenced = image.broker_of_epoch(node, broker.lifecycle.epoch()).is_some() && image.is_active(node);
-    broker.lifecycle.suspect_logs.lock().retain(|(id, index)| {
-        let Some(topic) = image.topic_by_id(*id) else { return false };
-        let Some(partition) = topic.partitions.get(*index as usize) else { return false };
-        let is_awaited = |replica: &i32| may_have_more(partition, *replica);
-        if partition.isr.is_empty() && partition.elr().is_empty() && !partition.replicas.iter().any(is_awaited) {
-            // The report needs the end offset of its log.
-            if broker.topics.topic_by_id(*id).is_some_and(|it| it.is_creating(*index as usize)) {
-                return true;
-            }
-            let end = broker.topics.partition_by_id(*id, *index).map_or(0, |it| it.log().log_end_offset());
-            losses.push((format!("{}-{index}", topic.name), end));
-            return false;
-        }
-        partition.replicas.contains(&node) && !(is_unfenced && partition.isr.contains(&node))
-    });
-    if !losses.is_empty() {
-        // Not awaited, because a disk may hang.
-        let broker = broker.clone();
-        drop(spawn::blocking(move || broker.topics.report_losses(losses)));
     }
 }
 

@@ -24,7 +24,7 @@ use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
 use uuid::Uuid;
 
-use super::crash_check;
+use super::write_times;
 use crate::broker::Broker;
 use crate::cluster::state::Observer;
 use crate::peer::{Peer, PeerConfig, PeerError};
@@ -88,7 +88,7 @@ pub(crate) fn register_with_suspects(
                 granted.records.extend(balancer::new_cluster_record(catalog.image()));
                 if is_own
                     && !granted.records.is_empty()
-                    && !crash_check::is_needed(catalog.image(), wish.broker, wish.previous_epoch)
+                    && !write_times::may_be_rolled_back(catalog.image(), wish.broker, wish.previous_epoch)
                 {
                     let (broker, epoch) = (wish.broker, granted.epoch);
                     let defaults = least(catalog.image(), defaults).with_min_isr(wish.extras.min_insync_replicas);

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::write_times::{self, DirTimes};
-use jackdaw_storage::LogDir;
 
 use crate::broker::Broker;
 use crate::partition::Flusher;
@@ -22,7 +23,7 @@ fn encode(times: &DirTimes) -> Option<Bytes> {
     serde_json::to_vec(times).ok().filter(|_| !times.is_empty()).map(Bytes::from)
 }
 
-fn decode(bytes: &Bytes) -> DirTimes {
+pub(super) fn decode(bytes: &Bytes) -> DirTimes {
     Some(bytes).filter(|it| it.len() <= MAX_BYTES).and_then(|it| serde_json::from_slice(it).ok()).unwrap_or_default()
 }
 
@@ -36,22 +37,16 @@ pub(super) fn report(broker: &Broker) -> Option<Bytes> {
     encode(&dirs.map(|dir| (dir.directory_id().to_string(), dir.write_time())).collect())
 }
 
-/// Notes the times in the response to this broker's registration.
-pub(super) fn note_recorded(broker: &Broker, recorded: &Bytes) {
-    write_times::merge(&mut broker.lifecycle.recorded_write_times.lock(), decode(recorded));
+/// Whether a broker that registers with `previous_epoch` must compare its write times before it is unfenced.
+pub(super) fn may_be_rolled_back(image: &Image, node: i32, previous_epoch: i64) -> bool {
+    previous_epoch < 0 && image.topics().any(|topic| topic.partitions.iter().any(|it| is_counted_on(it, node)))
 }
 
-/// The time that the controller has recorded for `dir`, if the directory has an earlier one.
-pub(super) fn missed_write_time(broker: &Broker, dir: &LogDir) -> Option<i64> {
-    let recorded = broker.lifecycle.recorded_write_times.lock().get(&dir.directory_id().to_string()).copied();
-    recorded.filter(|time| *time > dir.write_time())
-}
-
-/// Stores the write times of one directory, until its task is dropped. Must start after the crash check, because it overwrites the
-/// evidence of a rollback.
+/// Stores the write times of one directory, until its task is dropped. Must start after a rollback is reported, because it
+/// overwrites the evidence.
 pub(crate) async fn store(broker: Arc<Broker>, flusher: Arc<Flusher>) {
     loop {
-        let missed = missed_write_time(&broker, flusher.dir());
+        let missed = broker.topics.missed_write_time(flusher.dir());
         // The snapshot of a single node has the controller's record too.
         let is_single = || broker.topics.quorum().is_alone() && broker.topics.image().brokers.len() < 2;
         let is_due = flusher.dir().is_write_time_due() && !is_single();

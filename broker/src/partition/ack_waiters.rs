@@ -148,6 +148,14 @@ impl Partition {
         if is_cached { i64::MAX } else { durable }
     }
 
+    /// The high watermark once the followers have reached `offset`. Consumers get a record of acks=all only after this leader has
+    /// synced it too, because it stays eligible through a power failure.
+    pub(super) fn limit_to_own_sync(&self, offset: i64) -> i64 {
+        let on_disk = self.on_disk();
+        let is_unsynced = |wait: &Wait| on_disk < wait.offset && wait.offset <= offset;
+        if on_disk < offset && self.waits.lock().list.iter().any(is_unsynced) { on_disk } else { offset }
+    }
+
     /// Exempts the log below `end` from `write.caching` if the appended batches include a marker. Returns whether that
     /// requires a sync which the topic would not otherwise get.
     pub(crate) fn require_sync_of_markers(&self, batches: &[Batch], end: i64) -> bool {
@@ -265,10 +273,13 @@ impl Partition {
     }
 
     /// Ends the waits that a sync satisfies, or all on an error.
-    pub(super) fn synced(&self, result: Result<i64, NotDurable>) {
+    pub(super) fn synced(self: &Arc<Self>, result: Result<i64, NotDurable>) {
         self.end_fetcher_sync(&result);
         match result {
-            Ok(_) => self.acknowledge(),
+            Ok(_) => {
+                self.commit_synced();
+                self.acknowledge();
+            }
             Err(error) => self.waits.lock().end(|_| true, &Err(error)),
         }
     }

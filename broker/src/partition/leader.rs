@@ -7,11 +7,16 @@
 //! A change of the in-sync replicas counts when the controller has committed it. Until then the leader believes in the
 //! larger of the two sets where that is the safe side: for the high watermark, all of both (the "maximal ISR" of
 //! KIP-497); for `min.insync.replicas`, the committed one.
+//!
+//! A replica that the controller has removed is still eligible. So the leader first *confirms* the smaller ISR, with a proposal
+//! that need not change it, and commits nothing until then.
 
 mod session;
 
 use std::sync::Arc;
 use std::time::Duration;
+
+use jackdaw_broker_core::metadata::image::PartitionImage;
 
 use super::throttle::Allowance;
 use crate::diskless::windows::Windows;
@@ -220,6 +225,8 @@ pub struct Leader {
     partition_epoch: i32,
     followers: Vec<Follower>,
     isr: Vec<i32>,
+    /// The metadata has an ELR or a last known ELR, and no proposal was committed since.
+    is_unconfirmed: bool,
     proposed: Option<Proposal>,
     proposals: u64,
     proposed_at: Duration,
@@ -260,6 +267,7 @@ impl Leader {
             partition_epoch,
             followers,
             isr: isr.to_vec(),
+            is_unconfirmed: false,
             proposed: None,
             proposals: 0,
             proposed_at: Duration::ZERO,
@@ -327,6 +335,16 @@ impl Leader {
     #[must_use]
     pub fn has_min_isr(&self, min_isr: usize) -> bool {
         self.isr.len() >= min_isr
+    }
+
+    /// Whether only the confirmation of the ISR keeps the high watermark from advancing.
+    pub(super) fn awaits_confirmation(&self, min_isr: usize) -> bool {
+        self.is_unconfirmed && self.has_min_isr(min_isr)
+    }
+
+    /// The highest result of [`Leader::high_watermark`].
+    pub(super) fn committed(&self) -> i64 {
+        self.committed
     }
 
     /// Whether nobody else is in sync, or may be by now, or one of them has followed this leader since then.
@@ -468,7 +486,7 @@ impl Leader {
     /// A replica that joins from now on must have every record below it, even before it is in force.
     #[must_use]
     pub fn high_watermark(&mut self, around: &Surroundings<'_>) -> Option<i64> {
-        if !self.has_min_isr(around.min_isr) {
+        if self.is_unconfirmed || !self.has_min_isr(around.min_isr) {
             return None;
         }
         let mut least = around.end;
@@ -625,7 +643,7 @@ impl Leader {
     }
 
     fn propose_change(&mut self, around: &Surroundings<'_>, added: Vec<i32>, removed: Vec<i32>) -> Option<Proposal> {
-        if added.is_empty() && removed.is_empty() {
+        if added.is_empty() && removed.is_empty() && !self.awaits_confirmation(around.min_isr) {
             return None;
         }
         let stays = self.isr.iter().copied().filter(|id| !removed.contains(id));
@@ -655,7 +673,7 @@ impl Leader {
             Answer::Committed { isr, partition_epoch } if partition_epoch >= self.partition_epoch => {
                 self.partition_epoch = partition_epoch;
                 self.set_isr(isr);
-                self.proposed = None;
+                (self.proposed, self.is_unconfirmed) = (None, false);
                 true
             }
             Answer::Refused => {
@@ -684,6 +702,14 @@ impl Leader {
         self.set_isr(isr.to_vec());
         (self.proposed, self.refused) = (None, None);
         true
+    }
+
+    /// Must follow [`Leader::new`] and [`Leader::learned`], before the high watermark is computed. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn learn_elr(&mut self, image: &PartitionImage) {
+        if image.partition_epoch == self.partition_epoch {
+            self.is_unconfirmed = !image.elr().is_empty() || !image.last_known_elr().is_empty();
+        }
     }
 
     /// A replica that left had everything a moment ago, and is not about to join for that: writers do not wait for it

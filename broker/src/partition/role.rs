@@ -175,6 +175,7 @@ impl Partition {
             let mut state = leading.state.lock();
             state.set_node_epoch(view.node_epoch());
             let learned = state.learned(image.partition_epoch, &image.replicas, &image.isr, view.now());
+            state.learn_elr(image);
             drop(state);
             if image.replicas.len() == leading.replicas {
                 drop((paused, changing));
@@ -196,6 +197,7 @@ impl Partition {
             let epoch = (image.leader_epoch, self.log().log_end_offset());
             let (replicas, isr) = (&image.replicas, &image.isr);
             let mut state = Leader::new(node, epoch, image.partition_epoch, replicas, isr, view.now());
+            state.learn_elr(image);
             state.set_stall_max(view.stall_max());
             self.leading(view, image, Arc::new(Mutex::new(state)))
         };
@@ -293,6 +295,12 @@ impl Partition {
         role.leading().is_none_or(|leading| leading.state.lock().has_min_isr(self.min_isr(leading)))
     }
 
+    /// Whether the ELR is about to be cleared, because this leader confirms its ISR.
+    pub(crate) fn awaits_isr_confirmation(&self) -> bool {
+        let role = self.role.load();
+        role.leading().is_some_and(|leading| leading.state.lock().awaits_confirmation(self.min_isr(leading)))
+    }
+
     /// How many replicas must be in sync, and how many are.
     pub fn in_sync(&self) -> (usize, usize) {
         let role = self.role.load();
@@ -323,12 +331,13 @@ impl Partition {
         let Some(leading) = role.leading() else { return role.leads() };
         let view = &leading.view;
         let since = view.now().saturating_sub(view.asked_within());
-        view.is_heard() || (!self.is_alone_below_min_isr(leading) && leading.state.lock().is_followed_since(since))
+        view.is_heard() || (!self.is_alone_with_elr(leading) && leading.state.lock().is_followed_since(since))
     }
 
     /// Then no follower can tell that this broker leads, and yet others may be elected: those that are eligible.
-    fn is_alone_below_min_isr(&self, leading: &Leading) -> bool {
-        self.min_isr(leading) > 1 && leading.state.lock().isr().len() == 1
+    fn is_alone_with_elr(&self, leading: &Leading) -> bool {
+        let (min_isr, state) = (self.min_isr(leading), leading.state.lock());
+        state.isr().len() == 1 && (min_isr > 1 || state.awaits_confirmation(min_isr))
     }
 
     /// Whether others may lead what this broker takes itself for the leader of: neither the controller nor any follower in sync
@@ -342,7 +351,7 @@ impl Partition {
     /// A consumer begins again if it is told that its offset lies behind the end.
     pub fn knows_end(&self) -> bool {
         // The active controller's broker has a sign only when it asks for one: else it would never tell.
-        let is_undisputed = |leading: &Leading| self.is_alone_below_min_isr(leading) && !leading.view.is_unanswered();
+        let is_undisputed = |leading: &Leading| self.is_alone_with_elr(leading) && !leading.view.is_unanswered();
         self.leadership_confirmed() || self.role.load().leading().is_some_and(is_undisputed)
     }
 
@@ -479,7 +488,7 @@ impl Partition {
             let committed = leading.state.lock().high_watermark(around);
             if let Some(offset) = committed.filter(|offset| *offset > around.high_watermark) {
                 // Those who wait are told, and that looks at the state: it must not be held.
-                self.raise_high_watermark(&role, offset);
+                self.raise_high_watermark(&role, self.limit_to_own_sync(offset));
             }
             let now = Surroundings { high_watermark: self.log().high_watermark(), ..*around };
             leading.state.lock().propose(&now)
@@ -487,6 +496,13 @@ impl Partition {
         self.watch_lag(leading);
         if let Some(proposal) = proposal {
             leading.view.ask(self, proposal);
+        }
+    }
+
+    /// After a sync, raises a high watermark that has waited for it.
+    pub(super) fn commit_synced(self: &Arc<Self>) {
+        if self.with_leader(Leader::committed).is_some_and(|offset| offset > self.log().high_watermark()) {
+            self.update_replicas();
         }
     }
 

@@ -1,5 +1,5 @@
-//! Asks the controller for the changes of in-sync replicas that partitions of this broker propose: all that wait, in one
-//! AlterPartition, one request at a time.
+//! Asks the controller for the changes of in-sync replicas that partitions of this broker propose: many in one AlterPartition,
+//! one request at a time.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -21,6 +21,8 @@ use crate::partition::{IsrRequest, Partition};
 const WITHIN: Duration = Duration::from_secs(5);
 /// The pause before a request is tried again.
 const PAUSE: Duration = Duration::from_millis(50);
+/// Every partition of a fenced broker needs a confirmation, and those with uncommitted records must not wait for the idle ones.
+const PROPOSALS_PER_REQUEST: usize = 1_000;
 
 type Waiting = HashMap<(Uuid, i32), (Arc<Partition>, Proposal)>;
 
@@ -38,11 +40,12 @@ pub(super) async fn run(broker: Arc<Broker>) {
         if waiting.is_empty() {
             continue;
         }
-        let request = request(&broker, &waiting);
+        let mut batch = next_batch(&mut waiting);
+        let request = request(&broker, &batch);
         match call_controller(&broker, &request, WITHIN).await {
             Ok(response) if response.error_code == 0 => {
-                answer(&mut waiting, &response);
-                if !waiting.is_empty() {
+                answer(&mut batch, &response);
+                if !batch.is_empty() {
                     tokio::time::sleep(PAUSE).await;
                 }
             }
@@ -56,7 +59,15 @@ pub(super) async fn run(broker: Arc<Broker>) {
                 tokio::time::sleep(PAUSE).await;
             }
         }
+        waiting.extend(batch);
     }
+}
+
+fn next_batch(waiting: &mut Waiting) -> Waiting {
+    let is_urgent = |partition: &Partition| partition.log().high_watermark() < partition.log().log_end_offset();
+    let mut batch: Waiting = waiting.extract_if(|_, (it, _)| is_urgent(it)).take(PROPOSALS_PER_REQUEST).collect();
+    batch.extend(waiting.extract_if(|_, _| true).take(PROPOSALS_PER_REQUEST - batch.len()));
+    batch
 }
 
 fn take(waiting: &mut Waiting, requests: Vec<IsrRequest>) {
@@ -112,6 +123,9 @@ fn answer(waiting: &mut Waiting, response: &AlterPartitionResponse) {
             };
             let (name, index) = (partition.topic(), partition.index());
             match &answer {
+                _ if proposal.added.is_empty() && proposal.removed.is_empty() => {
+                    tracing::debug!(topic = %name, partition = index, ?answer, "requested the confirmation of the ISR");
+                }
                 Answer::Committed { isr, partition_epoch } => tracing::info!(
                     topic = %name, partition = index, ?isr, partition_epoch,
                     joined = ?proposal.added, left = ?proposal.removed, "ISR updated"

@@ -1,21 +1,14 @@
-//! This broker's side of the [copy ids](copy_ids): the `checks` of startup, and the replicas and moves that wait until the controller
-//! has recorded an id. `control_plane::copy_ids` sends the requests. An id cannot show the age of a log that an operator has copied;
-//! `copied_logs` and `log_ends` do.
+//! This broker's side of the [copy ids](copy_ids): the replicas and moves that wait until the controller has recorded an id.
+//! `control_plane::copy_ids` sends the requests, and [`verdict`](super::verdict) compares the ids at startup.
 //!
 //! A controller of an earlier release records nothing. Its brokers continue, and repeat their requests for a later one.
 
-mod checks;
-mod compaction;
-mod copied_logs;
-mod log_ends;
-
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::PathBuf;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
-use jackdaw_broker_core::metadata::copy_ids::{self, CHANGED_AT_ONCE, Copies, Verdict};
+use jackdaw_broker_core::metadata::copy_ids::{self, CHANGED_AT_ONCE, Copies};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_storage::Log;
 use parking_lot::Mutex;
@@ -50,12 +43,6 @@ struct State {
     ignored: BTreeMap<PartitionId, Copies>,
     /// The logs that startup has found in place of the current copies, until they are opened.
     superseded: HashSet<PartitionId>,
-    /// Those of them whose current copy may be in an absent directory.
-    outdated: HashSet<PartitionId>,
-    /// By path, the logs that an operator may have copied.
-    copied: HashMap<PathBuf, Verdict>,
-    /// Of the last shutdown, if startup has needed them.
-    previous_ends: log_ends::LogEnds,
     /// The metadata by which startup has checked the logs, until the registration.
     checked: Option<Arc<Image>>,
 }
@@ -90,12 +77,9 @@ impl CopyIds {
         !self.state.lock().awaited.is_empty()
     }
 
-    pub(super) fn verdict_on_copied(&self, log: &Log) -> Option<Verdict> {
-        self.state.lock().copied.get(log.path()).copied()
-    }
-
-    pub(super) fn is_outdated(&self, id: PartitionId) -> bool {
-        self.state.lock().outdated.contains(&id)
+    /// Gives the replica a new id before its log is opened.
+    pub(super) fn supersede(&self, id: PartitionId) {
+        self.state.lock().superseded.insert(id);
     }
 }
 

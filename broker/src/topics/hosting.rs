@@ -17,12 +17,12 @@ use super::changes::Changes;
 use super::copy_ids::CopyIds;
 use super::log_dirs::FailedDir;
 use super::log_queues::LogQueues;
-use super::loss_report::LossReport;
 use super::moves::Moves;
 use super::published::Published;
 use super::quorum::MetadataQuorum;
 use super::registry::{FindError, Registry};
 use super::role_retries::RoleRetries;
+use super::verdict::Verdicts;
 use super::{log_worker, publish};
 use crate::partition::{Flusher, Partition, View};
 
@@ -60,7 +60,7 @@ pub(super) struct Hosting {
     pub(super) changes: Changes,
     /// Partitions may be in log directories that are missing.
     pub(super) has_offline: AtomicBool,
-    pub(super) loss_report: LossReport,
+    pub(super) verdicts: Verdicts,
     pub(super) copy_ids: CopyIds,
 }
 
@@ -95,7 +95,7 @@ impl Hosting {
             log_workers: Mutex::default(),
             registry: ArcSwap::default(),
             has_offline: AtomicBool::new(false),
-            loss_report: LossReport::default(),
+            verdicts: Verdicts::default(),
             copy_ids: CopyIds::default(),
         });
         for (dir, jobs) in receivers.into_iter().enumerate() {

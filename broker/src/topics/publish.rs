@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::config::{MirrorMode, TopicConfig};
-use jackdaw_broker_core::controller::restore::awaits_first_startup;
 use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
@@ -16,10 +15,10 @@ use jackdaw_storage::LogConfig;
 use uuid::Uuid;
 
 use super::dynamic::layers;
-use super::found_logs::{FoundLogs, is_held_without};
 use super::hosting::Hosting;
 use super::registry::Topic;
 use super::update::Update;
+use super::verdict::{FoundLogs, Verdict, is_held_without};
 
 /// Publishes until `hosting` is dropped, or nothing can change any more.
 pub(super) fn run(hosting: &Weak<Hosting>, news: &News) {
@@ -45,15 +44,7 @@ impl Hosting {
         self.view.learn(&image);
         if at_startup {
             // By this very image: the logs of a topic that was deleted just now would block the next one of its name.
-            found.set_strays_aside(&image, &self.config.load(), &self.dirs);
-            found.absent = self.absent_dirs(&image);
-            found.lacks_disk = self.dirs.iter().any(|flusher| !flusher.dir().missing_disks().is_empty());
-            self.copy_ids.begin_checks(&image);
-            found.accepting_dirs = self.accepting_dirs();
-            found.has_other_disks = self.has_no_registered_dir(&image);
-            if found.absent.is_empty() {
-                self.take_strays_back(&image, found);
-            }
+            self.select_logs(&image, found);
             // Under the lock: a concurrent publication does not know what was found, and would create empty logs.
             self.hosts.store(true, Ordering::Release);
         }
@@ -95,7 +86,7 @@ impl Hosting {
         topics.iter().filter_map(|id| image.topic_by_id(*id)).for_each(|topic| opener.settle_topic(topic));
         if at_startup {
             // Before the suspects are cleared and empty logs are created, which erases the evidence.
-            self.report_losses(std::mem::take(&mut found.unreplicated));
+            self.report_unreplicated(found);
         }
         if at_startup || was_withholding {
             update.clear_suspects();
@@ -249,47 +240,27 @@ impl Opener<'_, '_> {
     /// A suspect replica is withheld instead.
     fn host(&mut self, topic: &mut Topic, index: usize, is_held_by_others: bool) {
         let hosting = self.update.hosting;
-        let found = self.found.take(&topic.image, index as i32);
-        match &found {
-            Some((dir, _)) => self.update.queues.loads[*dir] += 1,
-            None if is_held_by_others => {}
-            None if !self.found.absent.is_empty() => {
-                let topic = topic.name();
-                tracing::error!(%topic, partition = index, "the partition is offline: it is not in any available log directory");
-                self.found.offline += 1;
-                return;
-            }
-            None if self.found.in_strays.contains(&(topic.id(), index as i32)) => {
-                hosting.has_offline.store(true, Ordering::Relaxed);
-                return;
-            }
-            None => {}
+        if !self.at_startup {
+            return self.update.open_when_recorded(topic, index, None);
         }
-        let (id, partition) = ((topic.id(), index as i32), &topic.image.partitions[index]);
-        let is_current = found
-            .as_ref()
-            .is_some_and(|(dir, log)| hosting.check_copy(&self.update.registry.image, id, (*dir, log), self.found));
-        let has_existed =
-            || found.is_some() || self.found.lacks_disk || hosting.has_lost_log(topic.name(), index as i32);
-        let is_restored = || awaits_first_startup(&self.update.registry.image, hosting.node_id) && !has_existed();
-        let is_suspect = self.at_startup
-            && !is_restored()
-            && found.as_ref().is_none_or(|(_, log)| !is_current || hosting.is_suspect(log));
-        if let Some((_, log)) = found.as_ref().filter(|_| is_suspect) {
+        let replica = (&*topic.image, index as i32);
+        let (verdict, found) = hosting.verdict(&self.update.registry.image, replica, is_held_by_others, self.found);
+        if let Some((dir, _)) = &found {
+            self.update.queues.loads[*dir] += 1;
+        }
+        if let Some((_, log)) = found.as_ref().filter(|_| verdict == Verdict::Suspect) {
             // Now, because this may write a file, and a later publication must not wait for a disk.
             log.learn_topic_id(topic.id());
             // Without its partition, compaction would not know what the other replicas still need.
             log.update_config(LogConfig { compact: false, ..LogConfig::clone(&topic.config.shared_log()) });
         }
-        if is_suspect && hosting.must_withhold(&topic.image, index, self.may_join_as_before) {
-            topic.withheld.insert(index, found);
-            return;
+        match verdict {
+            Verdict::Absent => {}
+            Verdict::Suspect if hosting.must_withhold(&topic.image, index, self.may_join_as_before) => {
+                topic.withheld.insert(index, found);
+            }
+            Verdict::Intact | Verdict::Suspect => self.update.open_when_recorded(topic, index, found),
         }
-        if partition.replicas.len() == 1 && (self.found.has_other_disks || (is_suspect && has_existed())) {
-            let end = found.as_ref().map_or(0, |(_, log)| log.log_end_offset());
-            self.found.unreplicated.push((format!("{}-{index}", topic.name()), end));
-        }
-        self.update.open_when_recorded(topic, index, found);
     }
 }
 

@@ -102,7 +102,16 @@ fn a_frozen_leader_is_replaced_and_follows_when_it_wakes() {
 
 #[test]
 fn two_of_three_nodes_serve_after_a_crash_of_all_although_the_third_stays_silent() {
-    let mut cluster = ClusterOptions::nodes(3).set("min.insync.replicas", 2).start();
+    assert_two_of_three_serve(2);
+}
+
+#[test]
+fn silent_node_is_not_the_only_eligible_one_with_a_minimum_isr_of_one() {
+    assert_two_of_three_serve(1);
+}
+
+fn assert_two_of_three_serve(min_isr: i32) {
+    let mut cluster = ClusterOptions::nodes(3).set("min.insync.replicas", min_isr).start();
     cluster.create_topic("orders", 3, 3, &[]);
     let producer = Producer::new(&cluster);
     (0..3).for_each(|index| _ = cluster.produce("orders", index, &producer.batch(0, 10)));

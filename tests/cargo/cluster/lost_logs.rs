@@ -108,7 +108,6 @@ fn best_log_leads_when_all_replicas_are_suspect() {
 #[test]
 fn replica_on_an_old_copy_of_one_of_two_disks_waits_for_the_intact_one() {
     let mut cluster = cluster_after_a_crash();
-    // Broker 3 needs a witness of its crash, and then leads alone.
     [2, 3].into_iter().for_each(|id| cluster.start_node(id));
     cluster.wait_isr("orders", 0, &[2, 3]);
     for id in [2, 3] {
@@ -130,6 +129,7 @@ fn replica_on_an_old_copy_of_one_of_two_disks_waits_for_the_intact_one() {
 /// Starts broker 3 on a snapshot that lacks acknowledged records, after `change` to the disk of broker 2 and to the snapshot.
 fn cluster_on_a_snapshot(change: impl Fn(&Path, &Path)) -> Cluster {
     let mut cluster = cluster_after_a_crash();
+    cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=300000"]);
     let (disk, snapshot) = (cluster.data_dir(3).to_owned(), cluster.data_dir(3).with_extension("snapshot"));
     assert!(Command::new("cp").arg("-a").args([&disk, &snapshot]).status().unwrap().success());
     [2, 3].into_iter().for_each(|id| cluster.start_node(id));
@@ -147,13 +147,14 @@ fn cluster_on_a_snapshot(change: impl Fn(&Path, &Path)) -> Cluster {
     hide_rollback(&disk, &snapshot);
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(&snapshot, &disk).unwrap();
-    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
-    cluster.wait_isr("orders", 0, &[2, 3]);
+    [2, 3].into_iter().for_each(|id| snapshots::start(&mut cluster, id));
     cluster
 }
 
 fn assert_snapshot_loses_nothing(change: fn(&Path)) {
     let cluster = cluster_on_a_snapshot(|intact, _| change(intact));
+    snapshots::elect_longer_log(&cluster);
+    cluster.wait_isr("orders", 0, &[2, 3]);
     assert_eq!(texts(&cluster.read_all("orders", 0)), [expected(COUNT), expected(COUNT)].concat(), "[DATA_LOSS]");
 }
 
@@ -182,6 +183,15 @@ fn replica_on_a_snapshot_yields_to_a_longer_log_with_an_outdated_high_watermark(
     assert_snapshot_loses_nothing(forget_high_watermarks);
 }
 
+/// Whether the broker responds to [`LONGER_LOGS_TAG`] that its log continues the one at `position`.
+fn continues_log(cluster: &Cluster, id: i32, position: [i64; 5]) -> bool {
+    let mut client = cluster.client(id);
+    let partition = (requests::topic_id(&mut client, "orders").topic_id, 0);
+    let request = ListOffsetsRequest::default()
+        .with_unknown_tagged_field(LONGER_LOGS_TAG, write_partition_values([(partition, position)].into_iter()));
+    !client.call(6, &request).unknown_tagged_fields[&LONGER_LOGS_TAG].is_empty()
+}
+
 fn assert_later_log_start_applies(intact_start: usize, snapshot_start: usize) {
     let cluster = cluster_on_a_snapshot(|intact, snapshot| {
         forget_high_watermarks(intact);
@@ -189,6 +199,10 @@ fn assert_later_log_start_applies(intact_start: usize, snapshot_start: usize) {
             fs::write(root.join("log-start-offset-checkpoint"), format!("0\n1\norders 0 {start}\n")).unwrap();
         }
     });
+    // As a crashed broker of version 0.1.0 would.
+    assert!(continues_log(&cluster, 2, [snapshot_start as i64, COUNT as i64, 0, COUNT as i64, 0]));
+    snapshots::elect_longer_log(&cluster);
+    cluster.wait_isr("orders", 0, &[2, 3]);
     let leader = cluster.leader("orders", 0);
     cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(leader, "orders", 0));
     let kept = [expected(COUNT), expected(COUNT)].concat().split_off(intact_start.max(snapshot_start));
@@ -217,7 +231,6 @@ fn empty_log_in_place_of_a_missing_disk_is_reported_as_such_after_another_restar
         output.contains("the log was missing").then_some(())
     });
     cluster.start_node(3);
-    // Nothing confirms the crashed replica, and the disk may only need to be mounted.
     cluster.wait_for("the election", |cluster| {
         cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--replica", "3", "--yes"]).ok()
     });
@@ -252,13 +265,8 @@ fn eligible_log_replaces_only_an_uncommitted_tail_and_deletes_nothing_for_an_emp
     cluster.wait_isr("orders", 0, &[2, 3]);
     cluster.produce("orders", 0, &Producer::new(&cluster).batch(0, 1));
     let follower = if cluster.leader("orders", 0) == 2 { 3 } else { 2 };
-    let mut client = cluster.client(follower);
-    let partition = (requests::topic_id(&mut client, "orders").topic_id, 0);
-    let mut succeeds = |start: i64, end: i64, committed: i64, epoch: i64| {
-        let position = write_partition_values([(partition, [start, end, epoch, committed, epoch])].into_iter());
-        let request = ListOffsetsRequest::default().with_unknown_tagged_field(LONGER_LOGS_TAG, position);
-        !client.call(6, &request).unknown_tagged_fields[&LONGER_LOGS_TAG].is_empty()
-    };
+    let succeeds =
+        |start, end, committed, epoch| continues_log(&cluster, follower, [start, end, epoch, committed, epoch]);
     // Leader epoch 0 ends at offset 10.
     assert!(succeeds(0, 14, 10, 0), "[DATA_LOSS] a replaced tail would lead");
     assert!(!succeeds(0, 14, 14, 0), "[DATA_LOSS] a committed tail would be replaced");

@@ -89,6 +89,22 @@ fn nothing_acknowledged_is_lost_when_brokers_lose_single_logs() {
 }
 
 #[test]
+fn nothing_acknowledged_is_lost_when_removed_replicas_stay_eligible() {
+    let seeds = std::env::var("SIM_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
+    for seed in jackdaw_test_seeds::seeds(seeds.div_ceil(2)) {
+        let mut world = World::new(seed, Mistake::None);
+        world.loses_logs = seed % 3 == 0;
+        world.require_confirmations();
+        world.run().unwrap_or_else(|broken| panic!("[DATA_LOSS] seed {seed} with confirmations: {broken}"));
+    }
+}
+
+#[test]
+fn a_leader_that_does_not_confirm_a_smaller_isr_is_found() {
+    is_found(Mistake::SkipsConfirmation);
+}
+
+#[test]
 fn a_broker_that_does_not_report_a_lost_log_is_found() {
     is_found(Mistake::HidesLostLog);
 }

@@ -22,6 +22,7 @@ const AT_ONCE: usize = 8;
 /// A thread may have to wait so long for its turn.
 const RAISED_WITHIN: Duration = Duration::from_millis(40);
 
+pub(crate) const ELECTION_FEATURE: &str = "jackdaw.election.version";
 pub(crate) const CLUSTER: &str = "sim";
 /// A leader that answers nothing for so long is missed.
 const MISSED_AFTER: Duration = Duration::from_secs(1);
@@ -271,6 +272,12 @@ impl Node {
                     let idle = self.logs[partition].synced == self.logs[partition].entries.len();
                     self.roles[partition] = Role::Follows { leader, epoch, asked: None, idle, waits: None, said: None };
                 }
+            }
+            if let Role::Leads { machine, .. } = &mut self.roles[partition]
+                && self.catalog.image().features.contains_key(ELECTION_FEATURE)
+                && mistake != Mistake::SkipsConfirmation
+            {
+                machine.learn_elr(&image);
             }
         }
         Ok(())

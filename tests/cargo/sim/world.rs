@@ -60,6 +60,8 @@ pub(crate) enum Mistake {
     ForgetsWhoHasToDelete,
     /// A broker that has lost a log, or its end, does not report that.
     HidesLostLog,
+    /// A leader commits with a smaller ISR that it has not confirmed.
+    SkipsConfirmation,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -189,6 +191,9 @@ impl World {
         (1..=NODES).for_each(|node| world.after(Duration::ZERO, Event::Tick { node, incarnation: node as u128 }));
         world.after(Duration::from_millis(300), Event::Produce);
         world.after(Duration::from_millis(600), Event::Fault);
+        if mistake == Mistake::SkipsConfirmation {
+            world.require_confirmations();
+        }
         world
     }
 

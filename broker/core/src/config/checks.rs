@@ -43,11 +43,11 @@ pub(super) fn check_given(values: &Values, errors: &mut Vec<ConfigError>) {
 }
 
 /// What a file may say against settings made at run time: all that stands in a rule with one of them. The size rule has fields
-/// of its own in a registration.
+/// of its own in a registration. Elections also need the wait after a crash.
 pub(super) fn tied_to_dynamic() -> impl Iterator<Item = &'static str> {
     let pairs = ORDERED.iter().filter(|(less, more)| is_for_all(less) || is_for_all(more));
     let others = [CLEANER_BUFFER, CLEANER_THREADS, CORDONED, "log.dir", "log.dirs", PER_IP, PER_IP_OVERRIDES];
-    pairs.flat_map(|(less, more)| [*less, *more]).chain(others)
+    pairs.flat_map(|(less, more)| [*less, *more]).chain(others).chain(["crash.leader.election.wait.ms"])
 }
 
 fn is_for_all(name: &str) -> bool {

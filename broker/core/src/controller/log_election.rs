@@ -5,7 +5,7 @@
 //! the reports again, and its wait starts over.
 //!
 //! - `report`: what a broker reports. `leaderless`: the partitions that have no leader.
-//! - `choice`: which log is the best, and which replicas are awaited.
+//! - `choice`: which log is the best, and which replicas are awaited. `eligible`: the same while an eligible replica is running.
 //! - `deferral`: keeps other records from electing a replica without this comparison.
 //! - `added`: partitions that are added after a recovery start with this comparison.
 //! - `deposal`: removes a leader whose log is offline, for an operator's election.
@@ -14,6 +14,7 @@ mod added;
 mod choice;
 mod deferral;
 mod deposal;
+mod eligible;
 mod leaderless;
 mod report;
 
@@ -30,10 +31,10 @@ pub use report::{LogEnd, ReplicaState, Report, decode_reports, encode_reports};
 
 use super::disks::Offline;
 use super::leaders::{ELECTIONS_PER_PASS, ElectError};
-use super::registration::successors::awaited_by;
 use super::registration::{BrokerEpochError, check_epoch};
 use crate::config::Config;
 use crate::metadata::election::{Election, Goal, least, rules, settle};
+use crate::metadata::eligibility::unconfirmed_min_isr;
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 use choice::{Choice, has_no_eligible};
@@ -194,9 +195,9 @@ impl LogElections {
             pending.electable_since = case.choice.wait.map(|_| pending.electable_since.unwrap_or(now));
             if elected.len() < ELECTIONS_PER_PASS
                 && case.remaining(pending, now) == Some(Duration::ZERO)
-                && let Some(best) = case.choice.best
+                && let Some(leader) = case.eligible.or(case.choice.best)
             {
-                elected.extend(case.elect(best));
+                elected.extend(case.elect(leader));
             }
         }
         elected
@@ -288,6 +289,8 @@ struct Case<'a> {
     partition: &'a PartitionImage,
     min_insync_replicas: i32,
     choice: Choice,
+    /// The running eligible replica with the best log.
+    eligible: Option<i32>,
 }
 
 impl<'a> Case<'a> {
@@ -315,26 +318,18 @@ impl<'a> Case<'a> {
         };
         let replicas = partition.replicas.iter().map(|&broker| Replica { broker, state: state(broker) }).collect();
         let mut choice = Choice::new(partition, replicas, rules, settings);
-        // A deposed leader whose disk is back, after a change of controllers has interrupted the operator's election.
-        let can_lead = |broker: &&i32| {
-            matches!(state(**broker), ReplicaState::Intact(_)) && !offline.contains(image, **broker, id.0, id.1)
-        };
-        if let Some(&eligible) = partition.elr().iter().find(can_lead).filter(|_| partition.isr.is_empty()) {
-            (choice.best, choice.awaited, choice.wait) = (Some(eligible), Vec::new(), Some(Duration::ZERO));
-        }
-        Some(Case { topic, index: id.1, partition, min_insync_replicas: rules.min_insync_replicas, choice })
+        let is_offline = |broker| offline.contains(image, broker, id.0, id.1);
+        let eligible = choice.prefer_eligible(image, partition, rules.unclean, is_offline);
+        let min_insync_replicas = unconfirmed_min_isr(image, partition, rules.min_insync_replicas);
+        Some(Case { topic, index: id.1, partition, min_insync_replicas, choice, eligible })
     }
 
     /// The brokers whose return can end the wait. Without an automatic election, these are the ones that a running replica defers to.
     fn awaited(&self) -> Vec<i32> {
-        let Choice { policy, best, awaited, replicas, .. } = &self.choice;
-        if *policy != Policy::Operator {
-            return awaited.clone();
+        if self.choice.policy != Policy::Operator || self.eligible.is_some() {
+            return self.choice.awaited.clone();
         }
-        let has_no_log =
-            |state| matches!(state, ReplicaState::Absent | ReplicaState::Offline) || state.may_be_unmounted();
-        let is_absent = |broker: &i32| replicas.iter().any(|it| it.broker == *broker && has_no_log(it.state));
-        best.iter().flat_map(|best| awaited_by(self.partition, *best)).filter(is_absent).collect()
+        self.choice.best.map_or_else(Vec::new, |best| self.choice.without_logs(self.partition, best))
     }
 
     /// The time until the best replica is elected; none if waiting does not elect it.
@@ -364,7 +359,8 @@ impl<'a> Case<'a> {
     }
 }
 
-fn locate(image: &Image, (id, index): PartitionId) -> Option<(&TopicImage, &PartitionImage)> {
+/// A partition and its topic.
+pub fn locate(image: &Image, (id, index): PartitionId) -> Option<(&TopicImage, &PartitionImage)> {
     let topic = image.topic_by_id(id)?;
     Some((topic, topic.partitions.get(usize::try_from(index).ok()?)?))
 }

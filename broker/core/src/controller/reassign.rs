@@ -6,6 +6,7 @@
 use super::leaders::may_lead;
 use crate::metadata::catalog::{AssignmentError, check_replicas};
 use crate::metadata::election::{Election, Goal, least, rules, settle};
+use crate::metadata::eligibility::may_lead_at_once;
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::placement::Broker;
 use crate::metadata::record::{ElectionDefaults, Record};
@@ -97,7 +98,7 @@ fn begin(
         removing: Some(&removing),
         ..Goal::elect(Election::Online, rules(topic, &image.cluster_configs, defaults).min_insync_replicas)
     };
-    Ok(settle(before, &goal, &may_lead(image)))
+    Ok(settle(before, &goal, &|replica| image.brokers.is_empty() || may_lead_at_once(image, before, replica)))
 }
 
 /// The replicas that were being added leave, those that were being removed stay.

@@ -8,6 +8,7 @@ use uuid::Uuid;
 
 use super::catalog::{ApplyError, Catalog};
 use super::election::{Election, Goal, is_enough, rules, settle};
+use super::eligibility::{may_lead_at_once, unconfirmed_min_isr};
 use super::image::{BrokerImage, Configs, Image, PartitionImage, TopicImage};
 use super::losses;
 use super::record::{ElectionDefaults, Registration};
@@ -207,9 +208,14 @@ fn follow_partition(
     rules: ElectionDefaults,
     lossy: bool,
 ) -> Option<PartitionImage> {
-    let may_lead = |replica: i32| image.is_active(replica);
+    let may_lead = |replica: i32| may_lead_at_once(image, partition, replica);
     let election = if rules.unclean { Election::Unclean } else { Election::Online };
-    let goal = Goal { awaits_all: true, ..Goal::elect(election, rules.min_insync_replicas) };
+    let min_isr = match event {
+        // The node that shuts down may be the last controller, and then no leader could confirm the smaller ISR.
+        Event::ShuttingDown => rules.min_insync_replicas,
+        _ => unconfirmed_min_isr(image, partition, rules.min_insync_replicas),
+    };
+    let goal = Goal { awaits_all: true, ..Goal::elect(election, min_isr) };
     if event == Event::Unfenced {
         return settle(partition, &goal, &may_lead);
     }

@@ -35,6 +35,10 @@ pub const ELR_VERSION: Feature = Feature { name: "eligible.leader.replicas.versi
 /// Level 1 means that voters can be added and removed (KIP-853), which holds for every quorum.
 const KRAFT_VERSION: Feature = Feature { name: "kraft.version", min: 0, max: 1, may_fall: false };
 
+/// Level 1 enables the rules of [`eligibility`](super::eligibility). Kafka has no such feature.
+pub(crate) const ELECTION_VERSION: Feature =
+    Feature { name: "jackdaw.election.version", min: 0, max: 1, may_fall: true };
+
 /// The stored level that returns a feature to its `max`: see [`Feature::stored`].
 const STORED_DEFAULT: i16 = -1;
 
@@ -42,12 +46,24 @@ const STORED_DEFAULT: i16 = -1;
 pub const DEAD_LETTERS_LEVEL: i16 = 2;
 
 /// All of them.
-pub const ALL: &[Feature] =
-    &[ELR_VERSION, GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION];
+pub const ALL: &[Feature] = &[
+    ELR_VERSION,
+    GROUP_VERSION,
+    KRAFT_VERSION,
+    METADATA_VERSION,
+    SHARE_VERSION,
+    STREAMS_VERSION,
+    TRANSACTION_VERSION,
+    ELECTION_VERSION,
+];
+/// Those that Kafka's clients and tools know. Internal to Jackdaw.
+#[doc(hidden)]
+pub const OF_KAFKA: &[Feature] = ALL.split_at(ALL.len() - 1).0;
 
 /// The features that are off until a record sets their level, each with the generation (`record_versions::READS`) from which nodes
 /// support it. The generation is all that a node reports, so a release that raises a `max` needs a new one.
-const GATED: &[(&str, u16)] = &[(GROUP_VERSION.name, 2), (SHARE_VERSION.name, 2), (STREAMS_VERSION.name, 2)];
+const GATED: &[(&str, u16)] =
+    &[(GROUP_VERSION.name, 2), (SHARE_VERSION.name, 2), (STREAMS_VERSION.name, 2), (ELECTION_VERSION.name, 7)];
 
 /// The feature of this name.
 pub fn find(name: &str) -> Option<&'static Feature> {

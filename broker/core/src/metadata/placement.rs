@@ -52,15 +52,25 @@ pub fn brokers(image: &Image) -> Vec<Broker<'_>> {
     image.brokers.iter().map(broker).map(|(id, state)| Broker { id, rack: rack(id), state }).collect()
 }
 
+/// A broker's dynamic value of a setting, or else the one that it has registered.
+pub(super) fn broker_setting<'a>(image: &'a Image, broker: i32, name: &str) -> Option<&'a String> {
+    let file = &image.brokers.get(&broker)?.registration.settings;
+    image
+        .broker_configs
+        .get(&broker)
+        .into_iter()
+        .chain([&*image.cluster_configs, file])
+        .find_map(|layer| layer.get(name))
+}
+
 /// Whether all log directories of a broker are cordoned (KIP-1066). The setting decides where it can, because the broker's
 /// heartbeats report a change later, or not at all while it is down. Internal to Jackdaw.
 #[doc(hidden)]
 pub fn is_cordoned(image: &Image, broker: i32) -> bool {
     let Some(known) = image.brokers.get(&broker) else { return false };
     let file = &known.registration.settings;
-    let mut layers = image.broker_configs.get(&broker).into_iter().chain([&*image.cluster_configs, file]);
     // An earlier release does not register the value in its file.
-    let Some(cordoned) = layers.find_map(|layer| layer.get("cordoned.log.dirs")) else { return known.cordoned };
+    let Some(cordoned) = broker_setting(image, broker, "cordoned.log.dirs") else { return known.cordoned };
     let cordoned = list(cordoned);
     if cordoned.is_empty() || cordoned == ["*"] {
         return !cordoned.is_empty();

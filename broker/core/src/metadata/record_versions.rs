@@ -12,8 +12,9 @@ use crate::config::remote::BACKUP;
 /// The generation of this release, which nodes report to the active controller. Generation 1 reads access rules and subscriptions to
 /// client metrics. Generation 2 has no new metadata record, and supports the features of consumer, share and Streams groups.
 /// Generation 3 reads mirrors, and generation 4 tiered storage. Generation 5 has no new metadata record, and reports its
-/// logs for elections. Generation 6 reads backups, and tiers the topics of mirrors.
-pub const READS: u16 = 6;
+/// logs for elections. Generation 6 reads backups, and tiers the topics of mirrors. Generation 7 has no new metadata record, and
+/// confirms a smaller ISR.
+pub const READS: u16 = 7;
 /// A node of an earlier generation lowers no group offsets after a mirror's rewind, and its snapshots omit the truncations.
 const KEEPS_REWINDS: u16 = 5;
 /// A leader of an earlier generation would rewind a mirror below its tiered records.

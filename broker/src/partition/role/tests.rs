@@ -557,3 +557,36 @@ async fn follower_with_write_caching_syncs_a_marker_before_it_acknowledges_it() 
     here.partition.log().flush().unwrap();
     assert_eq!(here.partition.on_disk(), i64::MAX);
 }
+
+#[test]
+fn nothing_is_committed_without_an_eligible_replica_until_the_isr_is_confirmed() {
+    for leader_epoch in [3, 4] {
+        let here = here(1);
+        here.is(1, 3);
+        here.append("a").0.unwrap();
+        let mut fenced = PartitionImage { partition_epoch: 4, ..image(1, leader_epoch, &[1]) };
+        fenced.rare.get_or_insert_default().elr = vec![2, 3];
+        here.partition.update_role(&here.view, &fenced);
+        assert_eq!(here.partition.log().high_watermark(), 0, "[DATA_LOSS]");
+        let proposal = here.view.isr_requests_now().remove(0).proposal;
+        assert_eq!((proposal.partition_epoch, &proposal.isr[..]), (4, &[(1, 10)][..]));
+        here.partition.isr_answered(&proposal, Answer::Committed { isr: vec![1], partition_epoch: 5 });
+        assert_eq!(here.partition.log().high_watermark(), 1);
+    }
+}
+
+#[test]
+fn record_of_acks_all_is_not_readable_before_the_leader_has_synced_it() {
+    let here = here(2);
+    here.is(1, 3);
+    let (_, epoch) = here.append("a");
+    let _durable = here.partition.durable(1, epoch);
+    // Without `fetch`, which would start the sync.
+    here.partition.change_leader_state(|leader| {
+        [2, 3].into_iter().for_each(|id| leader.fetched(id, i64::from(id) * 10, 1, 0, 1, Duration::ZERO).unwrap());
+    });
+    here.partition.update_replicas();
+    assert_eq!(here.partition.log().high_watermark(), 0);
+    here.partition.synced(Ok(here.partition.log().flush().unwrap()));
+    assert_eq!(here.partition.log().high_watermark(), 1);
+}

@@ -68,7 +68,7 @@ fn swap(cluster: &mut Cluster, disk: &Path, away: &str, back: &str) {
     start(cluster, 2);
 }
 
-fn eligible_replicas(cluster: &Cluster) -> Vec<i32> {
+pub(super) fn eligible_replicas(cluster: &Cluster) -> Vec<i32> {
     let topics = cluster.client(1).call(0, &DescribeTopicPartitionsRequest::default()).topics;
     let orders = topics.iter().find(|it| it.name.as_ref().is_some_and(|name| name.as_str() == "orders")).unwrap();
     let partition = &orders.partitions[0];

@@ -1,5 +1,5 @@
 //! A snapshot from the last seconds of a running broker looks like a crash, so with `crash.leader.election.wait.ms` a crashed
-//! replica needs the evidence of other replicas.
+//! replica waits while another one may have more.
 
 use std::fs;
 use std::process::Command;
@@ -8,6 +8,7 @@ use jackdaw_test_support::messages::BrokerId;
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
+use super::missing_disks::eligible_replicas;
 use super::{COUNT, forget_high_watermarks, hide_rollback, leader};
 use crate::{Producer, expected, texts};
 
@@ -57,9 +58,13 @@ fn wait_active(cluster: &Cluster, id: i32, is_active: bool) {
     });
 }
 
-/// Lets a crashed replica that is not eligible confirm another one from now on.
+/// Lets a crashed replica lead alone from now on.
 pub(super) fn end_wait(cluster: &Cluster) {
     cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=1"]);
+}
+
+fn wait_eligible(cluster: &Cluster, ids: &[i32]) {
+    cluster.wait_for("the confirmed ISR", |cluster| (eligible_replicas(cluster) == ids).then_some(()));
 }
 
 fn wait_until_awaited(cluster: &Cluster, id: i32) {
@@ -73,6 +78,12 @@ pub(super) fn elect_uncleanly(cluster: &Cluster) {
     cluster.wait_for("the election", |cluster| {
         cluster.try_jackdaw(&["topic", "elect", "orders", "--unclean", "--yes"]).ok()
     });
+}
+
+/// A snapshot waits beside a longer log that is not eligible, which only an operator can elect.
+pub(super) fn elect_longer_log(cluster: &Cluster) {
+    assert_eq!(leader(cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    elect_uncleanly(cluster);
 }
 
 pub(super) fn start(cluster: &mut Cluster, id: i32) {
@@ -131,7 +142,6 @@ pub(super) fn assert_records(cluster: &Cluster, isr: &[i32], rounds: usize) {
 #[test]
 fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_runs() {
     let mut cluster = cluster_of(&[2, 3, 4]);
-    end_wait(&cluster);
     crash(&mut cluster, 4);
     produce(&cluster);
     take_snapshot(&mut cluster, 2);
@@ -187,10 +197,8 @@ fn stale_replica_that_continues_a_snapshot_waits_for_the_eligible_one() {
     assert_records(&cluster, &[2, 3, 4], 3);
 }
 
-fn assert_wait_has_no_limit(ends: [fn(&mut Cluster, i32); 2]) {
-    let cluster = cluster_of(&[2, 3, 4]);
-    end_wait(&cluster);
-    let mut cluster = roll_back(cluster, 0, ends);
+fn assert_snapshot_waits(ends: [fn(&mut Cluster, i32); 2]) {
+    let mut cluster = roll_back(cluster_of(&[2, 3, 4]), 0, ends);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
     wait_until_awaited(&cluster, 3);
     start(&mut cluster, 3);
@@ -198,16 +206,16 @@ fn assert_wait_has_no_limit(ends: [fn(&mut Cluster, i32); 2]) {
 }
 
 #[test]
-fn snapshot_waits_without_limit_for_an_eligible_replica_that_has_shut_down() {
-    assert_wait_has_no_limit([crash, stop]);
+fn snapshot_waits_for_an_eligible_replica_that_has_shut_down() {
+    assert_snapshot_waits([crash, stop]);
 }
 
 #[test]
-fn stale_replica_that_has_not_crashed_never_confirms_a_snapshot() {
-    assert_wait_has_no_limit([stop, crash]);
+fn stale_replica_that_has_not_crashed_does_not_confirm_a_snapshot() {
+    assert_snapshot_waits([stop, crash]);
 }
 
-/// Only brokers 2 and 3 had the last round, and 2 has an earlier snapshot. Both are down; 3 has left the ELR to wait for 2.
+/// Only brokers 2 and 3 had the last round, and 2 has an earlier snapshot. Both are down; 3 has waited for 2.
 fn cluster_with_a_stopped_waiting_replica() -> Cluster {
     let mut cluster = cluster_of(&[2, 3, 4]);
     take_snapshot(&mut cluster, 2);
@@ -222,7 +230,7 @@ fn cluster_with_a_stopped_waiting_replica() -> Cluster {
 }
 
 #[test]
-fn snapshot_waits_for_the_replica_that_has_left_the_elr_to_wait_for_it() {
+fn snapshot_waits_for_the_replica_that_has_waited_for_it() {
     let mut cluster = cluster_with_a_stopped_waiting_replica();
     start_on_snapshot(&mut cluster, 2);
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
@@ -245,25 +253,19 @@ fn cluster_with_one_complete_log() -> Cluster {
 }
 
 #[test]
-fn snapshot_yields_to_a_suspect_log_that_returns_during_the_comparison() {
+fn snapshot_waits_beside_a_longer_log_that_returns_as_suspect() {
     let mut cluster = cluster_with_one_complete_log();
     fs::write(cluster.data_dir(3).join("suspect-logs"), "").unwrap();
-    start(&mut cluster, 4);
-    // Broker 2 waits longer for this broker, which is not fenced yet, than for broker 3.
-    cluster.pause(4);
-    cluster.launch(2);
-    cluster.wait_for("the timeout", |cluster| cluster.said(2).contains("cannot compare logs").then_some(()));
-    start(&mut cluster, 3);
-    cluster.resume(4);
+    [4, 2, 3].into_iter().for_each(|id| start(&mut cluster, id));
+    elect_longer_log(&cluster);
     assert_records(&cluster, &[2, 3, 4], 2);
 }
 
 #[test]
-fn snapshot_yields_to_a_longer_log_whose_broker_restarts_during_the_comparison() {
+fn snapshot_yields_to_a_longer_log_whose_broker_restarts_during_the_election() {
     let mut cluster = cluster_with_one_complete_log();
     start(&mut cluster, 3);
     cluster.launch(2);
-    // Broker 2 compares its log as soon as it listens, but reports the result only after its timeout for broker 4.
     cluster.wait_for("the listener of broker 2", |cluster| cluster.metadata_of(2, None));
     stop(&mut cluster, 3);
     start(&mut cluster, 3);
@@ -271,17 +273,17 @@ fn snapshot_yields_to_a_longer_log_whose_broker_restarts_during_the_comparison()
 }
 
 #[test]
-fn only_eligible_snapshot_waits_for_a_longer_log_whose_broker_stops_during_the_comparison() {
-    stop_the_longest_log_during_the_comparison(0);
+fn only_eligible_snapshot_waits_for_a_longer_log_whose_broker_stops_during_the_wait() {
+    stop_the_longest_log_during_the_wait(0);
 }
 
 #[test]
-fn only_eligible_snapshot_does_not_yield_to_a_shorter_log_than_one_that_it_has_compared() {
-    stop_the_longest_log_during_the_comparison(1);
+fn only_eligible_snapshot_does_not_yield_to_the_second_longest_log() {
+    stop_the_longest_log_during_the_wait(1);
 }
 
 /// Broker 4 has `extra_rounds` more than the snapshot on broker 2, and broker 3 one more than that.
-fn stop_the_longest_log_during_the_comparison(extra_rounds: u8) {
+fn stop_the_longest_log_during_the_wait(extra_rounds: u8) {
     let mut cluster = cluster_of(&[2, 3, 4]);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
     take_snapshot(&mut cluster, 2);
@@ -292,19 +294,14 @@ fn stop_the_longest_log_during_the_comparison(extra_rounds: u8) {
     }
     crash_before_a_checkpoint(&mut cluster, 4);
     produce(&cluster);
-    [3, 2].into_iter().for_each(|id| crash_before_a_checkpoint(&mut cluster, id));
+    crash_before_a_checkpoint(&mut cluster, 3);
+    wait_eligible(&cluster, &[2]);
+    crash_before_a_checkpoint(&mut cluster, 2);
     restore_snapshot(&cluster, 2);
-    [3, 4].into_iter().for_each(|id| start(&mut cluster, id));
-    // Broker 2 reports its comparison with broker 3 only after this one has responded.
-    cluster.pause(4);
-    cluster.launch(2);
-    cluster.wait_for("the comparison", |cluster| cluster.said(2).contains("has longer logs").then_some(()));
+    [3, 4, 2].into_iter().for_each(|id| start(&mut cluster, id));
     stop(&mut cluster, 3);
     start(&mut cluster, 3);
-    stop(&mut cluster, 3);
-    cluster.resume(4);
-    wait_active(&cluster, 2, true);
-    start(&mut cluster, 3);
+    elect_longer_log(&cluster);
     assert_records(&cluster, &[2, 3, 4], (2 + extra_rounds).into());
 }
 
@@ -333,7 +330,30 @@ fn waiting_replica_leads_after_a_restart_if_the_awaited_one_is_suspect() {
     fs::write(cluster.data_dir(2).with_extension("snapshot").join("suspect-logs"), "").unwrap();
     start_on_snapshot(&mut cluster, 2);
     assert_records(&cluster, &[2, 3, 4], 2);
-    cluster.wait_for("the file's removal", |it| (!it.data_dir(3).join("suspended-replicas").exists()).then_some(()));
+}
+
+/// The file is as commit `b94ff0f4` stores it.
+#[test]
+fn stored_suspension_is_resumed_only_in_its_leader_epoch_and_with_the_same_log() {
+    let mut cluster = cluster_of(&[2, 3]);
+    end_wait(&cluster);
+    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    // Like a suspension, this removes broker 3 from the ELR.
+    fs::write(cluster.data_dir(3).join("suspect-logs"), "").unwrap();
+    start(&mut cluster, 3);
+    cluster.wait_for("the verdict's end", |it| (!it.data_dir(3).join("suspect-logs").exists()).then_some(()));
+    let (topic, file) =
+        (requests::topic_id(&mut cluster.client(1), "orders"), cluster.data_dir(3).join("suspended-replicas"));
+    let (id, epoch) = (topic.topic_id, topic.partitions[0].leader_epoch);
+    for (epoch, end, eligible) in [(epoch - 1, COUNT, false), (epoch, COUNT + 1, false), (epoch, COUNT, true)] {
+        stop(&mut cluster, 3);
+        let replica = format!(r#"{{"topic_id":"{id}","partition":0,"leader_epoch":{epoch},"end_offset":{end}}}"#);
+        fs::write(&file, format!(r#"{{"has_lost_records":false,"replicas":[{replica}]}}"#)).unwrap();
+        start(&mut cluster, 3);
+        cluster.wait_for("the file's removal", |_| (!file.exists()).then_some(()));
+        assert_eq!(eligible_replicas(&cluster).contains(&3), eligible, "[DATA_LOSS]");
+    }
+    cluster.wait_isr("orders", 0, &[3]);
 }
 
 #[test]
@@ -355,15 +375,14 @@ fn waiting_snapshot_that_is_then_marked_as_suspect_is_not_confirmed() {
     fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
     end_wait(&cluster);
     start(&mut cluster, 2);
-    assert!(!cluster.data_dir(2).join("suspended-replicas").exists(), "[DATA_LOSS] the snapshot can lead");
+    assert!(!eligible_replicas(&cluster).contains(&2), "[DATA_LOSS] the snapshot can lead");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
 }
 
 #[test]
-fn broker_that_lost_records_of_one_partition_waits_without_limit_for_the_others() {
+fn snapshot_keeps_waiting_after_clean_restarts() {
     let mut cluster = cluster_of(&[2, 3, 4]);
-    end_wait(&cluster);
     create_topic(&cluster, "payments", &[4, 2, 3]);
     take_snapshot(&mut cluster, 2);
     start(&mut cluster, 2);
@@ -440,13 +459,13 @@ fn snapshot_waits_for_the_replica_whose_disk_is_not_mounted() {
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
     start(&mut cluster, 3);
+    elect_longer_log(&cluster);
     assert_records(&cluster, &[2, 3], 2);
 }
 
 #[test]
 fn snapshot_waits_for_the_unmounted_disk_of_a_replica_that_has_restarted_with_a_partial_copy() {
     let mut cluster = cluster_of(&[2, 3]);
-    end_wait(&cluster);
     take_snapshot(&mut cluster, 2);
     start(&mut cluster, 2);
     cluster.wait_isr("orders", 0, &[2, 3]);
@@ -466,6 +485,7 @@ fn snapshot_waits_for_the_unmounted_disk_of_a_replica_that_has_restarted_with_a_
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
     start(&mut cluster, 3);
+    elect_longer_log(&cluster);
     assert_records(&cluster, &[2, 3], 2);
 }
 
@@ -492,7 +512,9 @@ fn empty_partition_recovers_once_the_awaited_disk_is_mounted() {
 fn only_eligible_replica_does_not_wait_for_a_replaced_disk() {
     let mut cluster = cluster_of(&[2, 3]);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
-    [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
+    crash(&mut cluster, 3);
+    wait_eligible(&cluster, &[2]);
+    crash(&mut cluster, 2);
     fs::remove_dir_all(cluster.data_dir(3)).unwrap();
     [3, 2].into_iter().for_each(|id| start(&mut cluster, id));
     assert_records(&cluster, &[2, 3], 1);
@@ -530,7 +552,6 @@ fn two_intact_replicas_recover_although_the_awaited_one_is_elected_with_a_failed
 #[test]
 fn replica_without_its_disk_does_not_confirm_the_snapshot_of_an_empty_log() {
     let mut cluster = empty_cluster_of(&[2, 3, 4]);
-    end_wait(&cluster);
     take_snapshot(&mut cluster, 2);
     start(&mut cluster, 2);
     cluster.wait_isr("orders", 0, &[2, 3, 4]);
@@ -556,7 +577,7 @@ fn operator_elects_an_unconfirmed_replica() {
 }
 
 #[test]
-fn snapshot_with_a_replaced_tail_yields_to_a_replica_that_is_not_eligible() {
+fn snapshot_with_a_replaced_tail_waits_beside_a_replica_that_is_not_eligible() {
     let mut cluster = cluster_of(&[2, 3]);
     stop(&mut cluster, 3);
     produce_uncommitted(&cluster);
@@ -570,6 +591,7 @@ fn snapshot_with_a_replaced_tail_yields_to_a_replica_that_is_not_eligible() {
     fs::write(cluster.data_dir(3).join("suspect-logs"), "").unwrap();
     start(&mut cluster, 3);
     start_on_snapshot(&mut cluster, 2);
+    elect_longer_log(&cluster);
     assert_records(&cluster, &[2, 3], 2);
 }
 
@@ -589,5 +611,6 @@ fn longer_log_that_its_own_retention_has_shortened_does_not_take_over() {
     cluster.configure(2, "log.retention.ms", -1);
     fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
     [2, 3].into_iter().for_each(|id| start(&mut cluster, id));
+    end_wait(&cluster);
     assert_records(&cluster, &[2, 3], 1);
 }

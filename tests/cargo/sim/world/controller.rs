@@ -10,12 +10,18 @@ use jackdaw_broker_core::controller::registration::suspects;
 use jackdaw_broker_core::controller::registration::{self, Application, Beat};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::record_versions::READS;
 use uuid::Uuid;
 
 use super::{CONTROLLER, DEFAULTS, Event, Message, Mistake, NODES, PARTITIONS, TOPIC_ID, World, trouble};
-use crate::node::{CLUSTER, partition_of};
+use crate::node::{CLUSTER, ELECTION_FEATURE, partition_of};
 
 impl World {
+    /// Keeps removed replicas eligible until a leader confirms the ISR. It is an option, so that the kept seeds keep their histories.
+    pub(crate) fn require_confirmations(&mut self) {
+        self.commit(Record::FeatureLevelChanged { name: ELECTION_FEATURE.to_owned(), level: 1 }).unwrap();
+    }
+
     pub(super) fn commit(&mut self, record: Record) -> Result<(), String> {
         let before = self.catalog.image().clone();
         self.apply(record.clone())?;
@@ -78,6 +84,9 @@ impl World {
         let presence = self.liveness.presence(self.now, wish.broker);
         let mut wish = wish.clone();
         wish.extras.min_insync_replicas = self.told(wish.extras.min_insync_replicas);
+        if self.catalog.image().features.contains_key(ELECTION_FEATURE) {
+            wish.extras.reads = READS;
+        }
         match registration::register(self.catalog.image(), CLUSTER, presence, &wish, DEFAULTS) {
             Ok(granted) => {
                 let removals = suspects::removals(self.catalog.image(), &wish, reported, DEFAULTS);

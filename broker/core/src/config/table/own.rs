@@ -157,8 +157,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Medium,
         ClusterWide,
         "Jackdaw only. A positive value guards against disks that silently undo synced writes: after an unclean shutdown, \
-         a broker's partitions wait for an eligible replica that is down. After this time, if all replicas have crashed, any \
-         of them can confirm their logs. With 0, they do not wait.",
+         a replica waits this long before it leads alone, if an eligible one is down or another log is longer. With 0, it \
+         does not wait.",
     ),
     row(
         "recovery.leader.election.wait.ms",

@@ -188,7 +188,7 @@ fn is_empty(state: ReplicaState) -> bool {
 
 /// The replica with the best log. An unknown log of an earlier release, and then a corrupt one, are better only than an empty
 /// one. Among equal logs the first of the assignment wins, so leadership stays balanced.
-fn best(replicas: &[Replica], last_known_elr: &[i32]) -> Option<Replica> {
+pub(super) fn best(replicas: &[Replica], last_known_elr: &[i32]) -> Option<Replica> {
     let written = replicas.iter().filter_map(|it| match it.state {
         ReplicaState::Intact(end) | ReplicaState::Outdated(end) if end.end_offset > 0 => Some((*it, end)),
         _ => None,

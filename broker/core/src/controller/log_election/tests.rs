@@ -7,6 +7,7 @@ use crate::controller::recovery::{cluster_records, partition_records};
 use crate::controller::testing::{Cluster, DEFAULTS, registered, registration};
 use crate::controller::{disks, leaders};
 use crate::metadata::catalog::Catalog;
+use crate::metadata::features::ELECTION_VERSION;
 use crate::metadata::image::Configs;
 use crate::metadata::record::Registration;
 
@@ -431,4 +432,60 @@ fn replica_that_is_being_added_leads_only_if_the_operator_names_it() {
     assert_eq!([0, 2 * UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None; 2], "[DATA_LOSS]");
     assert_eq!(scene.elect_now(None), Err(ElectError::NobodyEligible.into()));
     assert_eq!(scene.elect_now(Some(2)), Ok(2));
+}
+
+/// With `jackdaw.election.version=1`, all brokers have crashed and are fenced. The leader had confirmed `isr`.
+fn after_a_power_failure(isr: &[i32], wait_ms: u64) -> Scene {
+    let mut scene = Scene::with_isr(isr);
+    scene.commit(&[Record::FeatureLevelChanged { name: ELECTION_VERSION.name.to_owned(), level: 1 }]);
+    for broker in 1..=3 {
+        let settings = Configs::from([("crash.leader.election.wait.ms".to_owned(), wait_ms.to_string())]);
+        let registration = Registration { settings, ..registration(broker, 10) };
+        scene.commit(&[Record::BrokerRegistered { broker, registration, unclean: true, defaults: DEFAULTS }]);
+    }
+    scene
+}
+
+#[test]
+fn any_replica_of_the_last_confirmed_isr_leads_at_once() {
+    for (broker, leader) in [(1, Some(1)), (2, Some(2)), (3, None)] {
+        let mut scene = after_a_power_failure(&[1, 2], 0);
+        scene.start(broker, log(0, 10));
+        assert_eq!(scene.leader_at(0), leader);
+    }
+}
+
+#[test]
+fn best_eligible_log_leads_and_the_others_stay_eligible_until_it_confirms_the_isr() {
+    let mut scene = after_a_power_failure(&[1, 2], 0);
+    [(1, log(0, 10)), (2, log(0, 11)), (3, log(1, 12))].into_iter().for_each(|(id, log)| scene.start(id, log));
+    assert_eq!((scene.leader_at(0), scene.partition().elr()), (Some(2), &[1][..]));
+    scene.cluster.isr("t", 0, &[2]);
+    assert!(scene.partition().elr().is_empty());
+}
+
+#[test]
+fn unclean_setting_does_not_pass_over_a_running_eligible_replica() {
+    let mut scene = after_a_power_failure(&[1, 2], 0);
+    scene.cluster.configure("t", UNCLEAN, "true");
+    scene.start(3, log(0, 5));
+    scene.commit(&[Record::BrokerUnfenced { broker: 1, epoch: scene.epoch(1), defaults: DEFAULTS }]);
+    assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None, None], "[DATA_LOSS]");
+    scene.report(1, log(0, 10));
+    assert_eq!(scene.leader_at(UNCLEAN_WAIT), Some(1));
+}
+
+#[test]
+fn explicit_wait_ends_by_itself_or_with_a_second_eligible_replica() {
+    for second_returns in [false, true] {
+        let mut scene = after_a_power_failure(&[1, 2, 3], 60_000);
+        scene.start(1, log(0, 10));
+        assert_eq!([0, 59].map(|now| scene.leader_at(now)), [None, None]);
+        if second_returns {
+            scene.start(2, log(0, 11));
+            assert_eq!(scene.leader_at(59), Some(2));
+        } else {
+            assert_eq!(scene.leader_at(60), Some(1));
+        }
+    }
 }

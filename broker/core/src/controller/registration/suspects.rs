@@ -13,6 +13,7 @@ use uuid::Uuid;
 
 use crate::metadata::brokers::is_cached;
 use crate::metadata::election::{Election, Goal, is_enough, least, rules, settle};
+use crate::metadata::eligibility::{may_lead_at_once, unconfirmed_min_isr};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 
@@ -26,6 +27,19 @@ const COMPARES_SINCE: u16 = 5;
 /// Whether the broker's replica could be elected without a comparison of logs, and another replica exists.
 pub fn is_counted_on(partition: &PartitionImage, broker: i32) -> bool {
     partition.replicas.len() > 1 && (partition.isr.contains(&broker) || partition.elr().contains(&broker))
+}
+
+/// Whether a replica that is not eligible may still have committed records that the others lack, because it is suspended or
+/// has returned without its disk. The last known ELR lists these replicas while one is eligible, and otherwise all others.
+pub fn may_have_more(partition: &PartitionImage, replica: i32) -> bool {
+    let has_eligible = !partition.isr.is_empty() || !partition.elr().is_empty();
+    partition.last_known_elr().contains(&replica) == has_eligible
+}
+
+/// The replicas that a crashed one on `broker` waits for, while they are down.
+pub fn awaited_by(partition: &PartitionImage, broker: i32) -> impl Iterator<Item = i32> {
+    let is_awaited = |replica: i32| is_counted_on(partition, replica) || may_have_more(partition, replica);
+    partition.replicas.iter().copied().filter(move |replica| *replica != broker && is_awaited(*replica))
 }
 
 /// The records that remove the suspect replicas of a registering broker from the ISR and the ELR, and note its missing disks.
@@ -149,8 +163,8 @@ pub(super) fn without(
     let partition = topic.partitions.get(index).filter(|partition| is_counted_on(partition, broker))?;
     let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
     let lost = [broker];
-    let goal = Goal { lost: &lost, ..Goal::elect(Election::Online, min_isr) };
-    let mut state = settle(partition, &goal, &|replica| image.is_active(replica))?.state();
+    let goal = Goal { lost: &lost, ..Goal::elect(Election::Online, unconfirmed_min_isr(image, partition, min_isr)) };
+    let mut state = settle(partition, &goal, &|replica| may_lead_at_once(image, partition, replica))?.state();
     if state.isr.is_empty() && state.elr.is_empty() {
         // Any replica may have the best log. With all of them listed, the controller elects it once all have reported.
         state.last_known_elr = state.replicas.clone();

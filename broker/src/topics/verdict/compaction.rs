@@ -8,12 +8,12 @@ use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_storage::Log;
 
-use crate::topics::found_logs::is_of;
+use super::found_logs::is_of;
 use crate::topics::hosting::Hosting;
 
 impl Hosting {
     /// For a log that an operator has copied here, or that is taken back from a stray.
-    pub(in crate::topics) fn reset_compaction_of_copy(&self, topic: &TopicImage, log: &Log) {
+    pub(super) fn reset_compaction_of_copy(&self, topic: &TopicImage, log: &Log) {
         if log.cleaned_offset().is_none() && TopicConfig::resolve(&topic.configs, &self.config.load()).compact {
             reset(log, "it was copied here, or taken back from a stray directory");
         }

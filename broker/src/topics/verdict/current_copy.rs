@@ -7,12 +7,12 @@ use jackdaw_broker_core::metadata::copy_ids::{self, Copies, Findings, Verdict};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_storage::{Log, LogDir};
 
-use crate::topics::found_logs::FoundLogs;
+use super::found_logs::FoundLogs;
 use crate::topics::hosting::Hosting;
 
 impl Hosting {
     /// Whether the log that was found in the `dir`-th directory is the current copy.
-    pub(in crate::topics) fn check_copy(
+    pub(super) fn check_copy(
         &self,
         image: &Image,
         id: PartitionId,
@@ -20,7 +20,7 @@ impl Hosting {
         found: &mut FoundLogs,
     ) -> bool {
         let (recorded, lacks_dir) = (copy_ids::of(image, self.node_id, id), !found.absent.is_empty());
-        let (here, on_copied) = (self.dirs[dir].dir(), self.copy_ids.verdict_on_copied(log));
+        let (here, on_copied) = (self.dirs[dir].dir(), self.verdict_on_copied(log));
         // An operator may have copied it from the absent directory. A disk that returns looks the same as a copy of a whole one.
         let is_gained = lacks_dir && on_copied.is_some();
         let may_be_duplicate = is_gained || (lacks_dir && !self.was_registered(image, here));
@@ -66,15 +66,14 @@ impl Hosting {
             }
         }
         if verdict != Verdict::Current {
-            let mut state = self.copy_ids.state.lock();
-            state.superseded.insert(id);
+            self.copy_ids.supersede(id);
             if verdict == Verdict::Outdated && !found.accepting_dirs.contains(&dir) {
-                state.outdated.insert(id);
+                self.verdicts.copies.lock().outdated.insert(id);
             }
             return false;
         }
         if recorded.map_or(kept != 0, |it| it.id != kept || it.next.is_some()) {
-            // It is opened now, for the checks after a crash. The broker stays fenced until the request has ended.
+            // It is opened now. The broker stays fenced until the request has ended.
             self.copy_ids.request(id, Copies::of(kept));
         }
         true
@@ -88,7 +87,7 @@ impl Hosting {
     }
 
     /// Makes the ids durable that [`Hosting::check_copy`] has written. Must precede their requests.
-    pub(in crate::topics) fn sync_new_ids(&self, found: &FoundLogs) {
+    pub(super) fn sync_new_ids(&self, found: &FoundLogs) {
         for (index, flusher) in self.dirs.iter().enumerate() {
             let here = found.with_new_ids.iter().filter(|(dir, _)| *dir == index).map(|(_, log)| log.clone());
             // A full or failed directory reports itself.
@@ -97,7 +96,7 @@ impl Hosting {
     }
 
     /// The directories in which an operator has asked this startup not to wait for later copies.
-    pub(in crate::topics) fn accepting_dirs(&self) -> Vec<usize> {
+    pub(super) fn accepting_dirs(&self) -> Vec<usize> {
         let accepts = |index: &usize| {
             let dir = self.dirs[*index].dir();
             let (taken, path) = (dir.take_acceptance_of_outdated_logs(), dir.path().display());

@@ -8,9 +8,9 @@ use std::sync::atomic::Ordering;
 use jackdaw_broker_core::metadata::image::Image;
 
 use super::found_logs::FoundLogs;
-use super::hosting::Hosting;
-use super::moves::absolute;
 use crate::partition::Flusher;
+use crate::topics::hosting::Hosting;
+use crate::topics::moves::absolute;
 
 /// Ids with paths.
 type Dirs = BTreeMap<String, String>;
@@ -36,7 +36,7 @@ impl Hosting {
 
     /// The directories that are here, and those that are not for as long as something may be in them: what the metadata
     /// shall remember of this broker, by the registration that follows.
-    pub(super) fn dirs_to_remember(&self) -> BTreeMap<String, String> {
+    pub(in crate::topics) fn dirs_to_remember(&self) -> BTreeMap<String, String> {
         let mut dirs = self.dirs_here();
         if self.may_miss_logs() || self.awaits_any_disk() {
             dirs.extend(self.registry.load().image.log_dirs.get(&self.node_id).cloned().unwrap_or_default());
@@ -45,7 +45,7 @@ impl Hosting {
     }
 
     /// Whether partitions may be in directories that are not here.
-    pub(super) fn may_miss_logs(&self) -> bool {
+    pub(in crate::topics) fn may_miss_logs(&self) -> bool {
         self.has_offline.load(Ordering::Relaxed) || !self.failed_dirs.is_empty()
     }
 

@@ -84,7 +84,7 @@ impl Topics {
     /// Writes the file, after the log directories of a registered broker were closed. A replica that was not opened keeps its entry.
     pub(crate) fn store_log_ends(&self) {
         let (hosting, registry) = (&self.hosting, self.registry());
-        let mut unopened = std::mem::take(&mut hosting.copy_ids.state.lock().previous_ends);
+        let mut unopened = std::mem::take(&mut hosting.verdicts.copies.lock().previous_ends);
         unopened.retain(|(topic, index), _| {
             registry.topic_by_id(*topic).is_some_and(|topic| topic.partition(*index).is_err())
         });

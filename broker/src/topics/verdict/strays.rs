@@ -12,8 +12,8 @@ use jackdaw_storage::discard::{Entry, Reason};
 use jackdaw_storage::{Log, StorageError};
 
 use super::found_logs::{FoundLogs, is_held_without};
-use super::hosting::Hosting;
-use super::registry::Topic;
+use crate::topics::hosting::Hosting;
+use crate::topics::registry::Topic;
 
 impl Hosting {
     /// At startup, takes back the strays of the replicas whose logs are missing. If that fails, they stay offline.
@@ -85,7 +85,7 @@ impl Hosting {
 
     /// The log of a new replica in the `dir`-th directory. Unless another replica has every record, a stray may be the best or
     /// the only copy: it is taken back, or the partition stays offline.
-    pub(super) fn new_log(&self, dir: usize, topic: &Topic, index: i32) -> Result<Arc<Log>, StorageError> {
+    pub(in crate::topics) fn new_log(&self, dir: usize, topic: &Topic, index: i32) -> Result<Arc<Log>, StorageError> {
         let (here, config) = (self.dirs[dir].dir(), topic.config.shared_log());
         let partition = &topic.image.partitions[index as usize];
         if is_held_without(self.node_id, partition) {

@@ -13,9 +13,9 @@ use jackdaw_storage::{Log, LogDir};
 use uuid::Uuid;
 
 use super::loss_report::PossibleLoss;
-use super::store;
 use crate::partition::Flusher;
 use crate::partition::follower::{EndOfLog as _, divergence_reason, truncation_point};
+use crate::topics::store;
 
 /// A log that was on disk at start.
 struct Found {
@@ -36,7 +36,7 @@ impl Found {
 /// Logs that were on disk at start, with the directory of each. By name, in one piece of memory: there may be a hundred
 /// thousand, and what a start leaves behind between them would stay.
 #[derive(Default)]
-pub(super) struct FoundLogs {
+pub(in crate::topics) struct FoundLogs {
     logs: Vec<Found>,
     /// Missing log directories, as messages name them: partitions that are not found may be there.
     pub(super) absent: Vec<String>,
@@ -59,7 +59,7 @@ pub(super) struct FoundLogs {
 }
 
 impl FoundLogs {
-    pub(super) fn scan(dirs: &[Arc<Flusher>]) -> FoundLogs {
+    pub(in crate::topics) fn scan(dirs: &[Arc<Flusher>]) -> FoundLogs {
         let mut logs = Vec::new();
         for (dir, flusher) in dirs.iter().enumerate() {
             let here = flusher.dir().logs().into_iter().filter(|log| !store::is_metadata(log));
@@ -72,13 +72,13 @@ impl FoundLogs {
         FoundLogs { logs, ..FoundLogs::default() }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(in crate::topics) fn is_empty(&self) -> bool {
         self.logs.is_empty()
     }
 
     /// The records that make topics of what was found, for a directory without metadata: another broker's, or one that
     /// lost them. Data comes first; configs can be set again.
-    pub(super) fn adopted(&self, node_id: i32) -> Vec<Record> {
+    pub(in crate::topics) fn adopted(&self, node_id: i32) -> Vec<Record> {
         let mut topics: BTreeMap<&str, (Uuid, Vec<i32>)> = BTreeMap::new();
         for logs in self.logs.chunk_by(|one, other| one.name() == other.name()) {
             let Some(Found { log, .. }) = logs.first() else { continue };
@@ -234,7 +234,7 @@ fn continues(log: &Log, other: &Log) -> bool {
 }
 
 /// Whether others have everything, and none of them counts on `node`.
-pub(super) fn is_held_without(node: i32, partition: &PartitionImage) -> bool {
+pub(in crate::topics) fn is_held_without(node: i32, partition: &PartitionImage) -> bool {
     let mut holders = partition.isr.iter().chain(partition.elr()).peekable();
     holders.peek().is_some() && !holders.any(|holder| *holder == node)
 }

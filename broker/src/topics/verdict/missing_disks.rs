@@ -5,19 +5,57 @@
 //! the next startup. Which log may lead does not depend on that file, but on the [copy ids](copy_ids).
 
 use std::collections::{BTreeSet, HashSet};
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
-use jackdaw_broker_core::controller::log_election::{PartitionId, awaits_recovery};
+use jackdaw_broker_core::controller::log_election::{PartitionId, awaits_recovery, locate};
 use jackdaw_broker_core::metadata::copy_ids;
-use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_storage::{Log, LogDir};
+use parking_lot::Mutex;
 use uuid::Uuid;
 
-use crate::broker::Broker;
+use super::found_logs::is_of;
 use crate::spawn;
 use crate::topics::absolute;
+use crate::topics::hosting::Hosting;
+
+/// The replicas whose current logs were not on this broker's disks at startup, until they rejoin the ISR.
+#[derive(Default)]
+pub(crate) struct MissingLogs {
+    partitions: Mutex<HashSet<PartitionId>>,
+    /// Whether any of them is still eligible.
+    is_any_eligible: AtomicBool,
+    /// The ids of the missing directories. Held across IO.
+    disks: Mutex<Vec<String>>,
+    is_store_due: AtomicBool,
+    /// Those that are no longer eligible, and whose original logs have returned with their disk.
+    returned: OnceLock<HashSet<PartitionId>>,
+    /// The missing directories, for an operator.
+    description: OnceLock<String>,
+}
+
+impl MissingLogs {
+    pub(crate) fn contains(&self, id: PartitionId) -> bool {
+        self.partitions.lock().contains(&id)
+    }
+
+    /// Whether this replica's log is no evidence of what the replica had before its disk vanished.
+    pub(crate) fn lacks_disk(&self, id: PartitionId) -> bool {
+        self.contains(id) && !self.returned.get().is_some_and(|returned| returned.contains(&id))
+    }
+
+    /// Whether a missing directory may have a newer log of this replica.
+    pub(crate) fn may_be_outdated(&self, id: PartitionId) -> bool {
+        self.description.get().is_some() && self.contains(id)
+    }
+
+    /// Describes the missing directories, while a replica on them is eligible.
+    pub(crate) fn awaited_dirs(&self) -> Option<&String> {
+        self.description.get().filter(|_| self.is_any_eligible.load(Ordering::Relaxed))
+    }
+}
 
 /// The content of the file: a line for each missing directory id, and one with the topic id and the index of each partition. On a
 /// full disk, it has no partitions.
@@ -42,8 +80,8 @@ impl Stored {
     }
 }
 
-fn dirs(broker: &Broker) -> impl Iterator<Item = &LogDir> {
-    broker.flushers().iter().map(|it| &**it.dir())
+fn dirs(hosting: &Hosting) -> impl Iterator<Item = &LogDir> {
+    hosting.dirs.iter().map(|it| &**it.dir())
 }
 
 fn id_of(dir: &LogDir) -> String {
@@ -53,30 +91,24 @@ fn id_of(dir: &LogDir) -> String {
 /// The logs of `dir` that belong to a topic of `image`.
 fn logs_of<'a>(image: &'a Image, dir: &LogDir) -> impl Iterator<Item = (PartitionId, Arc<Log>)> + use<'a> {
     dir.logs().into_iter().filter_map(|log| {
-        // A log from before topic ids has none.
-        let topic = image.topic(log.topic()).filter(|it| it.id == log.topic_id() || log.topic_id().is_nil())?;
+        let topic = image.topic(log.topic()).filter(|it| is_of(&log, it))?;
         Some(((topic.id, log.partition()), log))
     })
 }
 
-fn partition_of(image: &Image, (topic, index): PartitionId) -> Option<&PartitionImage> {
-    image.topic_by_id(topic)?.partitions.get(usize::try_from(index).ok()?)
-}
-
 fn is_eligible(image: &Image, id: PartitionId, node: i32) -> bool {
-    partition_of(image, id).is_some_and(|it| it.isr.contains(&node) || it.elr().contains(&node))
+    locate(image, id).is_some_and(|(_, it)| it.isr.contains(&node) || it.elr().contains(&node))
 }
 
 /// Finds the logs that are not on this broker's disks, if it has returned without a disk, or if they await their election after a
 /// recovery of the quorum. Must be called before the logs are hosted, which recreates those empty. Blocks.
-pub(crate) fn find(broker: &Broker) {
-    let (catalog, node) = (broker.topics.quorum().catalog(), broker.node_id());
-    let image = catalog.image();
+pub(super) fn find(hosting: &Hosting, image: &Image) {
+    let node = hosting.node_id;
     let registered = image.brokers.get(&node).map_or(&[][..], |it| &it.registration.dirs);
-    let is_absent = |id: &&String| !dirs(broker).any(|dir| id_of(dir) == **id);
+    let is_absent = |id: &&String| !dirs(hosting).any(|dir| id_of(dir) == **id);
     let kept_dir = !registered.iter().all(|id| is_absent(&id));
     // A directory that has been away has an outdated file.
-    let stored = Stored::read(dirs(broker).filter(|dir| !kept_dir || registered.contains(&id_of(dir))));
+    let stored = Stored::read(dirs(hosting).filter(|dir| !kept_dir || registered.contains(&id_of(dir))));
     let absent: BTreeSet<&String> = registered.iter().chain(&stored.disks).filter(is_absent).collect();
     let mut missing = HashSet::new();
     for topic in image.topics() {
@@ -90,12 +122,12 @@ pub(crate) fn find(broker: &Broker) {
         return;
     }
     let (lacked_disk, mut returned) = (stored.disks.iter().any(|id| is_absent(&id)), HashSet::new());
-    for (id, log) in dirs(broker).flat_map(|dir| logs_of(image, dir)) {
+    for (id, log) in dirs(hosting).flat_map(|dir| logs_of(image, dir)) {
         // An earlier startup may have created this log in place of the missing one.
         let is_replacement =
             if stored.partitions.is_empty() { log.log_end_offset() == 0 } else { stored.partitions.contains(&id) };
         let is_current = absent.is_empty()
-            || !broker.topics.is_unverified_copy(&log)
+            || !hosting.is_unverified_copy(&log)
                 && copy_ids::of(image, node, id)
                     .is_none_or(|it| it.next.is_none() && log.read_copy_id().is_ok_and(|id| it.admits(id)));
         let (is_unproven, is_eligible) = (lacked_disk && is_replacement, is_eligible(image, id, node));
@@ -105,26 +137,26 @@ pub(crate) fn find(broker: &Broker) {
             returned.insert(id);
         }
     }
-    let state = &broker.lifecycle.missing_logs;
+    let state = &hosting.verdicts.missing_logs;
     state.is_any_eligible.store(missing.iter().any(|id| is_eligible(image, *id, node)), Ordering::Relaxed);
     *state.partitions.lock() = missing;
     state.returned.get_or_init(|| returned);
     if !absent.is_empty() {
-        state.description.get_or_init(|| describe(broker, image, &absent));
+        state.description.get_or_init(|| describe(hosting, image, &absent));
     }
     if !absent.is_empty() || !stored.disks.is_empty() {
         *state.disks.lock() = absent.into_iter().cloned().collect();
-        store(broker);
+        store(hosting);
     }
 }
 
 /// The ids of these directories as in `meta.properties`, with the paths that the metadata has.
-fn describe(broker: &Broker, image: &Image, ids: &BTreeSet<&String>) -> String {
+fn describe(hosting: &Hosting, image: &Image, ids: &BTreeSet<&String>) -> String {
     let with_path = |id: &&String| {
         let Ok(parsed) = Uuid::parse_str(id) else { return "one whose id a full disk could not store".to_owned() };
         let text = BASE64_URL_SAFE_NO_PAD.encode(parsed);
-        match image.log_dirs.get(&broker.node_id()).and_then(|paths| paths.get(*id)) {
-            Some(path) if dirs(broker).any(|dir| absolute(dir.path()).as_os_str() == &**path) => {
+        match image.log_dirs.get(&hosting.node_id).and_then(|paths| paths.get(*id)) {
+            Some(path) if dirs(hosting).any(|dir| absolute(dir.path()).as_os_str() == &**path) => {
                 format!("{path} (id {text}), where another directory is now")
             }
             Some(path) => format!("{path} (id {text})"),
@@ -134,35 +166,36 @@ fn describe(broker: &Broker, image: &Image, ids: &BTreeSet<&String>) -> String {
     Vec::from_iter(ids.iter().map(with_path)).join(", ")
 }
 
-/// Forgets the replicas that have rejoined the ISR: they lack nothing, even if they are empty.
-pub(super) fn update(broker: &Arc<Broker>, image: &Image) {
-    let (state, node) = (&broker.lifecycle.missing_logs, broker.node_id());
+/// Forgets the replicas that have rejoined the ISR: they lack nothing, even if they are empty. `image` has this
+/// broker's registration.
+pub(super) fn update(hosting: &Arc<Hosting>, image: &Image) {
+    let (state, node) = (&hosting.verdicts.missing_logs, hosting.node_id);
     let mut partitions = state.partitions.lock();
-    if partitions.is_empty() || image.broker_of_epoch(node, broker.lifecycle.epoch()).is_none() {
+    if partitions.is_empty() {
         return;
     }
     let before = partitions.len();
     partitions.retain(|&id| {
         // The last eligible replica stays in the ISR without its log.
-        let is_open = || broker.topics.partition_by_id(id.0, id.1).is_some();
-        partition_of(image, id).is_some_and(|it| it.replicas.contains(&node) && !(it.isr.contains(&node) && is_open()))
+        let is_open = || hosting.open_log(id).is_some();
+        locate(image, id).is_some_and(|(_, it)| it.replicas.contains(&node) && !(it.isr.contains(&node) && is_open()))
     });
     state.is_any_eligible.store(partitions.iter().any(|id| is_eligible(image, *id, node)), Ordering::Relaxed);
     if partitions.len() < before && !state.is_store_due.swap(true, Ordering::AcqRel) {
         // Not awaited, because a disk may hang.
-        let broker = broker.clone();
-        drop(spawn::blocking(move || store(&broker)));
+        let hosting = hosting.clone();
+        drop(spawn::blocking(move || store(&hosting)));
     }
 }
 
-fn store(broker: &Broker) {
-    let state = &broker.lifecycle.missing_logs;
+fn store(hosting: &Hosting) {
+    let state = &hosting.verdicts.missing_logs;
     let disks = state.disks.lock();
     state.is_store_due.store(false, Ordering::Release);
     let partitions = if disks.is_empty() { HashSet::new() } else { state.partitions.lock().clone() };
     let mut lines = if partitions.is_empty() { Vec::new() } else { disks.clone() };
     lines.extend(partitions.into_iter().map(|(id, index)| format!("{id} {index}")));
-    for dir in dirs(broker) {
+    for dir in dirs(hosting) {
         if let Err(error) = dir.set_missing_disks(&lines) {
             tracing::warn!(dir = %dir.path().display(), %error, "cannot record whether a disk is missing");
         }

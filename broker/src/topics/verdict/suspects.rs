@@ -4,20 +4,20 @@
 //! nor follow. The broker reports it when it registers, and the controller removes it from the ISR and the ELR. A controller of an
 //! earlier release ignores the report; heartbeats then name the replica as offline, and it moves the leadership away.
 //!
-//! A log that is not the [current copy](super::copy_ids) is suspect too. It is *outdated* if a disk that is absent may have that copy.
+//! A log that is not the [current copy](crate::topics::copy_ids) is suspect too. It is *outdated* if a disk that is absent may have that copy.
 //! If it is the only eligible replica, it is then withheld but not reported, so the partition waits for that disk.
 
 use std::sync::Arc;
 
-use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
-use jackdaw_broker_core::metadata::image::TopicImage;
-use jackdaw_storage::Log;
+use jackdaw_broker_core::controller::registration::suspects::{is_counted_on, may_have_more};
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use uuid::Uuid;
 
-use super::Topics;
-use super::hosting::Hosting;
 use super::loss_report::{LossReport, PossibleLoss};
 use crate::partition::Partition;
+use crate::spawn;
+use crate::topics::Topics;
+use crate::topics::hosting::Hosting;
 
 impl Topics {
     /// Whether any suspect replica waits for its removal from the ISR and the ELR.
@@ -27,12 +27,7 @@ impl Topics {
 
     /// The partitions that may have lost records.
     pub(crate) fn loss_report(&self) -> &LossReport {
-        &self.hosting.loss_report
-    }
-
-    /// Adds these partitions to that report. Blocks.
-    pub(crate) fn report_losses(&self, partitions: Vec<PossibleLoss>) {
-        self.hosting.report_losses(partitions);
+        &self.hosting.verdicts.loss_report
     }
 
     /// The replicas to report at registration: the withheld ones, and the quarantined ones that another eligible replica can
@@ -61,17 +56,17 @@ impl Topics {
 impl Hosting {
     /// Whether a suspect replica must be withheld. With `may_join_as_before`, the previous epoch of this broker may still be added
     /// to the ISR.
-    pub(super) fn must_withhold(&self, topic: &TopicImage, index: usize, may_join_as_before: bool) -> bool {
+    pub(in crate::topics) fn must_withhold(&self, topic: &TopicImage, index: usize, may_join_as_before: bool) -> bool {
         let (node, partition) = (self.node_id, &topic.partitions[index]);
         let is_replicated = partition.replicas.len() > 1 && partition.replicas.contains(&node);
         is_counted_on(partition, node) || (is_replicated && may_join_as_before) || self.awaits_disk(topic, index)
     }
 
     /// Whether this broker has the only eligible replica, and only an outdated log of it.
-    fn awaits_disk(&self, topic: &TopicImage, index: usize) -> bool {
+    pub(super) fn awaits_disk(&self, topic: &TopicImage, index: usize) -> bool {
         let partition = &topic.partitions[index];
         partition.isr.iter().chain(partition.elr()).eq([&self.node_id])
-            && self.copy_ids.is_outdated((topic.id, index as i32))
+            && self.verdicts.copies.lock().outdated.contains(&(topic.id, index as i32))
     }
 
     /// Whether that is so for any partition.
@@ -81,18 +76,13 @@ impl Hosting {
         topics.any(|topic| topic.withheld.keys().any(|index| self.awaits_disk(&topic.image, *index)))
     }
 
-    /// Whether a log directory has found the log of this name suspect.
-    pub(super) fn is_suspect(&self, log: &Log) -> bool {
-        self.dirs.iter().any(|flusher| flusher.dir().is_suspect(log.topic(), log.partition()))
-    }
-
     /// Whether a log that was not found is known to have existed. Otherwise a crash or a restore may have come before its creation.
     pub(super) fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
         self.dirs.iter().any(|flusher| flusher.dir().has_lost_log(topic, partition))
     }
 
     pub(super) fn report_losses(&self, partitions: Vec<PossibleLoss>) {
-        self.loss_report.add(&self.dirs, partitions, self.clock.now_ms());
+        self.verdicts.loss_report.add(&self.dirs, partitions, self.clock.now_ms());
     }
 
     /// Logs the suspect replicas of this startup.
@@ -123,11 +113,39 @@ impl Hosting {
     }
 
     /// Lets the `dir`-th directory forget its suspect logs.
-    pub(super) fn clear_suspects(&self, dir: usize) {
+    pub(in crate::topics) fn clear_suspects(&self, dir: usize) {
         let dir = self.dirs[dir].dir();
         if let Err(error) = dir.clear_suspects() {
             tracing::warn!(dir = %dir.path().display(), %error, "cannot remove the list of suspect logs");
         }
+    }
+}
+
+/// Forgets the suspect replicas that have rejoined the ISR, and reports those whose partitions have no replica left that is eligible
+/// or may become so.
+pub(super) fn update(hosting: &Arc<Hosting>, image: &Image, is_registered: bool) {
+    let (node, mut losses) = (hosting.node_id, Vec::new());
+    // Until then, the ISR may be from before the report.
+    let is_unfenced = is_registered && image.is_active(node);
+    hosting.verdicts.suspects.lock().retain(|(id, index)| {
+        let Some(topic) = image.topic_by_id(*id) else { return false };
+        let Some(partition) = topic.partitions.get(*index as usize) else { return false };
+        let is_awaited = |replica: &i32| may_have_more(partition, *replica);
+        if partition.isr.is_empty() && partition.elr().is_empty() && !partition.replicas.iter().any(is_awaited) {
+            // The report needs the end offset of its log.
+            if hosting.registry.load().topic_by_id(*id).is_some_and(|it| it.is_creating(*index as usize)) {
+                return true;
+            }
+            let end = hosting.open_log((*id, *index)).map_or(0, |log| log.log_end_offset());
+            losses.push((format!("{}-{index}", topic.name), end));
+            return false;
+        }
+        partition.replicas.contains(&node) && !(is_unfenced && partition.isr.contains(&node))
+    });
+    if !losses.is_empty() {
+        // Not awaited, because a disk may hang.
+        let hosting = hosting.clone();
+        drop(spawn::blocking(move || hosting.report_losses(losses)));
     }
 }
 

@@ -1,31 +1,30 @@
-//! Finds the [successors](jackdaw_broker_core::controller::registration::successors) of this broker's replicas: both sides of
-//! [`LONGER_LOGS_TAG`].
+//! Responds to the comparison of logs that a crashed broker of version 0.1.0 requests.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic;
+use std::time::Duration;
 
 use bytes::Bytes;
-use jackdaw_broker_core::controller::log_election::PartitionId;
-use jackdaw_broker_core::controller::registration::successors::Successor;
-use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
+use jackdaw_broker_core::controller::log_election::{PartitionId, locate};
+use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
 use jackdaw_broker_core::metadata::rewinds;
 use jackdaw_protocol::extensions::{
-    LONGER_LOGS_TAG, MISSING_LOGS_TAG, RELATIONS_TAG, SUSPENDED_TAG, read_partition_values, read_partitions,
+    LONGER_LOGS_TAG, MISSING_LOGS_TAG, RELATIONS_TAG, read_partition_values, read_partitions, write_longs,
     write_partition_values, write_partitions,
 };
-use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use jackdaw_protocol::messages::ListOffsetsResponse;
 use jackdaw_storage::Log;
 
-use super::{
-    ACTIVE_TIMEOUT, PENDING, UNKNOWN, epoch_of_unreadable, epochs_before, is_eligible, is_offline, suspensions,
-};
 use crate::broker::Broker;
-use crate::replication::leader_offsets::LIST_OFFSETS_VERSION;
+
+/// Syncs and other comparisons hold the append lock briefly.
+const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
+const UNKNOWN: i64 = -1;
+/// In place of the leader epoch of a log that is locked or not open yet.
+const PENDING: i64 = -2;
 
 /// How another replica's log relates to that of the crashed broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Relation {
+enum Relation {
     /// It is quarantined or empty, or has other records without being able to take over.
     Unknown = 0,
     /// It ends below the high watermark.
@@ -44,98 +43,27 @@ pub(super) enum Relation {
     Skipped = 7,
 }
 
-impl Relation {
-    fn from_code(code: i64) -> Relation {
-        use Relation::{Behind, Level, Offline, Overlaps, Replaces, Skipped, Unknown};
-        [Behind, Level, Overlaps, Replaces, Offline, Skipped]
-            .into_iter()
-            .find(|it| *it as i64 == code)
-            .unwrap_or(Unknown)
-    }
-}
-
-/// The response of another replica.
-pub(super) struct Comparison {
-    pub(super) replica: Successor,
-    pub(super) relation: Relation,
-    pub(super) last_epoch: i64,
-    /// [`UNKNOWN`] if the log is not open, or the broker runs an earlier release.
-    pub(super) end: i64,
-    /// It has left the ELR to wait, and proves as much as when it was eligible.
-    pub(super) is_suspended: bool,
-    /// Its broker has returned without a disk, which may have more of this log.
-    pub(super) lacks_disk: bool,
-    /// One of the two logs could not be read, and a retry may succeed.
-    pub(super) is_pending: bool,
-}
-
-/// Whether this broker's log can be compared. A mirror copies its tail again, and a longer log would undo a rewind.
-pub(super) fn is_comparable(broker: &Broker, (id, index): PartitionId) -> bool {
-    let partition = broker.topics.partition_by_id(id, index);
-    partition.is_some_and(|it| {
-        !it.mirror().is_read_only() && it.log().quarantine().is_none() && it.flusher().dir().is_online()
-    })
-}
-
-/// One comparison for each partition with broker `other`; none without a response. Those in `pending` still need the
-/// comparison of the high watermarks, so they confirm nothing.
-pub(super) async fn comparisons(
-    broker: &Broker,
-    other: i32,
-    partitions: &[PartitionId],
-    pending: &BTreeSet<PartitionId>,
-) -> Option<Vec<Comparison>> {
-    let mut pending = pending.clone();
-    let position = |&(id, index): &PartitionId| {
-        let log = broker.topics.partition_by_id(id, index)?.log();
-        let (start, end, committed) = (log.log_start_offset(), log.log_end_offset(), log.high_watermark());
-        let Some([last_epoch, committed_epoch]) = epochs_before(&log, [end, committed]) else {
-            pending.insert((id, index));
-            return None;
+/// The response to `COMMITTED_ENDS_TAG`.
+pub(crate) fn committed_ends(broker: &Broker, requested: &Bytes) -> Bytes {
+    let end_of = |(id, index): PartitionId| {
+        let Some(partition) = broker.topics.partition_by_id(id, index) else {
+            return [UNKNOWN, epoch_of_unreadable(broker, (id, index))];
         };
-        is_comparable(broker, (id, index))
-            .then_some(((id, index), [start, end, last_epoch, committed, committed_epoch]))
+        let log = partition.log();
+        let high_watermark = log.high_watermark();
+        let [epoch] = epochs_before(&log, [high_watermark]).unwrap_or([PENDING]);
+        [high_watermark, epoch]
     };
-    let positions = write_partition_values(partitions.iter().filter_map(position));
-    let request = ListOffsetsRequest::default().with_unknown_tagged_field(LONGER_LOGS_TAG, positions);
-    let peer = broker.channel.broker(&broker.topics.image(), other)?;
-    let response = peer.call(&request, LIST_OFFSETS_VERSION, ACTIVE_TIMEOUT).await.inspect_err(|error| {
-        tracing::warn!(other_broker = other, %error, "cannot compare log ends after an unclean shutdown");
-    });
-    let (tags, mut reported) = (response.ok()?.unknown_tagged_fields, BTreeMap::new());
-    for (id, [broker_epoch, last_epoch, end, code]) in
-        tags.get(&RELATIONS_TAG).map(read_partition_values::<4>).unwrap_or_default()
-    {
-        reported.insert(id, (Relation::from_code(code), [broker_epoch, last_epoch, end]));
-    }
-    for (id, values) in tags.get(&LONGER_LOGS_TAG).map(read_partition_values::<3>).unwrap_or_default() {
-        reported.insert(id, (Relation::Continues, values));
-    }
-    let [suspended, missing] = [SUSPENDED_TAG, MISSING_LOGS_TAG]
-        .map(|tag| BTreeSet::from_iter(tags.get(&tag).map(read_partitions).unwrap_or_default()));
-    let comparison = |&partition: &PartitionId| {
-        let (relation, [broker_epoch, last_epoch, end]) =
-            reported.remove(&partition).unwrap_or((Relation::Unknown, [UNKNOWN; 3]));
-        let is_pending = last_epoch == PENDING || pending.contains(&partition);
-        let relation = if is_pending && relation != Relation::Continues { Relation::Offline } else { relation };
-        let replica = Successor { partition, broker: other, broker_epoch };
-        let (is_suspended, lacks_disk) = (suspended.contains(&partition), missing.contains(&partition));
-        Comparison { replica, relation, last_epoch, end, is_suspended, lacks_disk, is_pending }
-    };
-    Some(partitions.iter().map(comparison).collect())
+    write_longs(&read_partitions(requested).into_iter().take(REPORTED_AT_ONCE).flat_map(end_of).collect::<Vec<_>>())
 }
 
 /// The response to [`LONGER_LOGS_TAG`]. A log that continues the caller's adopts its log start offset, if that is later.
 /// May wait for a sync.
 pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResponse {
     let (broker_epoch, mut longer, mut others) = (broker.lifecycle.epoch(), Vec::new(), Vec::new());
-    let (image, mut suspended, mut missing) = (broker.topics.image(), Vec::new(), Vec::new());
-    let has_lost_records = broker.lifecycle.has_lost_records.load(atomic::Ordering::Relaxed);
+    let mut missing = Vec::new();
     for (id, position) in read_partition_values(requested).into_iter().take(REPORTED_AT_ONCE) {
-        if !has_lost_records && suspensions::can_resume(broker, &image, id) {
-            suspended.push(id);
-        }
-        if broker.lifecycle.missing_logs.lacks_disk(id) {
+        if broker.topics.missing_logs().lacks_disk(id) {
             missing.push(id);
         }
         match relation(broker, id, position) {
@@ -150,7 +78,6 @@ pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResp
     ListOffsetsResponse::default()
         .with_unknown_tagged_field(LONGER_LOGS_TAG, write_partition_values(longer.into_iter()))
         .with_unknown_tagged_field(RELATIONS_TAG, write_partition_values(others.into_iter()))
-        .with_unknown_tagged_field(SUSPENDED_TAG, write_partitions(&suspended))
         .with_unknown_tagged_field(MISSING_LOGS_TAG, write_partitions(&missing))
 }
 
@@ -179,7 +106,7 @@ fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Rel
     else {
         return Some((Relation::Offline, PENDING, own_end));
     };
-    let is_eligible = is_eligible(&image, id, node) || suspensions::can_resume(broker, &image, id);
+    let is_eligible = locate(&image, id).is_some_and(|(_, it)| is_counted_on(it, node));
     let has_prefix = |end: i64, epoch: i64, own: i64| epoch != UNKNOWN && (1..=own_end).contains(&end) && own == epoch;
     let has_whole_log = has_prefix(end, last_epoch, epoch_at_end);
     let has_committed = committed <= start || has_prefix(committed, committed_epoch, epoch_at_committed);
@@ -239,4 +166,23 @@ fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Rel
     }
     // Eligibility shows that a replaced tail was not committed afterwards.
     Some((if is_replaced && !is_eligible { Relation::Replaces } else { Relation::Continues }, own_epoch, own_end))
+}
+
+/// The leader epochs of the records before these offsets; none during a slow write.
+fn epochs_before<const N: usize>(log: &Log, offsets: [i64; N]) -> Option<[i64; N]> {
+    let log = log.pause(LOCK_TIMEOUT)?;
+    Some(offsets.map(|offset| log.epoch_at(offset.saturating_sub(1)).map_or(UNKNOWN, i64::from)))
+}
+
+/// The epoch to report for a log that cannot be read. Unless its disk is missing or has failed, it is about to be opened.
+fn epoch_of_unreadable(broker: &Broker, id: PartitionId) -> i64 {
+    if is_offline(broker, id) || broker.topics.missing_logs().lacks_disk(id) { UNKNOWN } else { PENDING }
+}
+
+/// A directory that could not be opened may have any of the logs that are missing.
+fn is_offline(broker: &Broker, (id, index): PartitionId) -> bool {
+    match broker.topics.partition_by_id(id, index) {
+        Some(partition) => !partition.flusher().dir().is_online(),
+        None => !broker.topics.failed_dirs().is_empty() || broker.flushers().iter().any(|it| !it.dir().is_online()),
+    }
 }

@@ -1,7 +1,8 @@
 //! Verifies the logs that an operator has copied or moved between directories. Such a log has the copy id of its original, however
 //! old it is, so it is compared with what is known of that original. It is never changed, because it may be the only copy left.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
@@ -9,12 +10,22 @@ use jackdaw_broker_core::metadata::copy_ids::{self, Verdict};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_storage::{Log, LogDir, LogOrigin};
 
+use super::found_logs::is_of;
 use super::log_ends::{Extent, HAS_DELETED_RECORDS, LogEnds};
-use crate::topics::Topics;
-use crate::topics::found_logs::is_of;
 use crate::topics::hosting::Hosting;
 
 const UNKNOWN_END: &str = "the end of its original is unknown, as after a crash or a disk failure";
+
+/// What startup has found out about copies of logs.
+#[derive(Default)]
+pub(super) struct FoundCopies {
+    /// The replicas whose current copy may be in an absent directory.
+    pub(super) outdated: HashSet<PartitionId>,
+    /// By path, the logs that an operator may have copied.
+    pub(super) copied: HashMap<PathBuf, Verdict>,
+    /// Of the last shutdown, if startup has needed them.
+    pub(super) previous_ends: LogEnds,
+}
 
 struct CopiedLog {
     id: PartitionId,
@@ -82,32 +93,28 @@ impl Hosting {
         });
         reason.map(|reason| (Verdict::Suspect, reason))
     }
-}
 
-impl Topics {
-    /// Must precede the hosting, and the registration. Blocks.
-    pub(crate) fn verify_copied_logs(&self) {
-        let (hosting, catalog) = (&self.hosting, self.quorum().catalog());
-        let image = catalog.image();
-        hosting.reset_compaction_of_replaced_logs(image);
-        let present = match hosting.absent_dirs(image).is_empty() {
+    /// Stores a verdict for each copied log.
+    pub(super) fn verify_copied_logs(&self, image: &Image) {
+        self.reset_compaction_of_replaced_logs(image);
+        let present = match self.absent_dirs(image).is_empty() {
             true => PresentDirs::All,
-            false if hosting.has_no_registered_dir(image) => PresentDirs::None,
+            false if self.has_no_registered_dir(image) => PresentDirs::None,
             false => PresentDirs::Some,
         };
-        let dirs = || hosting.dirs.iter().map(|it| it.dir());
+        let dirs = || self.dirs.iter().map(|it| it.dir());
         if present == PresentDirs::All && !dirs().any(|dir| dir.has_gained_logs()) {
             return;
         }
-        let ends = hosting.read_log_ends(image);
-        let copies = Vec::from_iter(dirs().flat_map(|dir| hosting.copied_logs(image, dir, present, &ends)));
+        let ends = self.read_log_ends(image);
+        let copies = Vec::from_iter(dirs().flat_map(|dir| self.copied_logs(image, dir, present, &ends)));
         let (mut verdicts, mut by_reason) = (HashMap::new(), BTreeMap::new());
         for copy in &copies {
-            let finding = hosting.verify(copy, ends.get(&copy.id).copied(), present);
+            let finding = self.verify(copy, ends.get(&copy.id).copied(), present);
             // Otherwise the broker has created it just before a crash.
             let is_copy = copy.origin == LogOrigin::Copied || finding.is_some() || ends.contains_key(&copy.id);
             if let Some(topic) = image.topic_by_id(copy.id.0).filter(|_| is_copy) {
-                hosting.reset_compaction_of_copy(topic, &copy.log);
+                self.reset_compaction_of_copy(topic, &copy.log);
             }
             verdicts.insert(copy.log.path().to_owned(), finding.map_or(Verdict::Current, |(verdict, _)| verdict));
             if let Some((_, reason)) = finding {
@@ -117,12 +124,16 @@ impl Topics {
         for (reason, (first, logs)) in by_reason {
             tracing::warn!(logs, first = %first.display(), reason, "a log may be an old copy from another log directory");
         }
-        let mut state = hosting.copy_ids.state.lock();
+        let mut state = self.verdicts.copies.lock();
         (state.previous_ends, state.copied) = (ends, verdicts);
     }
 
-    /// Whether [`Topics::verify_copied_logs`] has found that `log` may lack records of its original.
-    pub(crate) fn is_unverified_copy(&self, log: &Log) -> bool {
-        self.hosting.copy_ids.verdict_on_copied(log).is_some_and(|verdict| verdict != Verdict::Current)
+    pub(super) fn verdict_on_copied(&self, log: &Log) -> Option<Verdict> {
+        self.verdicts.copies.lock().copied.get(log.path()).copied()
+    }
+
+    /// Whether [`Hosting::verify_copied_logs`] has found that `log` may lack records of its original.
+    pub(super) fn is_unverified_copy(&self, log: &Log) -> bool {
+        self.verdict_on_copied(log).is_some_and(|verdict| verdict != Verdict::Current)
     }
 }

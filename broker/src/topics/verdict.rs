@@ -1,0 +1,159 @@
+//! Startup gives each log one [`Verdict`], from this broker's own files and the controller's stamps. It contacts no other broker,
+//! and a crash alone changes no verdict. The registration reports the suspect logs, and the controller ends their eligibility.
+//!
+//! | evidence | files | module |
+//! |---|---|---|
+//! | recovery found records missing, or an operator has marked the logs | `suspect-logs`, `lost-logs` | `storage/src/suspects.rs` |
+//! | a log directory is absent | `missing-disk` | `known_dirs`, `missing_disks` |
+//! | the broker has several logs of a partition, or a stray | `*-stray`, `superseded` | `found_logs`, `strays` |
+//! | the log is not the copy that the controller has recorded | `copy-id`, `accept-outdated-logs` | `current_copy` |
+//! | an operator has copied the log | `log-ends.json` | `copied_logs`, `log_ends`, `compaction` |
+//! | the directory is older than the controller's stamp | `last-write-time` | `rollbacks` |
+//!
+//! The controller itself recognizes a clean shutdown of an earlier broker epoch, and a crash with `write.caching=true`
+//! (`controller/registration/suspects.rs`). `suspects` has what follows from a verdict, and `loss_report` the partitions that
+//! had no intact replica.
+
+mod compaction;
+mod copied_logs;
+mod current_copy;
+mod found_logs;
+mod known_dirs;
+mod log_ends;
+mod loss_report;
+mod missing_disks;
+mod rollbacks;
+mod strays;
+mod suspects;
+
+use std::collections::HashSet;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
+
+use jackdaw_broker_core::controller::log_election::PartitionId;
+use jackdaw_broker_core::controller::restore::awaits_first_startup;
+use jackdaw_broker_core::metadata::image::{Image, TopicImage};
+use jackdaw_broker_core::metadata::write_times::DirTimes;
+use jackdaw_storage::Log;
+use parking_lot::Mutex;
+
+use super::Topics;
+use super::hosting::Hosting;
+use super::registry::Withheld;
+use copied_logs::FoundCopies;
+pub(super) use found_logs::{FoundLogs, is_held_without};
+use loss_report::LossReport;
+pub(crate) use missing_disks::MissingLogs;
+
+/// What startup knows about the log of a replica.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// It has everything that this broker has synced, or it is new. The replica keeps its eligibility.
+    Intact,
+    /// It is missing, or may have lost records. The replica loses its eligibility before it is opened.
+    Suspect,
+    /// It may be on a disk that is absent. The replica stays offline, because an empty log would hide that.
+    Absent,
+}
+
+/// What this broker remembers of the verdicts.
+#[derive(Default)]
+pub(super) struct Verdicts {
+    /// Until they rejoin the ISR or are in the report of possible losses.
+    suspects: Mutex<HashSet<PartitionId>>,
+    missing_logs: MissingLogs,
+    copies: Mutex<FoundCopies>,
+    recorded_write_times: Mutex<DirTimes>,
+    rolled_back_to_ms: OnceLock<i64>,
+    loss_report: LossReport,
+}
+
+impl Topics {
+    /// Collects the evidence that the hosting and the registration overwrite, so it must precede both. Blocks.
+    pub(crate) fn inspect_disks(&self) {
+        let catalog = self.quorum().catalog();
+        self.hosting.verify_copied_logs(catalog.image());
+        missing_disks::find(&self.hosting, catalog.image());
+    }
+
+    /// Follows the verdicts of all logs: logs them, and syncs what they have written.
+    pub(super) fn finish_verdicts(&self, found: &FoundLogs) {
+        self.hosting.sync_new_ids(found);
+        self.hosting.note_offline(found);
+        self.hosting.log_suspects();
+        let suspects = self.suspect_replicas();
+        self.hosting.verdicts.suspects.lock().extend(suspects);
+    }
+
+    /// Forgets the verdicts of the replicas that have rejoined the ISR, and reports the losses that are now certain.
+    pub(crate) fn update_verdicts(&self, image: &Image, broker_epoch: i64) {
+        let is_registered = image.broker_of_epoch(self.hosting.node_id, broker_epoch).is_some();
+        if is_registered {
+            missing_disks::update(&self.hosting, image);
+        }
+        suspects::update(&self.hosting, image, is_registered);
+    }
+
+    pub(crate) fn missing_logs(&self) -> &MissingLogs {
+        &self.hosting.verdicts.missing_logs
+    }
+}
+
+impl Hosting {
+    /// Precedes the verdicts of startup: leaves at most one log for each replica of `image`.
+    pub(super) fn select_logs(&self, image: &Arc<Image>, found: &mut FoundLogs) {
+        found.set_strays_aside(image, &self.config.load(), &self.dirs);
+        found.absent = self.absent_dirs(image);
+        found.lacks_disk = self.dirs.iter().any(|flusher| !flusher.dir().missing_disks().is_empty());
+        self.copy_ids.begin_checks(image);
+        found.accepting_dirs = self.accepting_dirs();
+        found.has_other_disks = self.has_no_registered_dir(image);
+        if found.absent.is_empty() {
+            self.take_strays_back(image, found);
+        }
+    }
+
+    /// The verdict of a replica, and its log if one was found. A log that `is_held_by_others` is not awaited.
+    pub(super) fn verdict(
+        &self,
+        image: &Image,
+        (topic, index): (&TopicImage, i32),
+        is_held_by_others: bool,
+        found: &mut FoundLogs,
+    ) -> (Verdict, Withheld) {
+        let (id, log) = ((topic.id, index), found.take(topic, index));
+        let has_existed = log.is_some() || found.lacks_disk || self.has_lost_log(&topic.name, index);
+        let verdict = match &log {
+            Some((dir, log)) if !self.check_copy(image, id, (*dir, log), found) => Verdict::Suspect,
+            Some(_) if self.dirs.iter().any(|it| it.dir().is_suspect(&topic.name, index)) => Verdict::Suspect,
+            Some(_) => Verdict::Intact,
+            None if !is_held_by_others && !found.absent.is_empty() => {
+                tracing::error!(topic = %topic.name, partition = index, "the partition is offline: it is not in any available log directory");
+                found.offline += 1;
+                return (Verdict::Absent, None);
+            }
+            None if !is_held_by_others && found.in_strays.contains(&id) => {
+                self.has_offline.store(true, Ordering::Relaxed);
+                return (Verdict::Absent, None);
+            }
+            None if !has_existed && awaits_first_startup(image, self.node_id) => Verdict::Intact,
+            None => Verdict::Suspect,
+        };
+        let has_loss = found.has_other_disks || (verdict == Verdict::Suspect && has_existed);
+        if has_loss && topic.partitions[index as usize].replicas.len() == 1 && !self.awaits_disk(topic, index as usize)
+        {
+            let end = log.as_ref().map_or(0, |(_, log)| log.log_end_offset());
+            found.unreplicated.push((format!("{}-{index}", topic.name), end));
+        }
+        (verdict, log)
+    }
+
+    /// Reports the suspect logs that have no other replica.
+    pub(super) fn report_unreplicated(&self, found: &mut FoundLogs) {
+        self.report_losses(std::mem::take(&mut found.unreplicated));
+    }
+
+    fn open_log(&self, (id, index): PartitionId) -> Option<Arc<Log>> {
+        Some(self.registry.load().topic_by_id(id)?.partition(index).ok()?.log().clone())
+    }
+}
