@@ -1,25 +1,30 @@
 """Runs Helm on the chart, and reports checks."""
 
 import json
+import os
 import subprocess
 from pathlib import Path
 
 import yaml
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-CHART = REPOSITORY / "packaging/helm/jackdaw"
+CHART = Path(os.environ.get("JACKDAW_CHART", REPOSITORY / "packaging/helm/jackdaw"))
 IMAGE = {"image": {"repository": "jackdaw"}}
 SECURED = {"tls": {"secretName": "tls"}, "auth": {"secretName": "users"}}
+REGISTRY = {"schemaRegistry": {"enabled": True}}
+NODE_PORTS = {"enabled": True, "type": "NodePort", "bootstrap": {"enabled": True}}
 MONITORED = {"monitoring": {"podMonitor": True, "alerts": True, "dashboard": True, "labels": {"release": "metrics"}}}
 
 VARIANTS = {
     "default": {},
     "single": {"brokers": {"replicas": 1}, "controllers": {"replicas": 1}},
     "dedicated": {"controllers": {"dedicated": True}, "console": {"enabled": True, "tokenSecretName": "token"}},
-    "node ports": {"external": {"enabled": True, "type": "NodePort"}, **SECURED},
+    "node ports": {"external": NODE_PORTS, **SECURED},
     "complete": {
         **SECURED,
         **MONITORED,
+        **REGISTRY,
+        "networkPolicy": {"enabled": True, "console": [{"podSelector": {"matchLabels": {"app": "ingress"}}}]},
         "image": {"repository": "jackdaw", "tag": "1.0", "pullSecrets": ["registry"]},
         "brokers": {
             "replicas": 5,
@@ -33,6 +38,8 @@ VARIANTS = {
             "host": "kafka-{id}.example.com",
             "annotations": {"example.com/hostname": "kafka-{id}.example.com"},
             "loadBalancerSourceRanges": ["192.0.2.0/24"],
+            "bootstrap": {"enabled": True},
+            "tlsSecretName": "external-tls",
         },
         "console": {"enabled": True, "readOnly": True, "allowHosts": ["console.example.com"]},
         "spread": {"zones": "DoNotSchedule"},

@@ -256,7 +256,7 @@ class Nodes:
         for name, address in NODES.items():
             run("ip", "address", "add", f"{address}/24", "dev", "pods")
             self.register(name, address)
-        for number in range(20):
+        for number in range(30):
             storage = {"capacity": {"storage": "100Gi"}, "accessModes": ["ReadWriteOnce"]}
             api.create(
                 "PersistentVolume", {"name": f"disk-{number}"}, spec={**storage, "hostPath": {"path": "/unused"}}

@@ -5,7 +5,20 @@ import re
 import sys
 
 import yaml
-from chart import CHART, REPOSITORY, VARIANTS, check, check_rejected, failures, helm, render, succeeded
+from chart import (
+    CHART,
+    NODE_PORTS,
+    REGISTRY,
+    REPOSITORY,
+    SECURED,
+    VARIANTS,
+    check,
+    check_rejected,
+    failures,
+    helm,
+    render,
+    succeeded,
+)
 
 REJECTED = [
     ("a missing image", {"image": {}}, "Set image.repository"),
@@ -31,11 +44,20 @@ REJECTED = [
         {"external": {"enabled": True, "allowUnauthenticated": True, "host": "kafka.example.com"}},
         "its own DNS name",
     ),
+    ("an external certificate without TLS", {"external": {**NODE_PORTS, "tlsSecretName": "a"}}, "Set tls.secretName"),
+    ("a broker's port for bootstrapping", {**SECURED, "external": {**NODE_PORTS, "firstNodePort": 30089}}, "broker 2"),
+    ("a second registry listener", {**REGISTRY, "config": {"schema.registry.listener": ":1"}}, "listener itself"),
 ]
 
 
 def pod(objects, kind="StatefulSet", name="jackdaw"):
     return objects[kind, name]["spec"]["template"]
+
+
+def selects(selector, labels):
+    terms = selector.get("matchExpressions", [])
+    has_labels = selector.get("matchLabels", {}).items() <= labels.items()
+    return has_labels and all(labels.get(term["key"]) in term["values"] for term in terms)
 
 
 def check_metadata():
@@ -47,8 +69,8 @@ def check_metadata():
 
 
 def check_default():
-    default = render({})
-    larger = render({"brokers": {"replicas": 12}})
+    default = render(REGISTRY)
+    larger = render({**REGISTRY, "brokers": {"replicas": 12}})
     check("scaling leaves the pod template unchanged", pod(default) == pod(larger))
     spec = pod(default)["spec"]
     check("Services add no KAFKA_* variables", spec["enableServiceLinks"] is False)
@@ -65,9 +87,17 @@ def check_complete():
     check("rendering is repeatable", objects == render(VARIANTS["complete"]))
     services = {name: item for (kind, name), item in objects.items() if kind == "Service" and "console" not in name}
     published = [name for name, item in services.items() if item["spec"].get("publishNotReadyAddresses")]
-    check("unready nodes stay in all their Services", len(published) == len(services) == 7, published)
+    check("unready nodes stay in all their Services", len(published) == len(services) == 8, published)
     annotations = services["jackdaw-4-external"]["metadata"]["annotations"]
     check("annotations have the broker's id", annotations == {"example.com/hostname": "kafka-4.example.com"})
+    bootstrap = services["jackdaw-bootstrap-external"]
+    check(
+        "the bootstrap Service selects all brokers",
+        bootstrap["spec"]["selector"] == services["jackdaw"]["spec"]["selector"],
+    )
+    check("it has its own host name", "kafka-bootstrap.example.com" in bootstrap["metadata"]["annotations"].values())
+    has_key = [key for key, item in objects.items() if '"secretName": "external-tls"' in json.dumps(item)]
+    check("only brokers mount the external key", has_key == [("StatefulSet", "jackdaw")], has_key)
     labels = pod(objects)["metadata"]["labels"]
     check("podLabels cannot override the selector", labels["app.kubernetes.io/component"] == "broker", labels)
     volumes = json.dumps(pod(objects, "Deployment", "jackdaw-console")["spec"]["volumes"])
@@ -82,12 +112,39 @@ def check_complete():
     port = monitor["spec"]["podMetricsEndpoints"][0]["port"]
     for name in ["jackdaw", "jackdaw-controller"]:
         template = pod(objects, name=name)
-        labels, selector = template["metadata"]["labels"], monitor["spec"]["selector"]
-        is_selected = selector["matchLabels"].items() <= labels.items()
-        is_selected &= all(labels[term["key"]] in term["values"] for term in selector["matchExpressions"])
+        is_selected = selects(monitor["spec"]["selector"], template["metadata"]["labels"])
         has_port = {"name": port, "containerPort": 9404} in template["spec"]["containers"][0]["ports"]
         check(f"the PodMonitor scrapes {name}", is_selected and has_port, monitor)
     check("Prometheus can select both", all(it["metadata"]["labels"]["release"] == "metrics" for it in [rule, monitor]))
+
+
+def open_ports(objects, labels, is_in_namespace=True):
+    """The ports that the NetworkPolicy opens to a pod."""
+
+    def matches(peer):
+        return (is_in_namespace or peer.get("namespaceSelector") == {}) and selects(peer.get("podSelector", {}), labels)
+
+    rules = objects["NetworkPolicy", "jackdaw"]["spec"]["ingress"]
+    allowing = [rule for rule in rules if not rule.get("from") or any(map(matches, rule["from"]))]
+    return {port["port"] for rule in allowing for port in rule["ports"]}
+
+
+def check_network_policy():
+    objects = render(VARIANTS["complete"])
+    closed = render({"networkPolicy": {"enabled": True, "clients": [], "metrics": []}})
+    selector = objects["NetworkPolicy", "jackdaw"]["spec"]["podSelector"]
+    for kind, name in [key for key in objects if key[0] in ["StatefulSet", "Deployment", "Job"]]:
+        labels = pod(objects, kind, name)["metadata"]["labels"]
+        ports, expected = open_ports(closed, labels), {8081, 9092} | (set() if "console" in name else {9093, 9094})
+        check(
+            f"the NetworkPolicy covers {name}, and lets it connect",
+            selects(selector, labels) and ports == expected,
+            ports,
+        )
+    check("it opens no internal port to clients", open_ports(objects, {}) == {8081, 9092, 9095, 9404})
+    check("it opens no client port to other namespaces", open_ports(objects, {}, is_in_namespace=False) == {9095, 9404})
+    check("it opens the console to its peers", 8080 in open_ports(objects, {"app": "ingress"}))
+    check("empty lists of peers open no port", not open_ports(closed, {}))
 
 
 def check_scope():
@@ -117,6 +174,7 @@ def check_rejections():
 check_metadata()
 check_default()
 check_complete()
+check_network_policy()
 check_scope()
 check_manual()
 check_rejections()

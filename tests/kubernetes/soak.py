@@ -1,5 +1,7 @@
 """soak.py DIRECTORY [SCENARIO...]: operates releases of the chart. `run` starts it as process 1 of private namespaces."""
 
+import base64
+import http.client
 import json
 import os
 import re
@@ -14,12 +16,26 @@ import urllib.parse
 import urllib.request
 from pathlib import Path
 
-from chart import CHART, MONITORED, SECURED, VARIANTS, check, check_rejected, failures, helm, render, succeeded
+from chart import (
+    CHART,
+    MONITORED,
+    NODE_PORTS,
+    REGISTRY,
+    SECURED,
+    VARIANTS,
+    check,
+    check_rejected,
+    failures,
+    helm,
+    render,
+    succeeded,
+)
 from control_plane import ControlPlane, background, collection, issue_certificate, run, wait_for
 from nodes import NODES, Nodes, http_get
 
 # The cluster's DNS has no cache here, so a short pause between pods is enough.
 QUICK = {"minReadySeconds": 1, "stopWaitSeconds": 60}
+NODE_ADDRESSES = [f"IP:{address}" for address in NODES.values()]
 BLOCK_REPLICATION = ["ipproto", "tcp", "dport", "9094", "prohibit"]
 
 
@@ -330,15 +346,101 @@ def combined():
     release.check_exit_codes()
 
 
-def issue_tls_secret(release):
+def failed_install():
+    release = Release("failed", {"config": {"log.retention.hours": "three days"}})
+    notes = succeeded(release.helm("install"))
+    wait_for("all pods to fail", lambda: all(release.pod(n) and release.pod(n).exit_codes for n in range(3)))
+    rejected = release.helm("upgrade", config={}, upgradeCheck={"waitSeconds": 1})
+    corrected = succeeded(release.helm("upgrade", config={}, upgradeCheck={"waitSeconds": 0}))
+    command = re.search(r"kubectl delete pod -n failed -l (\S+)", corrected)
+    check_rejected("after a failed installation, the upgrade check prints the fix", rejected, command[0])
+    api.request("DELETE", f"{collection('v1', 'Pod', 'failed')}?labelSelector={urllib.parse.quote(command[1])}", {})
+    release.wait_for_rollout()
+    check_round_trip(release)
+    notes += release.apply("upgrade")
+    check("other installations and upgrades do not print it", "kubectl delete pod" not in notes, notes)
+    release.uninstall()
+
+
+def check_round_trip(release):
+    release.jackdaw("produce", "orders", stdin="first\n")
+    read = release.jackdaw("consume", "orders", "--from-beginning", "--exit")
+    check(f"{release.namespace}: a record is produced and consumed", read == "first\n", read)
+
+
+def smoke():
+    """The shortest scenario, for the packaged chart."""
+    release = Release("smoke", {**VARIANTS["single"], **REGISTRY})
+    release.apply("install")
+    check_round_trip(release)
+    register_schema(release)
+    release.uninstall()
+
+
+def register_schema(release):
+    (release.pod().directory / "run/note.avsc").write_text('"string"')
+    release.jackdaw("schema", "register", "notes-value", "/run/jackdaw/note.avsc")
+    listed = release.jackdaw("schema", "list")
+    check(f"{release.namespace}: commands in a pod reach the Schema Registry", "notes-value" in listed, listed)
+
+
+def registry_response(release, broker, credentials):
+    """The status and the body of a request that registers a schema."""
+    connection = http.client.HTTPConnection(f"jackdaw-{broker}.jackdaw.{release.namespace}.svc.cluster.local")
+    stream = socket.create_connection((release.pod(broker).address, 8081), 60)
+    headers = {"Authorization": b"Basic " + base64.b64encode(credentials.encode()), "Content-Type": "application/json"}
+    with api.tls.wrap_socket(stream, server_hostname=connection.host) as connection.sock:
+        connection.request("POST", f"/subjects/of-{broker}/versions", json.dumps({"schema": '"int"'}), headers)
+        response = connection.getresponse()
+        return response.status, response.read()
+
+
+def endpoints():
+    """The Schema Registry, the bootstrap Service and the external certificate."""
+    external = {
+        **NODE_PORTS,
+        "firstNodePort": 31092,
+        "bootstrap": {"enabled": True, "nodePort": 31091},
+        "tlsSecretName": "public",
+    }
+    release = Release("endpoints", {**SECURED, **REGISTRY, "external": external, "console": {"enabled": True}})
+    api.put_secret("endpoints", "users", {"node": 'a:"b"', "admin": "secret"})
+    issue_tls_secret(release, external_names=[])
+    certificate = issue_secret(release, "public", NODE_ADDRESSES, ["tls.crt", "tls.key"])
+    release.apply("install")
+    check_round_trip(release)
+    check("external clients get their own certificate", served_certificate(31091) == certificate)
+    result = external_client("admin", "secret", "consume", "orders", "--from-beginning", "--exit", port=31091)
+    check("a client needs only the bootstrap Service", result.stdout == "first\n", result.stderr)
+    result = external_client("node", 'a:"b"', "topic", "list", port=31091)
+    check_rejected("the external listener rejects the nodes' user", result, "uthenticat")
+
+    register_schema(release)
+    responses = [registry_response(release, broker, "admin:secret") for broker in range(3)]
+    check("each broker registers schemas over HTTPS", all(status == 200 for status, _ in responses), responses)
+    check("the registry rejects a wrong password", registry_response(release, 0, "admin:wrong")[0] == 401)
+    check_console(release, {"user": "admin", "password": "secret", "mechanism": "PLAIN"}, "schemas", "notes-value")
+
+    certificate = issue_secret(release, "public", NODE_ADDRESSES, ["tls.crt", "tls.key"])
+    release.pod().update_files()
+    wait_for("the renewed external certificate", lambda: served_certificate(31092) == certificate)
+    release.uninstall()
+    release.check_exit_codes()
+
+
+def issue_tls_secret(release, external_names=NODE_ADDRESSES):
     """Issues a certificate with the names that the manual lists, and returns it in DER."""
     brokers, controllers = (
         f"{name}.{release.namespace}.svc.cluster.local" for name in ["jackdaw", "jackdaw-controller"]
     )
-    names = [f"DNS:{brokers}", f"DNS:*.{brokers}", f"DNS:*.{controllers}", *(f"IP:{it}" for it in NODES.values())]
+    names = [f"DNS:{brokers}", f"DNS:*.{brokers}", f"DNS:*.{controllers}", *external_names]
+    return issue_secret(release, "tls", names, ["tls.crt", "tls.key", "ca.crt"])
+
+
+def issue_secret(release, secret, names, keys):
     issue_certificate(api.directory, "tls", ",".join(names))
-    files = {name: (api.directory / name).read_text() for name in ["tls.crt", "tls.key", "ca.crt"]}
-    api.put_secret(release.namespace, "tls", files)
+    files = {name: (api.directory / name).read_text() for name in keys}
+    api.put_secret(release.namespace, secret, files)
     return ssl.PEM_cert_to_DER_cert(files["tls.crt"])
 
 
@@ -347,7 +449,7 @@ def served_certificate(port):
         return connection.getpeercert(binary_form=True)
 
 
-def external_client(user, password, *arguments, mechanism="PLAIN"):
+def external_client(user, password, *arguments, mechanism="PLAIN", port=30092):
     """Runs a command outside the pods, where the cluster's DNS names do not resolve."""
     module = "plain.PlainLoginModule" if mechanism == "PLAIN" else "scram.ScramLoginModule"
     jaas = f'org.apache.kafka.common.security.{module} required username="{user}" password={json.dumps(password)};'
@@ -359,7 +461,7 @@ def external_client(user, password, *arguments, mechanism="PLAIN"):
     }
     path = api.directory / "client.properties"
     path.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-    command = [nodes.image.root / "usr/bin/jackdaw", *arguments, "-b", "192.0.2.1:30092", "--command-config", path]
+    command = [nodes.image.root / "usr/bin/jackdaw", *arguments, "-b", f"192.0.2.1:{port}", "--command-config", path]
     return subprocess.run(command, capture_output=True, text=True, timeout=120)
 
 
@@ -379,18 +481,18 @@ def check_external_clients(release, password, count):
     check("ACLs apply to a SCRAM user", "payments" not in listed, listed)
 
 
-def check_console(release, form):
+def check_console(release, form, path="topics", expected="orders"):
     pod = wait_for("the console", lambda: (pod := release.pod("console")) and pod.is_ready and pod)
     check(
         f"{release.namespace}: the console needs authentication",
-        "orders" not in http_get(pod.address, 8080, "/topics")[1],
+        expected not in http_get(pod.address, 8080, f"/{path}")[1],
     )
     origin = f"http://{pod.address}:8080"
     browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
     body = urllib.parse.urlencode(form).encode()
     browser.open(urllib.request.Request(f"{origin}/sign-in", body, {"Origin": origin}), timeout=60).read()
-    page = browser.open(f"{origin}/topics", timeout=60).read().decode()
-    check(f"{release.namespace}: the console shows the topics after signing in", "orders" in page, page)
+    page = browser.open(f"{origin}/{path}", timeout=60).read().decode()
+    check(f"{release.namespace}: the console shows the {path} after signing in", expected in page, page)
 
 
 def check_absent_controller(release):
@@ -505,7 +607,7 @@ def abort(error):
     os._exit(1)
 
 
-SCENARIOS = {scenario.__name__: scenario for scenario in [variants, combined, secured, single]}
+SCENARIOS = {it.__name__: it for it in [variants, smoke, failed_install, combined, secured, endpoints, single]}
 
 directory = Path(sys.argv[1])
 threading.excepthook = lambda event: abort(event.exc_value)

@@ -1,7 +1,7 @@
 # docs/kubernetes.md explains how to install, secure, scale and upgrade a release.
 
 image:
-  # Required. The default image of `packaging/make image`; the bare variant lacks the shell that the pods need.
+  # Required. The default image of `docker build .`; the bare variant lacks the shell that the pods need.
   repository: ""
   # Defaults to the chart's appVersion.
   tag: ""
@@ -16,7 +16,7 @@ brokers:
     size: 100Gi
     # Empty selects the default StorageClass.
     className: ""
-  # A memory limit includes the page cache. Before you set one, see "Memory limits" in docs/settings.md.
+  # A memory limit includes the page cache, and lowers the defaults of the "Memory limits" in docs/settings.md.
   resources:
     requests:
       cpu: 500m
@@ -74,10 +74,35 @@ external:
   firstNodePort: 30092
   annotations: {}
   loadBalancerSourceRanges: []
+  # One more Service, which reaches any broker, so that clients need only one address.
+  bootstrap:
+    enabled: false
+    nodePort: 30091
+    # If empty, it has external.annotations, with "bootstrap" for {id}.
+    annotations: {}
+  # A Secret with tls.crt and tls.key for the external hosts, such as from a public CA. Defaults to tls.secretName.
+  tlsSecretName: ""
   # Allows external access without `auth`, which gives full access to every client that reaches the port.
   allowUnauthenticated: false
   # Allows external access with `auth` but without `tls`, which sends passwords in clear text.
   allowClearTextPasswords: false
+
+# Serves the Schema Registry on port 8081 of each broker, with the TLS settings and the users of port 9092.
+schemaRegistry:
+  enabled: false
+
+# Restricts incoming connections, if the network plugin enforces policies. Only the nodes and the upgrade check reach the
+# replication and controller ports; the external listener stays open. Each list has NetworkPolicy peers, and [] allows none.
+networkPolicy:
+  enabled: false
+  # Port 9092 and the Schema Registry: by default, all pods of this namespace.
+  clients:
+    - podSelector: {}
+  # By default, all pods of all namespaces.
+  metrics:
+    - namespaceSelector: {}
+  # Such as an Ingress controller. `kubectl port-forward` needs no entry.
+  console: []
 
 console:
   enabled: false

@@ -50,15 +50,17 @@ check_removed_brokers
 
 # An unknown status does not count as a healthy one. INSTALLED_PROTOCOL is missing if the release was uninstalled.
 while ((WAIT_SECONDS > 0)) && [[ -n ${INSTALLED_PROTOCOL:-} ]]; do
+  fix=("If this upgrade is the fix, set upgradeCheck.waitSeconds=0.")
   if read_nodes; then
     blocking=$(blocking_nodes)
     [[ -n $blocking ]] || break
     problem="Restarting a pod could cause an outage, because these nodes are down or outside an ISR:$blocking"
   else
     problem="Cannot check that a pod can be restarted, because the cluster does not respond or has no active controller."
+    fix+=("If no pod starts, as after a failed installation, also omit --wait, and then replace all pods:" "  $DELETE_PODS")
   fi
   ((SECONDS < WAIT_SECONDS)) ||
-    reject "$problem" "Check the cluster:" "  $run jackdaw cluster status" "If this upgrade is the fix, set upgradeCheck.waitSeconds=0."
+    reject "$problem" "Check the cluster:" "  $run jackdaw cluster status" "${fix[@]}"
   sleep 2
 done
 echo "All checks passed."

@@ -23,6 +23,7 @@ write_command_config() {
   [[ $PROTOCOL != *SSL ]] || property ssl.truststore.location "$tls/ca.crt"
   if [[ $PROTOCOL == SASL_* ]]; then
     secret=$(password node)
+    [[ -z ${HAS_REGISTRY:-} ]] || property basic.auth.credentials.source SASL_INHERIT
     property sasl.mechanism PLAIN
     property sasl.jaas.config "$plain_module username=\"node\" password=\"$secret\";"
   fi

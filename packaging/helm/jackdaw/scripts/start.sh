@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2153,SC2154 # the pod template and common.sh set variables
 # Starts a node. The arguments have the settings that all pods share; this script adds those of one pod, and the secret ones.
 readonly ordinal=${POD_NAME##*-} host=$POD_NAME.$POD_DOMAIN
-readonly keystore=/run/jackdaw/keystore.pem config=/run/jackdaw/server.properties
+readonly external_tls=/etc/jackdaw/external-tls config=/run/jackdaw/server.properties
 roles='' listeners='' advertised=''
 
 add_listener() { # NAME PORT [ADVERTISED_ADDRESS]
@@ -16,24 +16,32 @@ external_address() {
   echo "$name:$((EXTERNAL_PORT + EXTERNAL_PORT_STEP * ordinal))"
 }
 
+accept_clients() { # LISTENER JAAS_ENTRY
+  property "listener.name.$1.sasl.enabled.mechanisms" PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
+  property "listener.name.$1.plain.sasl.jaas.config" "$2;"
+}
+
 sasl_settings() {
-  local secret file clients=$plain_module
+  local secret file clients=$plain_module node=''
   secret=$(password node)
+  # The Schema Registry has the users of the client listener, and commands in a pod authenticate as the node.
+  [[ -z ${HAS_REGISTRY:-} ]] || node=" user_node=\"$secret\""
   property sasl.jaas.config "$plain_module username=\"node\" password=\"$secret\" user_node=\"$secret\";"
   [[ $COMPONENT == broker ]] || return 0
   for file in "$users"/*; do
     secret=$(password "${file##*/}")
     [[ $file == */node ]] || clients+=" \"user_${file##*/}\"=\"$secret\""
   done
-  for listener in client ${EXTERNAL_PORT:+external}; do
-    property "listener.name.$listener.sasl.enabled.mechanisms" PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
-    property "listener.name.$listener.plain.sasl.jaas.config" "$clients;"
-  done
+  accept_clients client "$clients$node"
+  [[ -z ${EXTERNAL_PORT:-} ]] || accept_clients external "$clients"
 }
 
 # The node reloads a keystore when its file changes, but a Secret has the key and the certificate in two files.
-update_keystore() {
-  awk 1 "$tls/tls.key" "$tls/tls.crt" >"$keystore.new" && mv "$keystore.new" "$keystore"
+write_keystore() { awk 1 "$1/tls.key" "$1/tls.crt" >"$2.new" && mv "$2.new" "$2"; } # SECRET_DIRECTORY FILE
+
+update_keystores() {
+  write_keystore "$tls" /run/jackdaw/keystore.pem
+  [[ ! -e $external_tls/tls.key ]] || write_keystore "$external_tls" /run/jackdaw/external-keystore.pem
 }
 
 if [[ $COMPONENT == broker ]]; then
@@ -60,7 +68,7 @@ fi
 write_command_config
 
 if [[ $PROTOCOL == *SSL ]]; then
-  update_keystore
-  while sleep 10; do update_keystore || true; done &
+  update_keystores
+  while sleep 10; do update_keystores || true; done &
 fi
 exec jackdaw serve --config "$config" "$@"

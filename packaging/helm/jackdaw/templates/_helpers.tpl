@@ -16,6 +16,20 @@
 {{ if .Values.auth.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
+{{/* The Schema Registry's URLs on the first three brokers, so that scaling restarts no pod. Empty if it is disabled. */}}
+{{- define "jackdaw.registry" -}}
+{{- if (.Values.schemaRegistry).enabled }}
+{{- range until (min 3 .Values.brokers.replicas | int) -}}
+{{ if . }},{{ end }}http{{ if $.Values.tls.secretName }}s{{ end }}://{{ include "jackdaw.name" $ }}-{{ . }}.{{ include "jackdaw.host" $ }}:8081
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The command that replaces the pods of all nodes at once. */}}
+{{- define "jackdaw.deletePods" -}}
+kubectl delete pod -n {{ .Release.Namespace }} -l app.kubernetes.io/name=jackdaw,app.kubernetes.io/instance={{ .Release.Name }},statefulset.kubernetes.io/pod-name
+{{- end }}
+
 {{/* What the metadata on the volumes depends on, as text for messages and comparisons. */}}
 {{- define "jackdaw.quorum" -}}
 controllers.replicas={{ .Values.controllers.replicas }} controllers.dedicated={{ .Values.controllers.dedicated }} clusterDomain={{ .Values.clusterDomain }}
@@ -91,6 +105,10 @@ command:
 - {name: PROTOCOL, value: {{ include "jackdaw.protocol" . }}}
 - {name: JACKDAW_BOOTSTRAP_SERVER, value: "{{ include "jackdaw.host" . }}:9094"}
 - {name: JACKDAW_COMMAND_CONFIG, value: /run/jackdaw/command.properties}
+{{- with include "jackdaw.registry" . }}
+- {name: HAS_REGISTRY, value: "true"}
+- {name: SCHEMA_REGISTRY_URL, value: {{ quote . }}}
+{{- end }}
 {{- end }}
 
 {{- define "jackdaw.mounts" -}}

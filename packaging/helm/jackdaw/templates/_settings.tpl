@@ -36,6 +36,12 @@
   "advertised.listeners" "broker.id" "controller.quorum.bootstrap.servers" "inter.broker.listener.name" "listeners" "log.dir"
   "metadata.log.dir" "node.id" "process.roles" "sasl.jaas.config" "security.inter.broker.protocol"
 ) }}
+{{- if (.Values.schemaRegistry).enabled }}
+  {{- $reserved = concat $reserved (list "schema.registry.listener" "schema.registry.security.listener") }}
+{{- end }}
+{{- if .Values.external.tlsSecretName }}
+  {{- $reserved = append $reserved "listener.name.external.ssl.keystore.location" }}
+{{- end }}
 
 {{- /* These are the same for any number of brokers from three, so that scaling restarts no pod. */}}
 {{- $factor := min 3 .Values.brokers.replicas }}

@@ -40,6 +40,7 @@ spec:
             - {name: ACTION, value: {{ $action }}}
             - {name: NAME, value: {{ $name }}}
             - {name: NAMESPACE, value: {{ quote $.Release.Namespace }}}
+            - {name: DELETE_PODS, value: {{ include "jackdaw.deletePods" $ | quote }}}
             - {name: QUORUM, value: {{ include "jackdaw.quorum" $ | quote }}}
             - {name: BROKERS, value: {{ quote $.Values.brokers.replicas }}}
             - {name: CONTROLLERS, value: {{ quote $.Values.controllers.replicas }}}

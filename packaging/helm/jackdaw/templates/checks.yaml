@@ -4,7 +4,7 @@
 {{- $controllers := int .Values.controllers.replicas }}
 
 {{- if not .Values.image.repository }}
-  {{- fail "Set image.repository. Build the image with `packaging/make image`, and push it to your registry." }}
+  {{- fail "Set image.repository. Build the image with `docker build .`, and push it to your registry." }}
 {{- end }}
 
 {{- /* A StatefulSet whose name has more than 52 characters is accepted, but cannot create pods. */}}
@@ -38,6 +38,15 @@
 {{- end }}
 
 {{- with .Values.external }}
+  {{- if and .enabled .tlsSecretName (not $.Values.tls.secretName) }}
+    {{- fail "external.tlsSecretName replaces only the certificate of the external listener. Set tls.secretName too, which enables TLS." }}
+  {{- end }}
+  {{- if and .enabled (.bootstrap).enabled (eq .type "NodePort") }}
+    {{- $id := sub .bootstrap.nodePort .firstNodePort | int }}
+    {{- if has $id (until $brokers) }}
+      {{- fail (printf "external.bootstrap.nodePort=%d is the port of broker %d. Choose another one." (int .bootstrap.nodePort) $id) }}
+    {{- end }}
+  {{- end }}
   {{- if and .enabled $.Values.auth.secretName (not $.Values.tls.secretName) (not .allowClearTextPasswords) }}
     {{- fail "External clients would send their passwords in clear text. Set tls.secretName, or external.allowClearTextPasswords=true." }}
   {{- end }}

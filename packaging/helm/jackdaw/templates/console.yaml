@@ -55,6 +55,9 @@ spec:
             {{- if .Values.auth.secretName }}
             - --kafka-auth
             {{- end }}
+            {{- with include "jackdaw.registry" . }}
+            - --schema-registry={{ . }}
+            {{- end }}
             {{- if .Values.console.readOnly }}
             - --read-only
             {{- end }}

@@ -1,14 +1,19 @@
 {{- if .Values.external.enabled }}
 {{- $name := include "jackdaw.name" . }}
 {{- $external := .Values.external }}
-{{- range $id := until (int .Values.brokers.replicas) }}
+{{- $ids := until (int .Values.brokers.replicas) | toStrings }}
+{{- if ($external.bootstrap).enabled }}{{ $ids = append $ids "bootstrap" }}{{ end }}
+{{- range $id := $ids }}
+{{- $isBootstrap := eq $id "bootstrap" }}
+{{- $annotations := $external.annotations }}
+{{- if $isBootstrap }}{{ $annotations = $external.bootstrap.annotations | default $annotations }}{{ end }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "jackdaw.metadata" (list $ (printf "%s-%d-external" $name $id)) | nindent 2 }}
-  {{- with $external.annotations }}
-  annotations: {{ toJson . | replace "{id}" (toString $id) }}
+  {{- include "jackdaw.metadata" (list $ (printf "%s-%s-external" $name $id)) | nindent 2 }}
+  {{- with $annotations }}
+  annotations: {{ toJson . | replace "{id}" $id }}
   {{- end }}
 spec:
   type: {{ $external.type }}
@@ -19,13 +24,15 @@ spec:
   {{- end }}
   selector:
     {{- include "jackdaw.selector" (list $ "broker") | nindent 4 }}
+    {{- if not $isBootstrap }}
     statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $id }}
+    {{- end }}
   ports:
     - name: tcp-external
       port: {{ $external.port }}
       targetPort: external
       {{- if eq $external.type "NodePort" }}
-      nodePort: {{ add $external.firstNodePort $id }}
+      nodePort: {{ if $isBootstrap }}{{ $external.bootstrap.nodePort }}{{ else }}{{ add $external.firstNodePort $id }}{{ end }}
       {{- end }}
 {{- end }}
 {{- end }}

@@ -6,6 +6,8 @@
 {{- $name := print (include "jackdaw.name" $) (ternary "" "-controller" $isBroker) }}
 {{- $selector := include "jackdaw.selector" (list $ $component) }}
 {{- $voters := ternary 0 $.Values.controllers.replicas (and $isBroker $dedicated) }}
+{{- $hasRegistry := and $isBroker ($.Values.schemaRegistry).enabled }}
+{{- $externalSecret := and $isBroker $.Values.external.enabled $.Values.external.tlsSecretName }}
 {{- $ports := dict }}
 {{- if $isBroker }}{{ $ports = dict "client" 9092 "internal" 9094 }}{{ end }}
 {{- if $voters }}{{ $_ := set $ports "controller" 9093 }}{{ end }}
@@ -25,6 +27,9 @@ spec:
     - {name: tcp-{{ $port }}, port: {{ $number }}}
     {{- end }}
     - {name: http-metrics, port: 9404}
+    {{- if $hasRegistry }}
+    - {name: tcp-registry, port: 8081}
+    {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -81,6 +86,14 @@ spec:
             {{- if $isBroker }}
             - --override=inter.broker.listener.name=INTERNAL
             {{- end }}
+            {{- if $hasRegistry }}
+            {{- $_ := set $ports "registry" 8081 }}
+            - --override=schema.registry.listener=:8081
+            - --override=schema.registry.security.listener=CLIENT
+            {{- end }}
+            {{- if $externalSecret }}
+            - --override=listener.name.external.ssl.keystore.location=/run/jackdaw/external-keystore.pem
+            {{- end }}
           env:
             {{- include "jackdaw.env" $ | nindent 12 }}
             - {name: COMPONENT, value: {{ $component }}}
@@ -128,11 +141,22 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/jackdaw}
             {{- include "jackdaw.mounts" $ | nindent 12 }}
+            {{- if $externalSecret }}
+            - {name: external-tls, mountPath: /etc/jackdaw/external-tls, readOnly: true}
+            {{- end }}
             {{- range $.Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
       volumes:
         {{- include "jackdaw.volumes" (list $ false) | nindent 8 }}
+        {{- with $externalSecret }}
+        - name: external-tls
+          secret:
+            secretName: {{ quote . }}
+            items:
+              - {key: tls.crt, path: tls.crt}
+              - {key: tls.key, path: tls.key}
+        {{- end }}
         {{- range $.Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
