@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/monitoring.md says what to do about each alert.
+# Alert rules for Prometheus. docs/reference/alerts.md describes what to do about each alert.
 # The rules expect one scrape job for each cluster, which includes its controllers.
 groups:
   - name: jackdaw
