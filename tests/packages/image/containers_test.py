@@ -11,6 +11,7 @@ import traceback
 from functools import partial
 from pathlib import Path
 
+import published_ports
 from engine import Container, Image, wait_for
 from modules import CLUSTER_ID, MODULES, node_with_sasl
 
@@ -270,6 +271,13 @@ def test_a_consumer_leaves_its_group_on_sigterm_as_process_1(image):
         assert broker.shell("jackdaw group export g") == "orders,0,1\n"
 
 
+def test_the_labels_have_the_version_and_the_commit_of_the_binary(image):
+    version, commit = (image.labels[f"org.opencontainers.image.{key}"] for key in ["version", "revision"])
+    with Container(image, command=["--version"]) as container:
+        assert container.exit_code() == 0
+        assert container.log().strip() == f"jackdaw {version} ({commit})".removesuffix(" ()")
+
+
 def bare_image_rejects_a_command_variable(bare):
     with Container(bare, {"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND": "cat /voters"}) as container:
         assert container.exit_code() == 1 and "is a shell command" in container.log()
@@ -278,8 +286,9 @@ def bare_image_rejects_a_command_variable(bare):
 
 def main():
     if sys.argv[1] != "--inside":
-        os.execvp("unshare", ["unshare", "--net", sys.executable, "-B", __file__, "--inside", *sys.argv[1:]])
+        os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, "-B", __file__, "--inside", *sys.argv[1:]])
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)  # for the names of network namespaces
     with tempfile.TemporaryDirectory() as scratch:
         image, bare = (Image(Path(context).resolve(), scratch) for context in sys.argv[2:4])
         tests = {
@@ -291,6 +300,12 @@ def main():
             if name.startswith("test_")
         }
         tests["the bare image rejects a command variable"] = partial(bare_image_rejects_a_command_variable, bare)
+        tests |= {
+            "the compose file of one node serves its three ports": partial(published_ports.single_node, image),
+            "the compose file of three nodes serves without one": partial(published_ports.three_nodes, image),
+            "dev is reachable through published ports": partial(published_ports.dev, image),
+            "so is dev in the bare image": partial(published_ports.dev, bare),
+        }
         failed = False
         for name, test in tests.items():
             try:

@@ -11,6 +11,7 @@ import subprocess
 import tempfile
 import time
 from pathlib import Path
+from string import Template
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PATIENCE = 60
@@ -30,7 +31,7 @@ class Image:
 
     def __init__(self, context, scratch):
         self.scratch, self.root = Path(scratch), Path(tempfile.mkdtemp(dir=scratch))
-        self.env, self.volumes = {"PATH": PATH}, []
+        self.env, self.volumes, self.labels, arguments = {"PATH": PATH}, [], {}, {}
         utilities = Path(tempfile.mkdtemp(dir=scratch))
         copies = {"COPY root /": context / "root", "COPY --from=utilities /utilities /": utilities}
         for line in (context / "Dockerfile").read_text().replace("\\\n", "").splitlines():
@@ -41,6 +42,10 @@ class Image:
                 subprocess.run([context / "copy-utilities", utilities], check=True)
             elif instruction == "ENV":
                 self.env.update(pair.split("=", 1) for pair in rest.split())
+            elif instruction == "ARG":
+                arguments.update([rest.split("=", 1)])
+            elif instruction == "LABEL":
+                self.labels.update(pair.split("=", 1) for pair in shlex.split(Template(rest).substitute(arguments)))
             elif instruction == "USER":
                 self.user = rest
             elif instruction == "VOLUME":
@@ -62,10 +67,19 @@ class Image:
 
 
 class Container:
-    """All containers share the caller's network, in which `hosts` and their own host names resolve to loopback addresses."""
+    """Without a `network` namespace it shares the caller's, in which `hosts` and its own host name resolve to loopback addresses."""
 
     def __init__(
-        self, image, env=None, command=None, entrypoint=None, volumes=None, files=None, hostname=None, hosts=()
+        self,
+        image,
+        env=None,
+        command=None,
+        entrypoint=None,
+        volumes=None,
+        files=None,
+        hostname=None,
+        hosts=(),
+        network=None,
     ):
         self.image, self.hostname = image, hostname or secrets.token_hex(6)
         self.env = image.env | {"HOSTNAME": self.hostname} | (env or {})
@@ -97,9 +111,10 @@ class Container:
         arguments = [*(entrypoint or image.entrypoint), *(command or ([] if entrypoint else image.command))]
         steps.append(["exec", "chroot", f"--userspec={image.user}", root, *arguments])
         script = " && ".join(shlex.join(map(str, step)) for step in steps)
+        enter = ["nsenter", f"--net=/run/netns/{network}"] if network else []
         with self.log_file.open("w") as log:
             self.process = subprocess.Popen(
-                ["unshare", "--mount", "--uts", "--pid", "--kill-child", "bash", "-c", script],
+                [*enter, "unshare", "--mount", "--uts", "--pid", "--kill-child", "bash", "-c", script],
                 env=self.env,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
@@ -150,6 +165,7 @@ class Container:
             "nsenter",
             f"--target={self.pid()}",
             "--mount",
+            "--net",
             "--uts",
             "--pid",
             "--root",
