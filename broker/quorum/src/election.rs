@@ -9,59 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::ServerState;
-use parking_lot::Mutex;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 
 use crate::machine::Machine;
-use crate::network::now;
 use crate::node::Inner;
 use crate::transport::Target;
 use crate::wire::Hello;
-
-/// How long nothing was heard of a leader.
-pub(crate) struct Silence {
-    timeout: Duration,
-    times: Mutex<Times>,
-}
-
-struct Times {
-    heard: Option<Instant>,
-    /// Until then, an election that is under way may come to its end.
-    wait_until: Instant,
-}
-
-impl Silence {
-    /// Nobody was heard yet. A leader is given up after `timeout`.
-    pub(crate) fn new(timeout: Duration) -> Silence {
-        // One that leads already comes forward at once.
-        let times = Times { heard: None, wait_until: now() + timeout / 5 };
-        Silence { timeout, times: Mutex::new(times) }
-    }
-
-    /// The leader was heard.
-    pub(crate) fn end(&self) {
-        self.times.lock().heard = Some(now());
-    }
-
-    /// Somebody stands for election.
-    pub(crate) fn wait(&self, time: Duration) {
-        let mut times = self.times.lock();
-        times.wait_until = times.wait_until.max(now() + time);
-    }
-
-    /// Whether a leader was heard lately.
-    pub(crate) fn is_led(&self) -> bool {
-        self.times.lock().heard.is_some_and(|heard| heard.elapsed() < self.timeout)
-    }
-
-    /// How long until another leader may be sought.
-    fn left(&self) -> Duration {
-        let times = self.times.lock();
-        let until = times.heard.map_or(times.wait_until, |heard| times.wait_until.max(heard + self.timeout));
-        until.saturating_duration_since(now())
-    }
-}
 
 /// Whether this node leads, or hears who does.
 pub(crate) fn is_led<M: Machine>(inner: &Inner<M>) -> bool {
@@ -71,6 +24,7 @@ pub(crate) fn is_led<M: Machine>(inner: &Inner<M>) -> bool {
 /// Seeks another leader whenever there is none, as long as the node lives.
 pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
     let (runtime, timeout) = (inner.runtime.clone(), inner.options.election_timeout);
+    let silence = Arc::clone(&inner.silence);
     let (inner, mut clock) = (Arc::downgrade(inner), inner.clock.clone());
     runtime.spawn(async move {
         let mut patience = 1.0_f64;
@@ -80,25 +34,23 @@ pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
             if node.raft.metrics().borrow().running_state.is_err() {
                 return;
             }
-            if node.silence.is_led() {
+            if silence.is_led() {
                 patience = 1.0;
             }
             // Voters that miss the same leader at the same time should not stand against each other.
-            let pause = match node.silence.left() {
+            let pause = match silence.left() {
                 Duration::ZERO if may_lead(&node) => timeout.mul_f64(patience * rand::random_range(0.01..0.12)),
                 Duration::ZERO => timeout / 2,
-                left => left,
+                // In short steps, because a pause of this process shows only at the end of one.
+                left => left.min(timeout / 5),
             };
             drop(node);
-            let begun = now();
-            tokio::time::sleep(pause).await;
+            silence.sleep(pause).await;
             let Some(node) = inner.upgrade() else { return };
-            if begun.elapsed() > pause + timeout / 2 {
-                // This process stood still: what the leader has said meanwhile is not read yet.
-                node.silence.end();
-            }
-            if node.silence.left().is_zero() && may_lead(&node) && is_missed_by_most(&node).await {
-                node.silence.wait(timeout.mul_f64(patience * rand::random_range(0.1..0.4)));
+            let is_due = || silence.left().is_zero() && may_lead(&node);
+            // A heartbeat may arrive before the other voters respond.
+            if is_due() && is_missed_by_most(&node).await && is_due() {
+                silence.wait(timeout.mul_f64(patience * rand::random_range(0.1..0.4)));
                 patience = (patience * 1.5).min(4.0);
                 if node.raft.trigger().elect().await.is_err() {
                     return;

@@ -11,11 +11,11 @@ use openraft::{ChangeMembers, Raft, RaftMetrics, ServerState};
 use tokio::sync::watch;
 
 use crate::clock::Pendulum;
-use crate::election::Silence;
 use crate::machine::Machine;
 use crate::network::Network;
 use crate::node::Inner;
 use crate::options::Options;
+use crate::silence::Silence;
 use crate::store::{Peer, TypeConfig};
 
 /// Who leads the quorum, as this node knows it.
@@ -54,6 +54,9 @@ pub(crate) fn watch(
                 // openraft is stuck, in a write perhaps: what it said last may no longer hold.
                 Err(_) => judge.silent(&metrics.borrow()),
             };
+            if sender.borrow().ready && !now.ready && !judge.has_lease(&metrics.borrow()) {
+                judge.silence.back_off();
+            }
             sender.send_if_modified(|known| std::mem::replace(known, now) != now);
             let fatal = metrics.borrow().running_state.clone().err().filter(|fatal| *fatal != Fatal::Stopped);
             if let Some(error) = fatal {
@@ -93,13 +96,18 @@ impl Judge {
         if self.since.is_none_or(|(since, _)| since != term) {
             self.since = Some((term, metrics.last_log_index));
         }
-        if !self.network.is_heard(self.id, metrics.membership_config.membership(), self.lease) {
+        if !self.has_lease(metrics) {
             return Leadership { leader: None, term, ready: false };
         }
         let first = self.since.and_then(|(_, last)| last);
         let applied = metrics.last_applied;
         let ready = applied.is_some_and(|id| id.leader_id.term == term && Some(id.index) >= first);
         Leadership { leader: Some(self.id), term, ready }
+    }
+
+    /// Whether a majority has acknowledged this leader within the election timeout.
+    fn has_lease(&self, metrics: &RaftMetrics<u64, Peer>) -> bool {
+        self.network.is_heard(self.id, metrics.membership_config.membership(), self.lease)
     }
 
     /// Nothing was heard of openraft for a lease. Whoever is alone is not deposed meanwhile.

@@ -14,9 +14,9 @@
 //!   snapshots by size and by time.
 //! - `options`, `directory`, `identity`: startup options, and the ids that bind files and votes to a node.
 //! - `transport`, `wire`, `network`, `serve`: requests between nodes: their transport, encoding, sending and handling.
-//! - `leadership`: the current leader, and when it is ready. `election`: when to start an election. `clock`: openraft's
-//!   ticks. `members`: membership changes. `observer`: replication without a vote. `download`: the snapshot that observers
-//!   are reading.
+//! - `leadership`: the current leader, and when it is ready. `silence`: when to suspect it. `election`: when to start an
+//!   election. `clock`: openraft's ticks. `members`: membership changes. `observer`: replication without a vote. `download`: the
+//!   snapshot that observers are reading.
 //! - `formation`: when voters with empty logs may form a quorum. `recovery`: a new quorum from one member's files.
 //! - `node`: combines these parts. `inspect`: reads the files for tools.
 //!
@@ -56,6 +56,7 @@ mod observer;
 mod options;
 mod recovery;
 mod serve;
+mod silence;
 mod store;
 mod transport;
 mod wire;

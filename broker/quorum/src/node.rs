@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use crate::clock::{Clock, Pendulum};
 use crate::compact;
 use crate::disk::Disk;
-use crate::election::{self, Silence};
+use crate::election;
 use crate::formation;
 use crate::identity::{self, Identities};
 use crate::journal::Directory;
@@ -23,6 +23,7 @@ use crate::machine::{At, Machine, StateMachine};
 use crate::network::Network;
 use crate::options::{Options, StartError, Voters};
 use crate::serve::Receiving;
+use crate::silence::Silence;
 use crate::store::{Command, Peer, Reply, Store, TypeConfig};
 use crate::transport::Transport;
 
@@ -378,6 +379,7 @@ impl<M: Machine> Quorum<M> {
 
     /// The connection to the leader closed and cannot be made again: seek another one soon, rather than after the election timeout.
     pub fn leader_connection_lost(&self, leader: u64) {
+        self.inner.silence.end_backoff();
         leadership::seek_another(&self.inner, leader);
     }
 

@@ -39,6 +39,7 @@ pub struct Options {
     pub reads: u16,
     /// A leader that is not heard of for this long is given up, and no other is elected sooner unless it is known to be gone
     /// ([`Quorum::leader_connection_lost`](crate::Quorum::leader_connection_lost)). An election follows within half of it.
+    /// After a wrong suspicion, a voter waits up to four times as long.
     pub election_timeout: Duration,
     /// How often a leader says that it is there; an election timeout has room for several.
     pub heartbeat: Duration,
@@ -171,10 +172,7 @@ pub enum StartError {
         path: PathBuf,
     },
     /// The configured voters are neither those that the quorum was founded with nor those of now.
-    #[error(
-        "controller.quorum.voters names {configured}, but the quorum's voters are {stored}: set it to these, or \
-         unset it and change the voters with jackdaw cluster add-voter and remove-voter"
-    )]
+    #[error("controller.quorum.voters names {configured}, but {}", describe_stored_voters(stored))]
     OtherVoters {
         /// The voters of now, as `id@address`.
         stored: String,
@@ -213,4 +211,17 @@ pub enum StartError {
         /// Why.
         error: String,
     },
+}
+
+fn describe_stored_voters(stored: &str) -> String {
+    // A standalone broker is a single voter without an address.
+    if matches!(stored.split_once('@'), Some((_, ""))) {
+        return "the data directory belongs to a standalone broker: set log.dirs to an empty directory to form a new \
+                cluster, or restore the standalone configuration to keep using its data"
+            .to_owned();
+    }
+    format!(
+        "the quorum's voters are {stored}: set it to these, or unset it and change the voters with jackdaw cluster \
+         add-voter and remove-voter"
+    )
 }

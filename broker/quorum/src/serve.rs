@@ -64,7 +64,7 @@ async fn answer<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(A
             check_entries(&rpc)?;
             // First: a node that hears a leader names it to others.
             if rpc.vote >= inner.raft.metrics().borrow().vote {
-                inner.silence.end();
+                inner.silence.end(rpc.vote);
             }
             Answer::Append(inner.raft.append_entries(rpc).await.map_err(|error| ended(&error))?)
         }
@@ -204,7 +204,7 @@ async fn install<M: Machine>(
     let snapshot = Snapshot { meta: now.meta, snapshot: Box::new(Cursor::new(now.bytes)) };
     let installed = inner.raft.install_full_snapshot(vote, snapshot).await;
     let installed = installed.map_err(|error| Refusal::Ended(error.to_string()))?;
-    inner.silence.end();
+    inner.silence.end(vote);
     Ok(Answer::Install { vote: installed.vote, have })
 }
 

@@ -10,5 +10,6 @@ mod formation;
 mod members;
 mod network;
 mod oracle;
+mod overload;
 mod storm;
 mod world;

@@ -453,3 +453,14 @@ async fn an_observer_turns_away_from_a_voter_that_was_taken_out_and_believes_the
     while pull(&leader).await.unwrap() {}
     assert_eq!(observer.leadership().borrow().leader, Some(id));
 }
+
+#[tokio::test(start_paused = true)]
+async fn voter_with_the_directory_of_a_standalone_broker_reports_that() {
+    let mut world = World::of(0, 1).await;
+    let alone = jackdaw_quorum::Voters::Founding([(1, String::new())].into());
+    world.try_start(Options { voters: alone, address: String::new(), ..world.options(1) }).await.unwrap();
+    world.leader().await;
+    world.crash(1);
+    let error = world.try_start(Options { voters: founding(&[1, 2, 3].into()), ..world.options(1) }).await.unwrap_err();
+    assert!(error.to_string().contains("belongs to a standalone broker: set log.dirs"), "{error}");
+}

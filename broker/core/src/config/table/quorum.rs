@@ -101,7 +101,8 @@ pub(super) const DEFS: &[Def] = &[
         High,
         ReadOnly,
         "If the active controller sends no heartbeat for this long, another is elected within half of this time. If \
-         its process has exited, the election starts immediately.",
+         its process has exited, the election starts immediately. After a controller was only slow, voters wait up to \
+         four times as long, for a minute.",
     ),
     row(
         "controller.quorum.fetch.max.bytes",

@@ -1,0 +1,118 @@
+//! When a voter suspects that the leader has failed.
+//!
+//! An election makes an overloaded cluster busier, so two rules keep slow nodes from causing one after another:
+//!
+//! - The time by which this voter itself runs late does not count, because heartbeats may be waiting in its sockets.
+//! - A wrong suspicion doubles the timeout for a while. A follower notices one when the same leader resumes its heartbeats. A leader
+//!   notices one when it outlives its lease, and then backs off as the follower of its successor.
+//!
+//! Neither extends a leader's lease, or delays the election after a leader's process has exited.
+
+use std::time::Duration;
+
+use openraft::Vote;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::network::now;
+
+/// How long the timeout stays raised after the last wrong suspicion.
+const BACKOFF: Duration = Duration::from_secs(60);
+/// The longest timeout, in election timeouts.
+const MAX_FACTOR: u32 = 4;
+
+/// The time since the leader's last heartbeat.
+pub(crate) struct Silence {
+    timeout: Duration,
+    times: Mutex<Times>,
+}
+
+struct Times {
+    /// The leader's vote and the time of its last heartbeat, plus this voter's delays since then.
+    heartbeat: Option<(Vote<u64>, Instant)>,
+    /// An election in flight may complete until then.
+    wait_until: Instant,
+    /// When the current [`Silence::sleep`] should end.
+    wake_at: Option<Instant>,
+    /// The factor of the timeout, and when it expires.
+    backoff: Option<(u32, Instant)>,
+}
+
+impl Times {
+    fn delay(&self, now: Instant) -> Duration {
+        self.wake_at.map_or(Duration::ZERO, |at| now.saturating_duration_since(at))
+    }
+
+    fn since_heartbeat(&self, now: Instant) -> Option<Duration> {
+        self.heartbeat.map(|(_, at)| now.saturating_duration_since(at + self.delay(now)))
+    }
+
+    fn factor(&self, now: Instant) -> u32 {
+        self.backoff.filter(|(_, until)| now < *until).map_or(1, |(factor, _)| factor)
+    }
+
+    fn back_off(&mut self, now: Instant) {
+        self.backoff = Some((MAX_FACTOR.min(2 * self.factor(now)), now + BACKOFF));
+    }
+}
+
+impl Silence {
+    /// `timeout` is the election timeout.
+    pub(crate) fn new(timeout: Duration) -> Silence {
+        // An existing leader sends a heartbeat within that time.
+        let times = Times { heartbeat: None, wait_until: now() + timeout / 5, wake_at: None, backoff: None };
+        Silence { timeout, times: Mutex::new(times) }
+    }
+
+    /// Notes a request from the leader that has this vote.
+    pub(crate) fn end(&self, vote: Vote<u64>) {
+        let (mut times, now) = (self.times.lock(), now());
+        if times.heartbeat.is_some_and(|(last, _)| last == vote) && times.since_heartbeat(now) >= Some(self.timeout) {
+            times.back_off(now);
+        }
+        times.heartbeat = Some((vote, now));
+    }
+
+    /// Notes a wrong suspicion.
+    pub(crate) fn back_off(&self) {
+        self.times.lock().back_off(now());
+    }
+
+    /// Returns to the election timeout.
+    pub(crate) fn end_backoff(&self) {
+        self.times.lock().backoff = None;
+    }
+
+    /// Gives a candidate this time to win its election.
+    pub(crate) fn wait(&self, time: Duration) {
+        let mut times = self.times.lock();
+        times.wait_until = times.wait_until.max(now() + time);
+    }
+
+    /// Sleeps, and measures how late this voter wakes up. Only one task may call it.
+    pub(crate) async fn sleep(&self, time: Duration) {
+        self.times.lock().wake_at = Some(now() + time);
+        tokio::time::sleep(time).await;
+        let (mut times, now) = (self.times.lock(), now());
+        times.heartbeat = times.heartbeat.map(|(vote, at)| (vote, now.min(at + times.delay(now))));
+        times.wake_at = None;
+    }
+
+    /// Whether this voter has a leader that it does not suspect.
+    pub(crate) fn is_led(&self) -> bool {
+        !self.until_suspicion().is_zero()
+    }
+
+    /// How long until this voter may start an election.
+    pub(crate) fn left(&self) -> Duration {
+        let wait_until = self.times.lock().wait_until;
+        self.until_suspicion().max(wait_until.saturating_duration_since(now()))
+    }
+
+    fn until_suspicion(&self) -> Duration {
+        let (times, now) = (self.times.lock(), now());
+        times
+            .since_heartbeat(now)
+            .map_or(Duration::ZERO, |time| (self.timeout * times.factor(now)).saturating_sub(time))
+    }
+}
