@@ -159,7 +159,10 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
          time.ms=0 first.offset=0 end.offset=1000 kept.from=0 high.watermark=1000 >$entry/discarded.properties",
     ),
     ("docs/transactions.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
-    ("docs/benchmarks.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/reference/feature-benchmarks.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/reference/alerts.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/reference/symptoms.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
+    ("docs/reference/compatibility-notes.md", "", "three_nodes; jackdaw topic create orders"),
     (
         "docs/schemas.md",
         "",
@@ -582,8 +585,15 @@ fn the_steps_of_mirroring_migration_and_disaster_recovery_work() {
     assert_steps_work(MIRROR_PAGES.into_iter());
 }
 
-fn assert_steps_work<'a>(pages: impl Iterator<Item = &'a str>) {
-    let wrong: Vec<String> = pages.flat_map(run).collect();
+/// `JACKDAW_PAGES=docs/backup.md,README.md` runs only those pages.
+fn assert_steps_work<'a>(names: impl Iterator<Item = &'a str>) {
+    let all = pages();
+    let selected = std::env::var("JACKDAW_PAGES").unwrap_or_else(|_| all.join(","));
+    let selected: Vec<&str> = selected.split(',').collect();
+    for name in &selected {
+        assert!(all.iter().any(|page| page == name), "JACKDAW_PAGES names {name:?}, which is not one of {all:?}");
+    }
+    let wrong: Vec<String> = names.filter(|name| selected.contains(name)).flat_map(run).collect();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n\n"));
 }
 

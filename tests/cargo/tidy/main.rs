@@ -11,6 +11,7 @@ mod crates;
 mod discards;
 mod features;
 mod layout;
+mod manual;
 mod names;
 mod order;
 mod paths;

@@ -17,7 +17,8 @@ const GIVE_SETTINGS: &[&str] = &["--override", "--config", "--topic-config", "--
 const UNLISTED: &[&str] = &["allow.everyone.if.no.acl.found", "super.users", "sasl.mechanism", "security.protocol"];
 
 /// Sentences there name options of the benchmarks.
-const ON_BENCHMARKS: &[&str] = &["CONTRIBUTING.md", "benches/README.md", "docs/benchmarks.md"];
+const ON_BENCHMARKS: &[&str] =
+    &["CONTRIBUTING.md", "benches/README.md", "docs/benchmarks.md", "docs/reference/feature-benchmarks.md"];
 
 fn read(path: &str) -> String {
     std::fs::read_to_string(repository().join(path)).unwrap()
@@ -94,7 +95,7 @@ fn the_metrics_reference_lists_every_metric() {
 
 #[test]
 fn the_manual_lists_every_alert_and_every_metric_that_one_uses() {
-    let (page, rules) = (read("docs/monitoring.md"), read("packaging/monitoring/alerts.yml"));
+    let (page, rules) = (read("docs/reference/alerts.md"), read("packaging/monitoring/alerts.yml"));
     let rows = cells(&page, "| alert | severity | fires when | what to do |");
     let listed: Vec<_> = rows.iter().map(|row| (row[0].trim_matches('`'), row[1])).collect();
     let values = |key: &'static str| rules.lines().filter_map(move |line| line.trim().strip_prefix(key));
@@ -103,6 +104,25 @@ fn the_manual_lists_every_alert_and_every_metric_that_one_uses() {
     let reference = read("docs/reference/metrics.md");
     for name in words.filter(|word| ["jackdaw_", "kafka_", "process_"].iter().any(|prefix| word.starts_with(prefix))) {
         assert!(reference.contains(&format!("| `{name}` |")), "an alert uses {name}, which is no metric");
+    }
+}
+
+#[test]
+fn no_page_claims_a_sustained_rate_above_one_that_missed_the_latency_limit() {
+    let saved: serde_json::Value = serde_json::from_str(&read("benches/sustained.json")).unwrap();
+    for page in ["README.md", "docs/benchmarks.md"] {
+        let text = read(page);
+        let row = cells(&text, "| Jackdaw, durable | Jackdaw, unsynced |").remove(0);
+        assert!(row[0].starts_with("highest rate") && row[0].contains("under 50 ms"), "{page}: {row:?}");
+        for (system, claim) in ["durable", "unsynced", "kafka"].into_iter().zip(&row[1..]) {
+            let claim: u32 = claim.replace([',', '*'], "").parse().unwrap();
+            let steps = saved["found"][system].as_object().unwrap();
+            for (rate, step) in steps.iter().filter(|(rate, _)| rate.parse::<u32>().unwrap() <= claim) {
+                let rounds = step["p99_ms"].as_array().unwrap();
+                let misses = rounds.iter().filter(|ms| ms.as_f64().unwrap() >= 50.0).count();
+                assert!(2 * misses <= rounds.len(), "{page} claims {claim} for {system}, but {rate} has {rounds:?}");
+            }
+        }
     }
 }
 
