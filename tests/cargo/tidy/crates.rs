@@ -37,6 +37,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
             "jackdaw-chaos",
             "jackdaw-client",
             "jackdaw-commands",
+            "jackdaw-commit",
             "jackdaw-console",
             "jackdaw-kafka-tools",
             "jackdaw-log-tools",
@@ -88,6 +89,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
         ],
         &["kafka-protocol"],
     ),
+    ("tools/commit", &[], &[]),
     (
         "tools/console",
         &[
@@ -168,7 +170,8 @@ fn dependencies_point_one_way() {
     let mut all = Vec::new();
     for (folder, own, refused) in CRATES {
         let manifest = std::fs::read_to_string(top().join(folder).join("Cargo.toml")).unwrap();
-        assert!(!dependencies(&manifest).is_empty(), "{folder}/Cargo.toml names no dependency at all");
+        let needs_none = *folder == "tools/commit";
+        assert!(needs_none || !dependencies(&manifest).is_empty(), "{folder}/Cargo.toml names no dependency at all");
         all.extend(findings(folder, own, refused, &manifest));
     }
     crate::assert_tidy(all);
