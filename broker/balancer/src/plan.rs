@@ -1,7 +1,7 @@
 //! Which replicas and leaders should move. The goals are ordered, and a move for a later one never undoes an earlier one:
 //!
 //! 1. The replicas of a partition are in different racks.
-//! 2. No replica is on a broker that is lost or cordoned.
+//! 2. No replica is on a broker that is lost or cordoned, or has an offline log.
 //! 3. No broker's disks are above the threshold, and leaders are in their topics' preferred racks.
 //! 4. Bytes, traffic, replicas and leaders are even, within a tolerance.
 //!
@@ -45,7 +45,7 @@ pub struct Node {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mobility {
     Fixed,
-    /// Only a replica on a lost broker.
+    /// Only a replica on a lost broker, or with an offline log.
     LostReplica,
     /// Only the order of its replicas.
     Leader,
@@ -59,6 +59,8 @@ pub struct Part {
     pub topic: Arc<str>,
     pub index: i32,
     pub replicas: Vec<i32>,
+    /// The replicas on running brokers whose logs have been offline for so long that they are rebuilt.
+    pub offline: Vec<i32>,
     /// Unknown if no replica reports its size. Plans count such a partition as empty.
     pub bytes: Option<u64>,
     /// Its largest recent size. Balance counts this one, which retention and the time of day do not change.
@@ -81,6 +83,7 @@ pub fn leader_racks(value: &str) -> Arc<[String]> {
 #[serde(rename_all = "snake_case")]
 pub enum Reason {
     LostBroker,
+    OfflineLog,
     CordonedBroker,
     Racks,
     DiskSpace,
@@ -94,9 +97,15 @@ pub enum Reason {
 }
 
 impl Reason {
+    /// Whether the move replaces a lost replica.
+    pub fn is_rebuild(self) -> bool {
+        matches!(self, Reason::LostBroker | Reason::OfflineLog)
+    }
+
     pub fn describe(self) -> &'static str {
         match self {
             Reason::LostBroker => "broker is lost",
+            Reason::OfflineLog => "log is offline",
             Reason::CordonedBroker => "broker is cordoned",
             Reason::Racks => "replicas share a rack",
             Reason::DiskSpace => "disk is above the threshold",
@@ -145,7 +154,7 @@ pub struct Plan {
     /// Each replaces one replica, or only changes the preferred leader. The most urgent are first.
     pub moves: Vec<Move>,
     pub correction: Option<Correction>,
-    /// The partition of each replica on a lost or cordoned broker that no move replaces.
+    /// The partition of each replica that is lost or on a cordoned broker, and that no move replaces.
     pub blocked: Vec<(Arc<str>, i32)>,
 }
 

@@ -26,7 +26,7 @@ pub struct Status {
     pub planned: Vec<MoveStatus>,
     pub planned_count: usize,
     pub planned_bytes: u64,
-    /// The replicas on lost or cordoned brokers that the balancer cannot move. While it starts no moves, those on lost brokers.
+    /// The replicas that are lost or on cordoned brokers, and that the balancer cannot move. While it starts no moves, the lost ones.
     pub blocked_replicas: usize,
 }
 

@@ -69,6 +69,7 @@ impl Rounds {
     fn is_due(&mut self, broker: &Broker) -> bool {
         let (image, now) = (broker.topics.image(), broker.clock.monotonic());
         self.balancer.observe(&image, now);
+        self.balancer.observe_offline_logs(&image, &broker.members.offline(), now);
         if !broker.cluster.is_active_controller() {
             (self.inputs, self.throttle_expiry, *broker.members.balancer_status.lock()) = (None, None, None);
             return false;
@@ -127,7 +128,7 @@ fn publish(broker: &Broker, status: Status) {
         tracing::info!(
             replicas = status.blocked_replicas,
             waiting = status.waiting,
-            "the balancer cannot move some replicas of lost or cordoned brokers yet; see `jackdaw cluster balancer status`"
+            "the balancer cannot move some replicas of failed disks or of lost or cordoned brokers yet; see `jackdaw cluster balancer status`"
         );
     }
 }

@@ -1,6 +1,7 @@
 //! The balancer never makes things worse, through failures of brokers, racks and controllers, and concurrently with users.
 
 mod cluster;
+mod healing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -140,18 +141,17 @@ impl Run {
             );
             assert!(state.removing.is_empty() || old.leader >= 0, "a partition without a leader moves");
         }
-        if !change.started.is_empty() {
-            let now = self.cluster.now;
-            assert!(self.started_at.values().all(|at| now >= *at + 5 * MINUTE), "moves during a restart");
-            assert!(self.down_since.values().all(|at| now >= *at + 15 * MINUTE), "moves before the timeout");
-            let has_data = |id: &&i32| {
-                let mut partitions = before.topics().flat_map(|it| &it.partitions);
-                partitions.any(|it| it.replicas.contains(id) && !it.adding().contains(id))
-            };
-            let down: Vec<_> = self.down_since.keys().filter(has_data).collect();
-            let has_rack =
-                |id: &&i32| before.brokers.keys().any(|it| it % RACKS == *id % RACKS && before.is_active(*it));
-            assert!(down.len() < 2 && down.iter().all(has_rack), "moves while {down:?} are down");
+        let now = self.cluster.now;
+        let is_lost = |id: &i32| self.down_since.get(id).is_some_and(|at| now >= *at + 15 * MINUTE);
+        let is_stable =
+            |id: &i32| before.is_active(*id) && self.started_at.get(id).is_none_or(|at| now >= *at + 5 * MINUTE);
+        for it in &change.started {
+            let leader = before.topic(&it.topic).unwrap().partitions[it.index as usize].leader;
+            let mut added = it.to.iter().filter(|id| !it.from.contains(id));
+            assert!(is_stable(&leader) && added.all(is_stable), "the leader or the target is unstable: {it:?}");
+            let is_rebuild = it.from.iter().any(|id| !it.to.contains(id) && is_lost(id));
+            let is_settled = before.brokers.keys().all(|id| is_stable(id) || is_lost(id));
+            assert!(is_rebuild || is_settled, "moves during a restart, or before the timeout: {it:?}");
         }
     }
 }

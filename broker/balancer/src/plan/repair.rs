@@ -1,5 +1,6 @@
-//! The goals that come before balance: racks, lost and cordoned brokers, disk space, and the preferred racks of leaders.
+//! The goals that come before balance: racks, lost replicas, cordoned brokers, disk space, and the preferred racks of leaders.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -8,19 +9,25 @@ use super::{Mobility, Reason};
 use crate::disks::{MARGIN, Space};
 
 impl Assignment<'_> {
-    /// Empties the lost brokers, and then the cordoned ones. Returns a partition for each replica that has to stay.
+    /// Replaces the lost replicas, and then those on cordoned brokers. Returns a partition for each replica that has to stay.
     pub(super) fn evacuate(&mut self) -> Vec<(Arc<str>, i32)> {
-        let leaving = self.nodes.iter().enumerate().filter_map(|(at, node)| Some((node.evacuation?, at)));
-        let mut blocked = Vec::new();
-        for (reason, from) in BTreeSet::from_iter(leaving) {
-            // The large ones first, so that the small ones fill the gaps.
-            for (_, part) in self.by_size(from).into_iter().rev() {
-                let may_move = self.mobility(part) == Mobility::Free
-                    || (self.mobility(part), reason) == (Mobility::LostReplica, Reason::LostBroker);
-                match self.best_target(part, from, 0.0, |_| may_move) {
-                    Some(to) => self.shift(part, from, to, reason),
-                    None => blocked.push((self.parts[part].topic.clone(), self.parts[part].index)),
+        let mut leaving = BTreeSet::new();
+        for (part, replicas) in self.replicas.iter().enumerate() {
+            for &from in replicas {
+                let offline = self.parts[part].offline.contains(&self.nodes[from].id).then_some(Reason::OfflineLog);
+                if let Some(reason) = offline.or(self.nodes[from].evacuation) {
+                    // The large ones first, so that the small ones fill the gaps.
+                    leaving.insert((reason, from, Reverse((self.size(part), part))));
                 }
+            }
+        }
+        let mut blocked = Vec::new();
+        for (reason, from, Reverse((_, part))) in leaving {
+            let may_move = self.mobility(part) == Mobility::Free
+                || (self.mobility(part) == Mobility::LostReplica && reason.is_rebuild());
+            match self.best_target(part, from, 0.0, |_| may_move) {
+                Some(to) => self.shift(part, from, to, reason),
+                None => blocked.push((self.parts[part].topic.clone(), self.parts[part].index)),
             }
         }
         blocked

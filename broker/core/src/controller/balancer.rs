@@ -1,26 +1,29 @@
 //! The balancer's decisions on the active controller. Pure, and internal to Jackdaw.
 //!
 //! A round builds the planner's input (`model`) from the metadata, the brokers' reports (`loads`) and their recent changes
-//! (`brokers`). It plans without the command lock, so `decision` starts only the moves whose premises still hold.
+//! (`brokers`, `offline_logs`). It plans without the command lock, so `decision` starts only the moves whose premises still hold.
 //!
 //! - A move is an ordinary reassignment that replaces one replica. The old one is removed when the new one has joined the ISR.
 //! - A partition moves only while it has a leader with an intact log. Without a full ISR, only a lost replica is replaced.
-//! - Nothing starts while a broker has recently changed, while one is down but not lost yet, or while several or a rack are down.
+//! - A replica is lost when its broker has been down, or its log offline, for the timeout. It is rebuilt if its leader and the
+//!   target are stable, whatever the state of other brokers. All other moves wait until every broker is stable or lost.
 //! - The balancer cancels only its own moves, when their targets are lost, cordoned or full, or the lost replica is in the ISR again.
 
 mod brokers;
 mod decision;
 pub mod loads;
 mod model;
+mod offline_logs;
 mod settings;
 mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use jackdaw_balancer::plan::{self, Goals, Plan, Reason};
+use jackdaw_balancer::plan::{self, Goals, Mobility, Plan, Reason};
 use jackdaw_balancer::status::{LISTED_MOVES, MoveStatus, Status};
 
+use super::disks::Offline;
 use super::log_election::PartitionId;
 use crate::metadata::balancer::{StartedMove, state};
 use crate::metadata::image::Image;
@@ -28,6 +31,7 @@ use brokers::Brokers;
 pub use decision::{Change, Decision};
 use loads::Loads;
 use model::Model;
+use offline_logs::OfflineLogs;
 pub use settings::{Mode, Settings};
 
 /// A partition whose move a user has cancelled or replaced stays where it is for this long, unless it loses a replica.
@@ -41,6 +45,7 @@ pub const DISK_DELAY: Duration = Duration::from_secs(120);
 #[derive(Default)]
 pub struct Balancer {
     brokers: Brokers,
+    offline_logs: OfflineLogs,
     /// With the time at which each is forgotten.
     overruled: BTreeMap<PartitionId, Duration>,
     completed: BTreeMap<PartitionId, (StartedMove, Duration)>,
@@ -59,6 +64,13 @@ impl Balancer {
         self.brokers.observe(image, now);
     }
 
+    /// Notes the offline logs in the brokers' heartbeats, which only the active controller receives.
+    pub fn observe_offline_logs(&mut self, image: &Image, offline: &Offline, now: Duration) {
+        if self.offline_logs.observe(image, offline, now) {
+            self.outdated_at = Some(now);
+        }
+    }
+
     /// Whether a round could decide otherwise than the last one, with the same metadata, loads and settings.
     pub fn is_outdated(&self, now: Duration) -> bool {
         self.outdated_at.is_some_and(|at| at <= now)
@@ -68,30 +80,38 @@ impl Balancer {
     pub fn round(&mut self, image: &Image, loads: &Loads, settings: &Settings, now: Duration) -> (Decision, Status) {
         self.observe(image, now);
         self.note_ended_moves(image, settings, now);
-        let mut model = Model::new(image, loads, settings, |id| self.brokers.is_lost(id, settings, now));
+        let lost_logs = self.offline_logs.lost(image, settings, now);
+        let mut model = Model::new(image, loads, settings, lost_logs, |id| self.brokers.is_lost(id, settings, now));
         if std::mem::replace(&mut self.has_user_moves, model.has_user_moves) || model.has_user_moves {
             self.user_active_until = now + settings.stabilization;
         }
         let yields = model.has_user_moves || now < self.user_active_until;
-        let waiting = self.obstacle(&model, now);
+        let (obstacle, unstable) = (obstacle(&model), self.brokers.unstable(image, loads, settings, now));
+        let is_partial = yields || !unstable.is_empty();
         let mut plan = None;
-        if waiting.is_none() && settings.mode != Mode::Off {
+        if obstacle.is_none() && settings.mode != Mode::Off && (unstable.is_empty() || model.lost_replicas() > 0) {
             self.completed.values().for_each(|(it, _)| model.expect_copy(it.partition, &[it.from], &[it.to]));
             let balanced = match settings.mode {
-                _ if yields => BTreeSet::new(),
+                _ if is_partial => BTreeSet::new(),
                 Mode::Heal => state(image).new_brokers.clone(),
                 _ => image.brokers.keys().copied().collect(),
             };
-            plan = Some(self.plan(&model, &balanced, yields));
+            plan = Some(self.plan(&model, &balanced, &unstable, yields));
         }
         let deadlines = self.overruled.values().chain(self.completed.values().map(|(_, at)| at)).copied();
         let deadlines = deadlines
             .chain(self.brokers.deadlines(settings))
+            .chain(self.offline_logs.deadlines(settings))
             .chain([self.user_active_until])
             .chain(self.slow_at.values().copied());
         self.outdated_at = deadlines.filter(|at| *at > now).min();
 
-        let waiting = waiting.or_else(|| yields.then(|| "a user is reassigning partitions".to_owned()));
+        // A broker that is down explains more than one that has just started.
+        let cause = unstable.iter().min_by_key(|(id, _)| image.is_active(**id));
+        let waiting = obstacle
+            .map(str::to_owned)
+            .or_else(|| cause.map(|(id, cause)| format!("broker {id} {cause}")))
+            .or_else(|| yields.then(|| "a user is reassigning partitions".to_owned()));
         let mut status = model.status(waiting.filter(|_| settings.mode != Mode::Off));
         let slow: Vec<_> = self.slow_at.iter().filter(|(_, at)| **at <= now).map(|(id, _)| *id).collect();
         status.warnings = warnings::of_cluster(&model, &slow);
@@ -104,36 +124,34 @@ impl Balancer {
                 status.warnings.extend(warnings::blocked(&plan.blocked));
             }
         }
-        (Decision::new(&model, plan, yields), status)
+        (Decision::new(&model, plan, is_partial), status)
     }
 
-    /// If it `yields` to a user, it only replaces lost replicas and relieves disks.
-    fn plan(&self, model: &Model<'_>, balanced: &BTreeSet<i32>, yields: bool) -> Plan {
+    /// With `unstable` brokers, it only replaces lost replicas. If it `yields` to a user, it only does that and relieves disks.
+    fn plan(&self, model: &Model<'_>, balanced: &BTreeSet<i32>, unstable: &BTreeMap<i32, &str>, yields: bool) -> Plan {
         let Settings { tolerance, disk_threshold, .. } = *model.settings;
         let goals = Goals { tolerance, disk_threshold, balanced, correction: state(model.image).correction.as_ref() };
-        let nodes: Vec<_> = model.nodes.values().cloned().collect();
-        let mut plan = plan::next(&nodes, &model.parts(|id| self.overruled.contains_key(&id)), &goals);
+        let mut nodes: Vec<_> = model.nodes.values().cloned().collect();
+        for node in &mut nodes {
+            node.open &= !unstable.contains_key(&node.id);
+            node.evacuation = node.evacuation.filter(|reason| reason.is_rebuild() || unstable.is_empty());
+        }
+        let limit = |id, leader| {
+            if unstable.contains_key(&leader) {
+                Mobility::Fixed
+            } else if !unstable.is_empty() || self.overruled.contains_key(&id) {
+                Mobility::LostReplica
+            } else {
+                Mobility::Free
+            }
+        };
+        let mut plan = plan::next(&nodes, &model.parts(limit), &goals);
         let postponed =
-            plan.moves.extract_if(.., |it| yields && !matches!(it.reason, Reason::LostBroker | Reason::DiskSpace));
+            plan.moves.extract_if(.., |it| yields && !it.reason.is_rebuild() && it.reason != Reason::DiskSpace);
         let is_drained = |it: &plan::Move| it.from.iter().any(|id| !it.to.contains(id) && model.shedding.contains(id));
         let blocked = postponed.filter(|it| it.reason == Reason::CordonedBroker && !is_drained(it));
         plan.blocked.extend(blocked.map(|it| (it.topic, it.index)));
         plan
-    }
-
-    /// Why no move may start.
-    fn obstacle(&self, model: &Model<'_>, now: Duration) -> Option<String> {
-        let Model { image, loads, settings, .. } = *model;
-        if model.nodes.len() < 2 {
-            return Some("the cluster has only one broker".to_owned());
-        }
-        if settings.is_restored {
-            return Some("the cluster was restored; run `jackdaw cluster confirm-restore`".to_owned());
-        }
-        self.brokers.obstacle(image, &model.hosting, settings, now).or_else(|| {
-            let silent = image.brokers.keys().find(|id| image.is_active(**id) && loads.disks(image, **id).is_none())?;
-            Some(format!("broker {silent} has not reported its load yet, or runs an earlier release"))
-        })
     }
 
     fn note_ended_moves(&mut self, image: &Image, settings: &Settings, now: Duration) {
@@ -151,6 +169,14 @@ impl Balancer {
             }
         }
     }
+}
+
+/// Why no move may start.
+fn obstacle(model: &Model<'_>) -> Option<&'static str> {
+    if model.nodes.len() < 2 {
+        return Some("the cluster has only one broker");
+    }
+    model.settings.is_restored.then_some("the cluster was restored; run `jackdaw cluster confirm-restore`")
 }
 
 fn describe(it: &plan::Move) -> MoveStatus {

@@ -15,6 +15,6 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker) {
     let help = "Moves of the balancer's plan that have not started";
     scrape.gauge("jackdaw_balancer_planned_partitions", help, planned.map(|it| it.planned_count));
     scrape.gauge("jackdaw_balancer_planned_bytes", "What those moves copy", planned.map(|it| it.planned_bytes));
-    let help = "Replicas on lost or cordoned brokers that the balancer is not moving";
+    let help = "Replicas on failed disks or on lost or cordoned brokers that the balancer is not moving";
     scrape.gauge("jackdaw_balancer_blocked_replicas", help, planned.map(|it| it.blocked_replicas));
 }

@@ -58,10 +58,11 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
         findings.push(finding);
     }
     if status.blocked_replicas > 0 {
-        let summary = format!("{} replicas stay on lost or cordoned brokers", status.blocked_replicas);
+        let summary =
+            format!("{} replicas stay on failed disks or on lost or cordoned brokers", status.blocked_replicas);
         let finding = Finding::new(Severity::Warning, "balancer-blocked", summary)
             .with_evidence(status.blocked_cause())
-            .with_consequence("Their partitions have fewer replicas without those brokers.")
+            .with_consequence("Their partitions have fewer replicas without those brokers or disks.")
             .with_fix("Remove the cause, or move them with `jackdaw broker drain`.")
             .with_command("jackdaw cluster balancer status");
         findings.push(finding);

@@ -70,7 +70,8 @@ fn show(status: &Status, report: &Report) -> Result<(), CliError> {
     }
     if status.blocked_replicas > 0 {
         let (count, cause) = (status.blocked_replicas, status.blocked_cause());
-        report.say(format!("blocked: {count} replicas stay on lost or cordoned brokers: {cause}"))?;
+        report
+            .say(format!("blocked: {count} replicas stay on failed disks or on lost or cordoned brokers: {cause}"))?;
     }
     status.warnings.iter().try_for_each(|warning| report.say(format!("warning: {warning}")))?;
     if status.brokers.is_empty() {

@@ -57,7 +57,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Check::Range(1000, MAX_LONG),
         High,
         ClusterWide,
-        "Jackdaw only. How long a broker is down before the balancer rebuilds its replicas on other brokers.",
+        "Jackdaw only. How long a broker is down, or a log is offline, before the balancer rebuilds those replicas on \
+         other brokers.",
     ),
     row(
         "balancer.stabilization.ms",

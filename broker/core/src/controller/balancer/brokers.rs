@@ -1,8 +1,9 @@
-//! How long brokers have been down, and whether the cluster is stable enough for moves.
+//! Which brokers are lost, and which are stable enough for moves.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::loads::Loads;
 use super::settings::Settings;
 use crate::metadata::image::Image;
 use crate::metadata::placement::is_cordoned;
@@ -47,38 +48,21 @@ impl Brokers {
         })
     }
 
-    /// Why no move may start. A lost broker that is not `hosting` replicas any more does not count.
-    pub(super) fn obstacle(
+    /// The brokers that are neither stable nor lost yet, each with the cause.
+    pub(super) fn unstable(
         &self,
         image: &Image,
-        hosting: &BTreeSet<i32>,
+        loads: &Loads,
         settings: &Settings,
         now: Duration,
-    ) -> Option<String> {
-        let is_down = |id: &i32| !image.is_active(*id) && (hosting.contains(id) || !self.is_lost(*id, settings, now));
-        let down: Vec<i32> = image.brokers.keys().copied().filter(is_down).collect();
-        let rack_of = |id: &i32| image.brokers.get(id)?.registration.rack.as_ref();
-        match down[..] {
-            [] => {}
-            [id] if !self.is_lost(id, settings, now) => {
-                return Some(format!("broker {id} has been down for less than balancer.broker.lost.timeout.ms"));
-            }
-            [id] => {
-                let is_running =
-                    |rack| image.brokers.keys().any(|it| image.is_active(*it) && rack_of(it) == Some(rack));
-                if let Some(rack) = rack_of(&id).filter(|rack| !is_running(*rack)) {
-                    return Some(format!(
-                        "rack {rack} is down; start a broker there, or run `jackdaw broker drain {id}`"
-                    ));
-                }
-            }
-            _ => {
-                let ids = Vec::from_iter(down.iter().map(i32::to_string)).join(", ");
-                return Some(format!("brokers {ids} are down; start them, or run `jackdaw broker drain` for each"));
-            }
-        }
-        let (id, _) =
-            self.0.iter().find(|(_, (state, since))| *state != State::Down && now < *since + settings.stabilization)?;
-        Some(format!("broker {id} has not been stable for balancer.stabilization.ms"))
+    ) -> BTreeMap<i32, &'static str> {
+        let cause = |id, state, since: Duration| match state {
+            State::Down if self.is_lost(id, settings, now) => None,
+            State::Down => Some("has been down for less than balancer.broker.lost.timeout.ms"),
+            _ if now < since + settings.stabilization => Some("has not been stable for balancer.stabilization.ms"),
+            _ if loads.disks(image, id).is_none() => Some("has not reported its load yet, or runs an earlier release"),
+            _ => None,
+        };
+        self.0.iter().filter_map(|(&id, &(state, since))| Some((id, cause(id, state, since)?))).collect()
     }
 }

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_balancer::disks::Space;
-use jackdaw_balancer::plan::{Move, Plan, Reason};
+use jackdaw_balancer::plan::{Move, Node, Plan, Reason};
 
 use super::model::Model;
+use super::offline_logs::Replica;
 use super::settings::Settings;
 use crate::controller::reassign::{Reassign, reassign};
 use crate::metadata::balancer::{StartedMove, State, state};
@@ -24,8 +25,8 @@ pub struct Decision {
     planned_on: Image,
     settings: Settings,
     moves: Vec<Move>,
-    /// The brokers to which copies are cancelled.
-    abandoned_targets: BTreeSet<i32>,
+    /// The new replicas whose copies are cancelled.
+    abandoned_targets: BTreeSet<Replica>,
     /// The next state, without the moves that start.
     state: State,
 }
@@ -52,11 +53,13 @@ impl Decision {
                 state.new_brokers.retain(|id| model.image.brokers.contains_key(id) && !model.nodes[id].open);
             }
         }
-        let abandoned = model.nodes.values().filter(|node| {
-            let is_full = !Space::sum(&node.disks).takes(0, FULL.max(settings.disk_threshold));
-            settings.may_move() && (node.evacuation.is_some() || is_full)
-        });
-        let (abandoned_targets, moves) = (abandoned.map(|node| node.id).collect(), plan.unwrap_or_default().moves);
+        let is_closed = |node: &Node| {
+            node.evacuation.is_some() || !Space::sum(&node.disks).takes(0, FULL.max(settings.disk_threshold))
+        };
+        let is_abandoned = |it: &Replica| model.lost_logs.contains(it) || model.nodes.get(&it.1).is_some_and(is_closed);
+        let targets = state.moves.iter().map(|it| (it.partition, it.to));
+        let abandoned_targets = targets.filter(|it| settings.may_move() && is_abandoned(it)).collect();
+        let moves = plan.unwrap_or_default().moves;
         Decision { planned_on: model.image.clone(), settings, moves, abandoned_targets, state }
     }
 
@@ -76,15 +79,15 @@ impl Decision {
         let (mut records, mut next, mut started) = (Vec::new(), self.state.clone(), Vec::new());
         let cancel = |it: &mut StartedMove| {
             let topic = image.topic_by_id(it.partition.0);
-            let has_returned =
-                it.reason == Reason::LostBroker && image.is_in_sync(it.from, it.partition.0, it.partition.1);
-            let is_useless = self.abandoned_targets.contains(&it.to) || (has_returned && self.settings.may_move());
+            let has_returned = it.reason.is_rebuild() && image.is_in_sync(it.from, it.partition.0, it.partition.1);
+            let is_useless =
+                self.abandoned_targets.contains(&(it.partition, it.to)) || (has_returned && self.settings.may_move());
             let topic = topic.filter(|_| is_useless && it.is_in_progress(image));
             topic.and_then(|topic| request(topic, it.partition.1, None)).map(|record| records.push(record)).is_some()
         };
         let cancelled = next.moves.extract_if(.., cancel).collect();
         // Lost replicas do not wait for other copies.
-        let slot = |to: i32, reason: Reason| (to, reason == Reason::LostBroker);
+        let slot = |to: i32, reason: Reason| (to, reason.is_rebuild());
         let mut copies = BTreeMap::<_, usize>::new();
         next.moves.iter().for_each(|it| *copies.entry(slot(it.to, it.reason)).or_default() += 1);
         for planned in &self.moves {

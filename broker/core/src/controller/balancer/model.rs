@@ -6,6 +6,7 @@ use jackdaw_balancer::plan::{self, Mobility, Node, Part, Reason};
 use jackdaw_balancer::status::{BrokerStatus, LISTED_MOVES, MoveStatus, Status};
 
 use super::loads::{Loads, PartitionLoad};
+use super::offline_logs::Replica;
 use super::settings::Settings;
 use crate::controller::log_election::PartitionId;
 use crate::controller::reassign::{in_progress, is_in_progress};
@@ -20,8 +21,8 @@ pub(super) struct Model<'a> {
     pub(super) settings: &'a Settings,
     /// The registered brokers, and the unregistered ones that still have replicas.
     pub(super) nodes: BTreeMap<i32, Node>,
-    /// The brokers that have replicas.
-    pub(super) hosting: BTreeSet<i32>,
+    /// The lost replicas of brokers that are not lost.
+    pub(super) lost_logs: BTreeSet<Replica>,
     /// The brokers from which reassignments are removing replicas.
     pub(super) shedding: BTreeSet<i32>,
     /// Users' reassignments to a lost broker, and whether they have others.
@@ -45,6 +46,7 @@ impl<'a> Model<'a> {
         image: &'a Image,
         loads: &'a Loads,
         settings: &'a Settings,
+        mut lost_logs: BTreeSet<Replica>,
         is_lost: impl Fn(i32) -> bool,
     ) -> Self {
         let (mut totals, mut part, mut is_incomplete) = (BTreeMap::<i32, Totals>::new(), Part::default(), false);
@@ -60,16 +62,16 @@ impl<'a> Model<'a> {
                 }
             }
         }
-        let hosting: BTreeSet<i32> = totals.keys().copied().collect();
+        lost_logs.retain(|(_, broker)| !is_lost(*broker));
         let nodes =
-            hosting.iter().chain(image.brokers.keys()).map(|&id| (id, node(image, loads, id, is_lost(id)))).collect();
+            totals.keys().chain(image.brokers.keys()).map(|&id| (id, node(image, loads, id, is_lost(id)))).collect();
         let (moving, shedding, stranded) = Default::default();
         let mut model = Model {
             image,
             loads,
             settings,
             nodes,
-            hosting,
+            lost_logs,
             shedding,
             stranded,
             has_user_moves: false,
@@ -114,7 +116,19 @@ impl<'a> Model<'a> {
         to.iter().for_each(|id| _ = self.nodes.entry(*id).and_modify(|node| node.arriving += size));
     }
 
-    pub(super) fn parts(&self, is_overruled: impl Fn(PartitionId) -> bool) -> Vec<Part> {
+    /// The number of lost replicas that no reassignment is replacing.
+    pub(super) fn lost_replicas(&self) -> usize {
+        let brokers = self.nodes.values().filter(|it| it.evacuation == Some(Reason::LostBroker));
+        let on_lost_brokers: usize = brokers.filter_map(|it| self.totals.get(&it.id)).map(|it| it.load.replicas).sum();
+        let stays = |((topic, index), broker): &&Replica| {
+            let partition = self.image.topic_by_id(*topic).and_then(|it| it.partitions.get(*index as usize));
+            partition.is_some_and(|it| !it.removing().contains(broker))
+        };
+        on_lost_brokers + self.lost_logs.iter().filter(stays).count()
+    }
+
+    /// `limit` returns the most that may change about a partition with this leader.
+    pub(super) fn parts(&self, limit: impl Fn(PartitionId, i32) -> Mobility) -> Vec<Part> {
         let mut parts = Vec::with_capacity(self.image.partition_count());
         for topic in self.image.topics() {
             let leader_racks =
@@ -124,9 +138,9 @@ impl<'a> Model<'a> {
             for ((index, partition), load) in (0..).zip(&topic.partitions).zip(self.loads.of_topic(topic.id)) {
                 let is_fixed = is_pinned(topic) || load.intact_on != Some(partition.leader);
                 let mobility = if is_fixed { Mobility::Fixed } else { self.mobility(partition, min_isr) };
-                let mobility =
-                    if is_overruled((topic.id, index)) { mobility.min(Mobility::LostReplica) } else { mobility };
-                let mut part = Part { index, mobility, ..common.clone() };
+                let id = (topic.id, index);
+                let mut part = Part { index, mobility: mobility.min(limit(id, partition.leader)), ..common.clone() };
+                part.offline.extend(partition.replicas.iter().filter(|it| self.lost_logs.contains(&(id, **it))));
                 fill(&mut part, partition, &load);
                 parts.push(part);
             }
@@ -149,15 +163,12 @@ impl<'a> Model<'a> {
 
     /// The status without a plan.
     pub(super) fn status(&self, waiting: Option<String>) -> Status {
-        let brokers: Vec<_> = self.nodes.values().map(|node| self.broker_status(node)).collect();
-        let leaving =
-            brokers.iter().zip(self.nodes.values()).filter(|(_, it)| it.evacuation == Some(Reason::LostBroker));
         Status {
             mode: self.settings.mode.name().to_owned(),
             paused: self.settings.is_paused,
             waiting,
-            blocked_replicas: leaving.map(|(broker, _)| broker.replicas).sum(),
-            brokers,
+            blocked_replicas: self.lost_replicas(),
+            brokers: self.nodes.values().map(|node| self.broker_status(node)).collect(),
             moving: self.moving.iter().take(LISTED_MOVES).cloned().collect(),
             moving_count: self.moving.len(),
             ..Status::default()
