@@ -34,6 +34,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     extended | soak | *chaos) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime) ;;
   esac
   if [[ $1 == extended || $1 == cargo || " ${*:2} " == *" cluster "* ]]; then wanted+=(prometheus); fi
+  if [[ $1 == soak || " ${*:2} " == *" availability "* ]]; then wanted+=(rsync mkfs.ext4 unshare); fi
   for program in "${wanted[@]}"; do command -v "$program" >/dev/null || missing+=("${package[$program]:-$program}"); done
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   ((${#missing[@]})) || return 0

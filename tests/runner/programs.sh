@@ -11,12 +11,13 @@ declare -gA subsets=(
   [memory]='bad_input memory::'
   [secure-memory]='secure little_memory'
   [pipes]='commands faults:: pipe:: bench::'
+  [starvation]='availability starvation::'
   [zookeeper]='commands zookeeper_bridge::'
 )
 # More for programs that mostly wait. A program runs two clusters at a time, so further tests would spend their time limit in a queue.
 # The others run one test for each core, but two at least, because only then does a program report its slow tests.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) > 2 ? $(nproc) : 2))}
-declare -gA threads=([cluster]=2 [failover]=2 [wire]=4 [behavior]=4 [secure]=4 [kafka]=12)
+declare -gA threads=([cluster]=2 [failover]=2 [wire]=4 [behavior]=4 [secure]=4 [kafka]=12 [availability]=3)
 
 # Randomized tests run a range of seeds from this one, after their fixed seeds (tests/cargo/seeds).
 export JACKDAW_FRESH_SEED=${JACKDAW_FRESH_SEED:-$SRANDOM}
@@ -31,7 +32,7 @@ execute() { # NAME ARGUMENT...: the executable that has these tests, against the
   echo "JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
   local command=(in_own_session)
   # A chaos run in another lane copies the mounts that it sees, and would keep a loop device attached across a power cut.
-  [[ $1 != disks ]] || command+=(unshare --mount)
+  [[ $1 != disks && $1 != availability ]] || command+=(unshare --mount)
   command+=(env -C "$directory" "$executable" "${@:2}")
   if is_one_of "$1" "${release_subsets[@]}"; then on_release "${command[@]}"; else "${command[@]}"; fi
 }

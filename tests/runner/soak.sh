@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced by ../run. Schedules the soak tier.
 
-soak_stages=(faults operator clients kubernetes profiles kafka) # one at a time, because clients and Kafka's tests have short timeouts
+soak_stages=(faults availability operator clients kubernetes profiles kafka) # one at a time, because clients and Kafka's tests have short timeouts
 mapfile -t soak_clients < <(names_in soak clients)
 mapfile -t soak_scenarios < <(names_in soak scenarios)
 mapfile -t soak_suites < <(names_in soak suites)
@@ -16,7 +16,7 @@ soak_tier() { # [STAGE...]
     is_one_of "$stage" "${soak_stages[@]}" || cannot "The soak tier has no stage $stage. Its stages are: ${soak_stages[*]}"
   done
   install_for soak "${stages[@]}" & installing=$!
-  { build_broker && build_tests storage sim pipes cluster && build_release; } || give_up
+  { build_broker && build_tests storage sim pipes cluster availability && build_release; } || give_up
   wait "$installing"
   for stage in "${stages[@]}"; do
     say "the soak tier's stage $stage, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
@@ -24,6 +24,7 @@ soak_tier() { # [STAGE...]
   done
 }
 soak_faults_stage() { lanes soak_program_lane soak_chaos_lane; }
+soak_availability_stage() { on_release programs availability; within 900 programs starvation; }
 soak_operator_stage() { on_release operator {0..180..20}+20; }
 soak_clients_stage() { lanes soak_client_lane soak_example_lane; }
 soak_kubernetes_stage() { on_release kubernetes; }

@@ -35,9 +35,9 @@ struct Permit;
 static RUNNING: (Mutex<usize>, Condvar) = (Mutex::new(0), Condvar::new());
 
 impl Permit {
-    fn wait() -> Permit {
+    fn wait(limit: usize) -> Permit {
         let (running, ended) = &RUNNING;
-        let mut running = ended.wait_while(running.lock().unwrap(), |running| *running >= AT_ONCE).unwrap();
+        let mut running = ended.wait_while(running.lock().unwrap(), |running| *running >= limit).unwrap();
         *running += 1;
         Permit
     }
@@ -56,6 +56,7 @@ impl Drop for Permit {
 pub struct ClusterOptions {
     nodes: i32,
     others: i32,
+    at_once: usize,
     settings: Vec<String>,
     of_node: Vec<(i32, String)>,
     arguments: Vec<String>,
@@ -70,6 +71,7 @@ impl ClusterOptions {
         ClusterOptions {
             nodes,
             others: 0,
+            at_once: AT_ONCE,
             settings,
             of_node: Vec::new(),
             arguments: Vec::new(),
@@ -96,6 +98,13 @@ impl ClusterOptions {
         self
     }
 
+    /// Does not wait for the other clusters of this process, so only `--test-threads` limits their number.
+    #[must_use]
+    pub fn concurrent(mut self) -> ClusterOptions {
+        self.at_once = usize::MAX;
+        self
+    }
+
     /// A setting of every node.
     #[must_use]
     pub fn set(mut self, key: &str, value: impl ToString) -> ClusterOptions {
@@ -119,7 +128,7 @@ impl ClusterOptions {
 
     /// Writes the files of every node and starts none.
     pub fn prepare(self) -> Cluster {
-        let permit = Permit::wait();
+        let permit = Permit::wait(self.at_once);
         let root = TempDir::new().unwrap();
         let ports = PortBlock::reserve(u16::try_from(self.nodes + self.others).unwrap());
         let nodes =
