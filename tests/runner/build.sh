@@ -11,7 +11,7 @@ given_binary=${JACKDAW_BIN:-}
 export JACKDAW_BIN=${given_binary:-$target/tested/debug/jackdaw}
 release_binary=${given_binary:-$target/tested/release/jackdaw}
 release_parts=(instructions benchmarks chaos long-chaos short-chaos operator packages kubernetes)
-release_subsets=(starvation idle memory secure-memory) # they measure the broker's memory
+release_subsets=(idle memory secure-memory starvation) # they measure the broker's memory or speed
 
 # For commands that pause brokers with SIGSTOP. In an orphaned process group, as under nohup or CI, the exit of a process in another
 # lane can make Linux send SIGHUP and SIGCONT to the whole group.
