@@ -88,8 +88,8 @@ pub use registry::{FindError, Registry, Topic};
 pub use store::MetadataError as OpenError;
 pub use store::MetadataError;
 use store::{Store, TAKEN_OVER_AT_ONCE};
-use verdict::FoundLogs;
-pub(crate) use verdict::MissingLogs;
+use verdict::found_logs::FoundLogs;
+pub(crate) use verdict::state::MissingLogs;
 
 /// How often [`Topics::call_while`] checks its condition.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);

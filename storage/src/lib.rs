@@ -117,7 +117,7 @@
 //!   may have dropped the data that it could not write. A full disk is no such failure unless a sync meets it: the
 //!   append that did not fit is undone (file, producers, epochs).
 //! - A failed directory affects only its own partitions. A missing partition is recreated empty only if every known log
-//!   directory is present (`broker/src/topics/known_dirs.rs`), or if other replicas have everything and none of them
+//!   directory is present (`broker/src/topics/verdict/known_dirs.rs`), or if other replicas have everything and none of them
 //!   depends on this broker.
 //! - An appended batch is never changed. Only its base offset and leader epoch (and, with LogAppendTime, the
 //!   max timestamp, its type and the CRC) differ from what the producer sent.

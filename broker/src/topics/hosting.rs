@@ -22,7 +22,7 @@ use super::published::Published;
 use super::quorum::MetadataQuorum;
 use super::registry::{FindError, Registry};
 use super::role_retries::RoleRetries;
-use super::verdict::Verdicts;
+use super::verdict::state::Verdicts;
 use super::{log_worker, publish};
 use crate::partition::{Flusher, Partition, View};
 

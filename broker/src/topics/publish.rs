@@ -18,7 +18,8 @@ use super::dynamic::layers;
 use super::hosting::Hosting;
 use super::registry::Topic;
 use super::update::Update;
-use super::verdict::{FoundLogs, Verdict, is_held_without};
+use super::verdict::found_logs::{FoundLogs, is_held_without};
+use super::verdict::state::Verdict;
 
 /// Publishes until `hosting` is dropped, or nothing can change any more.
 pub(super) fn run(hosting: &Weak<Hosting>, news: &News) {

@@ -17,56 +17,29 @@
 mod compaction;
 mod copied_logs;
 mod current_copy;
-mod found_logs;
+pub(super) mod found_logs;
 mod known_dirs;
 mod log_ends;
 mod loss_report;
 mod missing_disks;
 mod rollbacks;
+pub(super) mod state;
 mod strays;
 mod suspects;
 
-use std::collections::HashSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, OnceLock};
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::controller::restore::awaits_first_startup;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
-use jackdaw_broker_core::metadata::write_times::DirTimes;
 use jackdaw_storage::Log;
-use parking_lot::Mutex;
 
 use super::Topics;
 use super::hosting::Hosting;
 use super::registry::Withheld;
-use copied_logs::FoundCopies;
-pub(super) use found_logs::{FoundLogs, is_held_without};
-use loss_report::LossReport;
-pub(crate) use missing_disks::MissingLogs;
-
-/// What startup knows about the log of a replica.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
-    /// It has everything that this broker has synced, or it is new. The replica keeps its eligibility.
-    Intact,
-    /// It is missing, or may have lost records. The replica loses its eligibility before it is opened.
-    Suspect,
-    /// It may be on a disk that is absent. The replica stays offline, because an empty log would hide that.
-    Absent,
-}
-
-/// What this broker remembers of the verdicts.
-#[derive(Default)]
-pub(super) struct Verdicts {
-    /// Until they rejoin the ISR or are in the report of possible losses.
-    suspects: Mutex<HashSet<PartitionId>>,
-    missing_logs: MissingLogs,
-    copies: Mutex<FoundCopies>,
-    recorded_write_times: Mutex<DirTimes>,
-    rolled_back_to_ms: OnceLock<i64>,
-    loss_report: LossReport,
-}
+use found_logs::FoundLogs;
+use state::{MissingLogs, Verdict};
 
 impl Topics {
     /// Collects the evidence that the hosting and the registration overwrite, so it must precede both. Blocks.

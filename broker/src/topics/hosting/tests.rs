@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::*;
 use crate::testing::TestBroker;
 use crate::topics::Topics;
-use crate::topics::verdict::FoundLogs;
+use crate::topics::verdict::found_logs::FoundLogs;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partition_whose_log_could_not_be_made_is_made_as_soon_as_that_can_be() {

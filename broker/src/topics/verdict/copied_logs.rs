@@ -1,8 +1,7 @@
 //! Verifies the logs that an operator has copied or moved between directories. Such a log has the copy id of its original, however
 //! old it is, so it is compared with what is known of that original. It is never changed, because it may be the only copy left.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::PathBuf;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
@@ -11,21 +10,11 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_storage::{Log, LogDir, LogOrigin};
 
 use super::found_logs::is_of;
-use super::log_ends::{Extent, HAS_DELETED_RECORDS, LogEnds};
+use super::log_ends::HAS_DELETED_RECORDS;
+use super::state::{Extent, LogEnds};
 use crate::topics::hosting::Hosting;
 
 const UNKNOWN_END: &str = "the end of its original is unknown, as after a crash or a disk failure";
-
-/// What startup has found out about copies of logs.
-#[derive(Default)]
-pub(super) struct FoundCopies {
-    /// The replicas whose current copy may be in an absent directory.
-    pub(super) outdated: HashSet<PartitionId>,
-    /// By path, the logs that an operator may have copied.
-    pub(super) copied: HashMap<PathBuf, Verdict>,
-    /// Of the last shutdown, if startup has needed them.
-    pub(super) previous_ends: LogEnds,
-}
 
 struct CopiedLog {
     id: PartitionId,

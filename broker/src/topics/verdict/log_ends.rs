@@ -3,27 +3,16 @@
 //! Every log directory gets the whole list, so a copy of a log can be verified while the directory of its original is absent. The
 //! list counts only until the broker registers again.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
-use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_storage::{Log, LogDir};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::state::{Extent, LogEnds};
 use crate::topics::Topics;
 use crate::topics::hosting::Hosting;
-
-/// What a copy must have in common with a log.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct Extent {
-    /// Of the local records: the metadata has the log start offset of a tiered partition.
-    start_offset: i64,
-    end_offset: i64,
-    /// The leader epoch of the last record.
-    last_epoch: Option<i32>,
-    bytes: u64,
-}
 
 impl Extent {
     fn of(log: &Log) -> Extent {
@@ -48,8 +37,6 @@ impl Extent {
 }
 
 pub(super) const HAS_DELETED_RECORDS: &str = "it has records that were deleted from its original";
-
-pub(super) type LogEnds = HashMap<PartitionId, Extent>;
 
 #[derive(Serialize, Deserialize)]
 struct Content {

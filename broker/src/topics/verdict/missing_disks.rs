@@ -5,57 +5,20 @@
 //! the next startup. Which log may lead does not depend on that file, but on the [copy ids](copy_ids).
 
 use std::collections::{BTreeSet, HashSet};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use jackdaw_broker_core::controller::log_election::{PartitionId, awaits_recovery, locate};
 use jackdaw_broker_core::metadata::copy_ids;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_storage::{Log, LogDir};
-use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::found_logs::is_of;
 use crate::spawn;
 use crate::topics::absolute;
 use crate::topics::hosting::Hosting;
-
-/// The replicas whose current logs were not on this broker's disks at startup, until they rejoin the ISR.
-#[derive(Default)]
-pub(crate) struct MissingLogs {
-    partitions: Mutex<HashSet<PartitionId>>,
-    /// Whether any of them is still eligible.
-    is_any_eligible: AtomicBool,
-    /// The ids of the missing directories. Held across IO.
-    disks: Mutex<Vec<String>>,
-    is_store_due: AtomicBool,
-    /// Those that are no longer eligible, and whose original logs have returned with their disk.
-    returned: OnceLock<HashSet<PartitionId>>,
-    /// The missing directories, for an operator.
-    description: OnceLock<String>,
-}
-
-impl MissingLogs {
-    pub(crate) fn contains(&self, id: PartitionId) -> bool {
-        self.partitions.lock().contains(&id)
-    }
-
-    /// Whether this replica's log is no evidence of what the replica had before its disk vanished.
-    pub(crate) fn lacks_disk(&self, id: PartitionId) -> bool {
-        self.contains(id) && !self.returned.get().is_some_and(|returned| returned.contains(&id))
-    }
-
-    /// Whether a missing directory may have a newer log of this replica.
-    pub(crate) fn may_be_outdated(&self, id: PartitionId) -> bool {
-        self.description.get().is_some() && self.contains(id)
-    }
-
-    /// Describes the missing directories, while a replica on them is eligible.
-    pub(crate) fn awaited_dirs(&self) -> Option<&String> {
-        self.description.get().filter(|_| self.is_any_eligible.load(Ordering::Relaxed))
-    }
-}
 
 /// The content of the file: a line for each missing directory id, and one with the topic id and the index of each partition. On a
 /// full disk, it has no partitions.
