@@ -428,11 +428,17 @@ impl Fetcher {
     fn notice_silence(&self, wait: Duration) -> impl Future<Output = Infallible> + use<> {
         let (broker, leader) = (self.broker.clone(), self.leader);
         async move {
-            tokio::time::sleep((wait + SILENT_AFTER).max(limits::FOLLOWERS_ASK_WITHIN)).await;
+            let limit = (wait + SILENT_AFTER).max(limits::FOLLOWERS_ASK_WITHIN);
+            tokio::time::sleep(limit).await;
             // Was it this process that stood still? Then the answer is there, and is read now.
             tokio::time::sleep(READ_WITHIN).await;
             if broker.topics.view().miss(leader, true) {
-                tracing::warn!(leader, "replica fetch from the leader failed");
+                tracing::warn!(
+                    leader,
+                    "replica fetch from the leader failed: no response within {} ms; the leader may be paused, \
+                     overloaded or unreachable",
+                    limit.as_millis()
+                );
                 broker.lifecycle.hurry();
             }
             std::future::pending().await
