@@ -15,14 +15,14 @@ use jackdaw_test_support::commands::{self, Ended};
 use jackdaw_test_support::{Broker, broker};
 
 /// A console, with its process unless it is part of a broker.
-struct Console {
+pub(crate) struct Console {
     address: String,
     process: Option<Child>,
     cookie: String,
 }
 
-struct Response {
-    status: u16,
+pub(crate) struct Response {
+    pub(crate) status: u16,
     head: String,
     body: String,
 }
@@ -62,8 +62,11 @@ impl Console {
         }
     }
 
-    fn of(broker: &Broker) -> Console {
-        let address = between(&broker.said(), "console: http://", "\n")[0].to_owned();
+    pub(crate) fn of(broker: &Broker) -> Console {
+        Console::at(between(&broker.said(), "console: http://", "\n")[0].to_owned())
+    }
+
+    pub(crate) fn at(address: String) -> Console {
         Console { address, process: None, cookie: String::new() }
     }
 
@@ -85,12 +88,12 @@ impl Console {
         Response { status: head[9..12].parse().unwrap(), head: format!("{head}\r\n"), body: body.to_owned() }
     }
 
-    fn get(&self, path: &str) -> Response {
+    pub(crate) fn get(&self, path: &str) -> Response {
         self.send("GET", path, &[&format!("Host: {}", self.address), &format!("Cookie: {}", self.cookie)], "")
     }
 
     /// The body of a page that must exist.
-    fn page(&self, path: &str) -> String {
+    pub(crate) fn page(&self, path: &str) -> String {
         let response = self.get(path);
         assert_eq!(response.status, 200, "{path}: {}", response.body);
         response.body
@@ -103,7 +106,7 @@ impl Console {
     }
 
     /// Submits the sign-in form, and keeps the cookie if there is one.
-    fn sign_in(&mut self, form: &[(&str, &str)]) -> Response {
+    pub(crate) fn sign_in(&mut self, form: &[(&str, &str)]) -> Response {
         let response = self.post("/sign-in", form);
         self.cookie = response.header("set-cookie").split(';').next().unwrap().to_owned();
         response
@@ -214,4 +217,13 @@ fn a_group_of_any_name_is_shown_and_reset_after_a_preview() {
         let plan = between(&preview.body, "name=\"plan\" value=\"", "\"")[0];
         assert_eq!((console.post(&path, &[("plan", plan)]).status, committed()), (303, Some(end as i64)));
     }
+}
+
+#[test]
+fn a_bootstrap_server_may_have_a_listener_name_and_the_port_of_the_console_is_recognized() {
+    let broker = Broker::shared();
+    run(&broker, &["topic", "list", "-b", &format!("PLAINTEXT://{}", broker.address())], "");
+    let console = Console::start(&broker, &[]);
+    let error = commands::run(&mut jackdaw(&broker, &["topic", "list", "-b", &console.address]), "").expect(1).err;
+    assert!(error.contains("it sent an HTTP response") && !error.contains("--command-config"), "{error}");
 }

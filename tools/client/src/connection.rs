@@ -407,6 +407,11 @@ async fn read_answers(mut read: Reader, pending: Arc<Mutex<Pending>>, heard: Arc
                     Err(error) => break explain(&error),
                 }
             }
+            Err(_) if buf.starts_with(b"HTTP") => {
+                let reason = "it sent an HTTP response, as a console or a Schema Registry does; use the port of a Kafka listener";
+                *lock(&pending) = Pending::Closed(reason.to_owned());
+                return;
+            }
             Err(error) => break error.to_string(),
         }
     };

@@ -55,9 +55,9 @@ impl ConnectArgs {
     }
 }
 
-/// Parses `HOST[:PORT]`.
+/// Parses `HOST[:PORT]`. Like Java's clients, it ignores a listener name before it (`PLAINTEXT://`).
 pub fn address(text: &str) -> Result<String, String> {
-    let text = text.trim();
+    let text = text.split_once("://").map_or(text, |(_, address)| address).trim();
     let (host, port) = text.rsplit_once(':').filter(|_| !text.ends_with(']')).unzip();
     // Of an address without brackets, the last part is a port only if what stands before is whole.
     if text.parse::<Ipv6Addr>().is_ok() && host.is_some_and(|host| host.parse::<Ipv6Addr>().is_err()) {
