@@ -1,6 +1,7 @@
 //! The resources that this process uses, as Linux reports them in `/proc`.
 
 use std::fs;
+use std::path::Path;
 
 use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
@@ -38,20 +39,34 @@ impl ProcessUsage {
         }
     }
 
-    /// The memory of the machine in bytes, or the limit of the process's cgroup (version 2) if that is lower.
+    /// The memory of the machine in bytes, or the limit of the process's cgroup (version 1 or 2) if that is lower.
     #[must_use]
     pub fn memory_limit() -> Option<u64> {
-        let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
-        let cgroups = read("/proc/self/cgroup");
-        let cgroup = cgroups.lines().find_map(|line| line.strip_prefix("0::")).unwrap_or_default();
-        parse_memory_limit(&read("/proc/meminfo"), &read(&format!("/sys/fs/cgroup{cgroup}/memory.max")))
+        lowest_memory_limit(&|path| fs::read_to_string(path).unwrap_or_default())
     }
 }
 
-fn parse_memory_limit(meminfo: &str, cgroup_max: &str) -> Option<u64> {
-    let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB"));
-    let machine = total.and_then(|kib| kib.trim().parse::<u64>().ok()).map(|kib| kib * 1024);
-    machine.into_iter().chain(cgroup_max.trim().parse().ok()).min()
+fn lowest_memory_limit(read: &dyn Fn(&str) -> String) -> Option<u64> {
+    let number = |path: &str, label: &str| {
+        read(path).lines().find_map(|line| line.strip_prefix(label)?.trim_end_matches("kB").trim().parse::<u64>().ok())
+    };
+    let mut limits = vec![number("/proc/meminfo", "MemTotal:").map(|kib| kib * 1024)];
+    for (controllers, own) in
+        read("/proc/self/cgroup").lines().filter_map(|line| line.split_once(':')?.1.split_once(':'))
+    {
+        // The limits of ancestors apply too. Without a cgroup namespace, a container has its own cgroup mounted as the root.
+        for cgroup in Path::new(own).ancestors().map(Path::display) {
+            if controllers.is_empty() {
+                limits.push(number(&format!("/sys/fs/cgroup{cgroup}/memory.max"), ""));
+            } else if controllers.split(',').any(|controller| controller == "memory") {
+                let directory = format!("/sys/fs/cgroup/memory{cgroup}");
+                limits.push(number(&format!("{directory}/memory.limit_in_bytes"), ""));
+                // This covers the ancestors that are not mounted.
+                limits.push(number(&format!("{directory}/memory.stat"), "hierarchical_memory_limit"));
+            }
+        }
+    }
+    limits.into_iter().flatten().min()
 }
 
 fn parse(stat: &str, io: &str, ticks_per_second: u64, page_bytes: u64) -> ProcessUsage {

@@ -17,8 +17,25 @@ fn missing_files_give_unknown_values() {
 
 #[test]
 fn the_memory_limit_is_the_lower_of_the_machine_and_the_cgroup() {
-    let meminfo = "MemTotal:        2048 kB\nMemFree:  1 kB\n";
-    assert_eq!(parse_memory_limit(meminfo, "max\n"), Some(2 << 20));
-    assert_eq!(parse_memory_limit(meminfo, "4096\n"), Some(4096));
-    assert_eq!(parse_memory_limit("", ""), None);
+    let (first, second) = ("4:memory:/pod/own\n1:cpu:/other\n0::/\n", "0::/pod/own\n");
+    for (cgroups, file, content, expected) in [
+        (second, "pod/own/memory.max", "max\n", 2 << 20),
+        (second, "pod/own/memory.max", "4096\n", 4096),
+        (second, "pod/memory.max", "4096\n", 4096),
+        ("0::/\n", "memory.max", "4096\n", 4096),
+        (first, "memory/pod/own/memory.limit_in_bytes", "9223372036854771712\n", 2 << 20),
+        (first, "memory/pod/own/memory.limit_in_bytes", "4096\n", 4096),
+        (first, "memory/memory.limit_in_bytes", "4096\n", 4096),
+        (first, "memory/memory.stat", "rss 1\nhierarchical_memory_limit 4096\n", 4096),
+        (first, "memory/other/memory.limit_in_bytes", "4096\n", 2 << 20),
+    ] {
+        let read = |path: &str| match path {
+            "/proc/meminfo" => "MemTotal:        2048 kB\nMemFree:  1 kB\n",
+            "/proc/self/cgroup" => cgroups,
+            _ if Path::new(path) == Path::new("/sys/fs/cgroup").join(file) => content,
+            _ => "",
+        };
+        assert_eq!(lowest_memory_limit(&|path| read(path).to_owned()), Some(expected), "{file}: {content}");
+    }
+    assert_eq!(lowest_memory_limit(&|_| String::new()), None);
 }
