@@ -8,6 +8,7 @@ mod diskless;
 mod facts;
 mod finding;
 mod machines;
+mod memory;
 mod mirrors;
 mod misuse;
 mod replication;
@@ -43,6 +44,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("ACL enforcement", safeguards::acl_enforcement, &[Source::Stats]),
     ("racks", balancer::racks, &[Source::Configs]),
     ("balancer", balancer::findings, &[Source::Controller, Source::Balancer]),
+    (finding::MEMORY_CHECK, memory::budgets, &[Source::Stats, Source::Budgets]),
 ];
 
 fn object_store(facts: &Facts) -> Vec<Finding> {

@@ -123,11 +123,15 @@ pub async fn describe(client: &Client, of: Resource<'_>) -> Result<Vec<Setting>,
     Ok(settings)
 }
 
-/// The values of some configs of one topic.
+/// The values of some configs of one topic or broker.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Values(pub(crate) BTreeMap<String, String>);
 
 impl Values {
+    fn new(configs: Vec<DescribeConfigsResourceResult>) -> Values {
+        Values(configs.into_iter().filter_map(|it| Some((it.name.to_string(), it.value?.to_string()))).collect())
+    }
+
     pub(crate) fn number(&self, key: &str) -> Option<i64> {
         self.0.get(key)?.parse().ok()
     }
@@ -147,12 +151,23 @@ pub(crate) async fn of_topics(survey: &Survey<'_>, names: &[&str], keys: &[&str]
                 errors.push(ClientError::kafka(what, result.error_code, result.error_message.as_deref()));
                 continue;
             }
-            let values = result.configs.into_iter().filter_map(|it| Some((it.name.to_string(), it.value?.to_string())));
-            found.insert(name, Values(values.collect()));
+            found.insert(name, Values::new(result.configs));
         }
     }
     // A topic that was deleted meanwhile has no configs to know.
     errors.retain(|error| !error.is_unknown_topic());
     survey.failed_many("the configs of some topics", &errors);
     found
+}
+
+/// Some configs of these brokers. A broker whose configs are unknown is missing.
+pub(crate) async fn of_brokers(survey: &Survey<'_>, brokers: &[i32], keys: &[&str]) -> BTreeMap<i32, Values> {
+    let describe = |id: i32| async move {
+        let (name, what) = (id.to_string(), format!("broker {id}"));
+        let request = describe_request(RESOURCE_BROKER, &[&name], Some(keys));
+        let configs = survey.send(id, &request).await.and_then(|response| described(&what, response));
+        let configs = configs.inspect_err(|error| survey.failed(format!("the configs of {what}"), error));
+        Some((id, Values::new(configs.ok()?)))
+    };
+    join_all(brokers.iter().copied().map(describe)).await.into_iter().flatten().collect()
 }

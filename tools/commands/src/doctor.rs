@@ -4,14 +4,13 @@ use std::process::ExitCode;
 
 use clap::Args;
 use jackdaw_admin::doctor::{self, Diagnosis, Finding, Outcome};
-use jackdaw_admin::survey::Cause;
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
 use jackdaw_terminal::runtime;
 
 /// Check machines, configuration, cluster and clients, and show how to fix what is wrong
 ///
-/// The exit code is 0 without findings, 1 with findings, and 3 if there are none but a check lacked a permission or a
-/// response.
+/// The exit code is 0 without findings, 1 with findings, and 3 if there are none but a check lacked a required
+/// permission or a response.
 #[derive(Debug, Args)]
 pub struct DoctorArgs {
     #[command(flatten)]
@@ -35,12 +34,7 @@ async fn execute(args: DoctorArgs) -> Result<(), CliError> {
     if !diagnosis.findings.is_empty() {
         return Err(CliError::Reported);
     }
-    let mut unknown = diagnosis.checks.iter().flat_map(|check| &check.unknown);
-    if unknown.any(|unknown| matches!(unknown.cause, Cause::Denied | Cause::Unavailable)) {
-        Err(CliError::Incomplete)
-    } else {
-        Ok(())
-    }
+    if diagnosis.checks.iter().any(|check| check.is_incomplete()) { Err(CliError::Incomplete) } else { Ok(()) }
 }
 
 fn print(diagnosis: &Diagnosis) -> Result<(), CliError> {

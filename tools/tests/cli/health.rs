@@ -35,7 +35,7 @@ fn the_commands_of_doctor_fix_the_lag_that_it_finds() {
         requests::produce(&mut client, "orders", 0, &Batch::of(["order"]).timestamp(now_ms() - age));
     }
     cli.ok(&["group", "reset", group, "orders", "--offset", "2", "--yes"]);
-    assert_eq!(cli.ok(&["doctor"]), "no findings; 18 of 18 checks passed\n");
+    assert_eq!(cli.ok(&["doctor"]), "no findings; 19 of 19 checks passed\n");
     assert!(cli.ok(&["cluster", "health"]).starts_with("healthy: 1 nodes"));
 
     cli.ok(&["group", "reset", group, "--offset", "1", "--yes"]);
@@ -80,6 +80,15 @@ fn a_check_without_permission_is_unknown() {
     assert_eq!(parsed(&cli.run(&["cluster", "health", "--wait", "--json"]).expect(3).out)["healthy"], Value::Null);
     let denied = cli.run(&["client", "list", "--json"]).expect(1);
     assert!(denied.out.is_empty() && denied.err.contains("CLUSTER_AUTHORIZATION_FAILED"), "{denied:?}");
+}
+
+#[test]
+fn the_permission_for_the_memory_check_is_optional() {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let cli =
+        own_broker(Options::new().set("authorizer.class.name", authorizer).set("allow.everyone.if.no.acl.found", true));
+    cli.line("acl add --allow-principal User:ANONYMOUS --operation describe --cluster").expect(0);
+    assert!(cli.ok(&["doctor"]).contains("unknown: memory budgets: cannot determine the configs of broker 1"));
 }
 
 #[test]

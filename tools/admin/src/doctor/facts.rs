@@ -42,6 +42,19 @@ const CONFIGS: &[&str] = &[
     jackdaw_balancer::LEADER_RACKS,
 ];
 
+/// The broker settings that limit memory, each with the multiple of its value that it allows.
+pub(super) const BUDGETS: [(&str, u64); 9] = [
+    ("admin.response.max.bytes", 3),
+    ("group.state.max.bytes", 1),
+    ("log.cleaner.dedupe.buffer.size", 1),
+    ("metadata.max.bytes.per.type", 9),
+    ("producer.state.max.bytes", 1),
+    ("queued.max.request.bytes", 1),
+    ("remote.log.cache.bytes", 1),
+    ("remote.log.upload.buffer.bytes", 1),
+    ("transaction.state.max.bytes", 1),
+];
+
 /// The write rate of a log is the lower one of two periods, so that a single burst does not count: the last ten
 /// minutes, and the rest of the last hour.
 const RECENT_MS: i64 = 10 * 60_000;
@@ -58,6 +71,7 @@ pub(super) enum Source {
     Disks,
     Stats,
     Configs,
+    Budgets,
     Growth,
     Groups,
     Clients,
@@ -73,6 +87,8 @@ pub(super) struct Facts {
     pub(super) status: Status,
     pub(super) topics: Topics,
     pub(super) configs: BTreeMap<String, Values>,
+    /// The values of [`BUDGETS`] on each Jackdaw broker.
+    pub(super) budgets: BTreeMap<i32, Values>,
     /// The sustained write rate of partitions, in bytes per second.
     pub(super) growth: BTreeMap<Key, f64>,
     pub(super) groups: Vec<GroupLag>,
@@ -184,6 +200,10 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     let names: Vec<&str> = facts.topics.keys().map(String::as_str).collect();
     facts.configs = settings::of_topics(&survey, &names, CONFIGS).await;
     facts.add_unknown(Source::Configs, survey.take_unknown());
+
+    let with_stats: Vec<i32> = facts.status.nodes.iter().filter(|it| it.stats.is_some()).map(|it| it.id).collect();
+    facts.budgets = settings::of_brokers(&survey, &with_stats, &BUDGETS.map(|(name, _)| name)).await;
+    facts.add_unknown(Source::Budgets, survey.take_unknown());
 
     let is_active = |node: &&Node| node.broker == Some("active");
     let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();

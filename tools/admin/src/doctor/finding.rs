@@ -6,7 +6,9 @@ use jackdaw_client::pattern;
 use serde::Serialize;
 
 use crate::coverage::Loss;
-use crate::survey::Unknown;
+use crate::survey::{Cause, Unknown};
+
+pub(super) const MEMORY_CHECK: &str = "memory budgets";
 
 /// The result of all checks.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -79,6 +81,15 @@ pub struct Check {
     pub outcome: Outcome,
     /// The facts that the check lacked.
     pub unknown: Vec<Unknown>,
+}
+
+impl Check {
+    /// Whether it lacked a response or a required permission. Only the memory check needs DESCRIBE_CONFIGS on the cluster,
+    /// which is optional, because monitoring principals of version 0.1.0 do not have it.
+    pub fn is_incomplete(&self) -> bool {
+        let counts = |cause| cause == Cause::Unavailable || cause == Cause::Denied && self.name != MEMORY_CHECK;
+        self.unknown.iter().any(|unknown| counts(unknown.cause))
+    }
 }
 
 /// How a check ended.

@@ -124,6 +124,10 @@ fn each_fault_has_one_finding_whose_command_parses() {
         ("no-controller", |facts| facts.status.controller = -1),
         ("descriptors", |facts| stats(facts).open_descriptors = Some(1000)),
         ("connections", |facts| (stats(facts).connections, stats(facts).max_connections) = (90, Some(100))),
+        ("memory-budgets", |facts| {
+            stats(facts).total_memory_bytes = Some(GIB / 4);
+            facts.budgets.insert(0, Values([("queued.max.request.bytes".to_owned(), "-1".to_owned())].into()));
+        }),
         ("mixed-versions", |facts| stats(facts).version = "9".to_owned()),
         ("certificate-expiry", |facts| {
             let (listener, subject) = ("SSL".to_owned(), "CN=a".to_owned());
@@ -347,7 +351,8 @@ fn a_check_without_its_facts_is_unknown() {
             "versions",
             "discarded records",
             "deletion hold",
-            "ACL enforcement"
+            "ACL enforcement",
+            "memory budgets"
         ]
     );
 }

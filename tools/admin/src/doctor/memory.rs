@@ -1,0 +1,46 @@
+//! Checks that a broker's memory budgets fit into its container or machine.
+
+use std::cmp::Reverse;
+
+use indicatif::HumanBytes;
+
+use super::facts::{BUDGETS, Facts};
+use super::finding::{Finding, Severity};
+use crate::status::Node;
+
+/// What `queued.max.request.bytes=-1` stands for. No other budget can be 0 or less.
+const BUILT_IN_REQUEST_BYTES: u64 = 512 << 20;
+
+pub(super) fn budgets(facts: &Facts) -> Vec<Finding> {
+    facts.status.nodes.iter().filter_map(|node| excess(facts, node)).collect()
+}
+
+fn excess(facts: &Facts, node: &Node) -> Option<Finding> {
+    let (id, memory, values) = (node.id, node.stats.as_ref()?.total_memory_bytes?, facts.budgets.get(&node.id)?);
+    let most = |&(name, times): &(&'static str, u64)| {
+        let bytes = u64::try_from(values.number(name)?).ok().filter(|bytes| *bytes > 0);
+        Some((name, bytes.unwrap_or(BUILT_IN_REQUEST_BYTES).saturating_mul(times)))
+    };
+    let in_use = BUDGETS.iter().filter(|(name, _)| facts.tiering.has_store || !name.starts_with("remote."));
+    let mut budgets: Vec<_> = in_use.filter_map(most).collect();
+    let sum = budgets.iter().map(|(_, bytes)| *bytes).fold(0, u64::saturating_add);
+    if sum <= memory {
+        return None;
+    }
+    budgets.sort_by_key(|(_, bytes)| Reverse(*bytes));
+    budgets.truncate(3);
+    let names: Vec<_> = budgets.iter().map(|(name, _)| *name).collect();
+    let largest: Vec<_> = budgets.iter().map(|(name, bytes)| format!("{name} allows {}", HumanBytes(*bytes))).collect();
+    let finding =
+        Finding::new(Severity::Warning, "memory-budgets", format!("the budgets of broker {id} exceed its memory"))
+            .with_evidence(format!(
+                "they add up to {} of {}: {}",
+                HumanBytes(sum),
+                HumanBytes(memory),
+                largest.join(", ")
+            ))
+            .with_consequence("If clients fill them, the kernel kills the broker before it rejects any request.")
+            .with_fix("Lower these settings or node.memory.bytes, or give the broker more memory.")
+            .with_command(format!("jackdaw config get {} --broker {id}", names.join(" ")));
+    Some(finding)
+}
