@@ -153,17 +153,20 @@ fn check_kerberos(config: &Config, authentication: &Authentication) -> Result<()
 impl Broker {
     /// Opens the log directories, binds the listeners and serves. Must run on a multi-thread tokio runtime.
     pub async fn start(config: Config) -> Result<Running, StartError> {
-        Broker::start_boxed(config).await
+        Broker::start_with_progress(config, |_| {}).await
     }
 
+    /// Like [`Broker::start`], and calls `progress` with the description of each step. Internal to Jackdaw.
+    ///
     /// A future is compiled in the crate that polls it, with every task that it spawns. Behind this function the server is
     /// compiled once, at this crate's level of optimization.
     #[inline(never)]
-    fn start_boxed(config: Config) -> BoxFuture<'static, Result<Running, StartError>> {
-        Box::pin(Broker::start_up(config))
+    #[doc(hidden)]
+    pub fn start_with_progress(config: Config, progress: fn(&str)) -> BoxFuture<'static, Result<Running, StartError>> {
+        Box::pin(Broker::start_up(config, progress))
     }
 
-    async fn start_up(config: Config) -> Result<Running, StartError> {
+    async fn start_up(config: Config, progress: fn(&str)) -> Result<Running, StartError> {
         let clock = Arc::new(Clock::new());
         let authentication = Arc::new(Authentication::new(&config, clock.clone()));
         authentication.set_metadata_state(MetadataState::Missing);
@@ -189,7 +192,7 @@ impl Broker {
             controllers.push(bound.map_err(std::io::Error::other)??);
         }
         let registry_port = RegistryPort::reserve(&config).await?;
-        let mut metrics_listener = MetricsListener::new(&early.clock);
+        let mut metrics_listener = MetricsListener::new(&early.clock, progress);
         if let Some((host, port)) = config.metrics_listener() {
             metrics_listener.listen(DedicatedRuntime::start("metrics")?, host, port).await?;
         }

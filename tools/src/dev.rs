@@ -13,6 +13,7 @@ mod ports;
 mod scratch;
 
 use std::ffi::OsString;
+use std::net::Ipv4Addr;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -29,6 +30,7 @@ use self::child::Signals;
 use self::nodes::Nodes;
 use self::ports::RegistryPort;
 use self::scratch::Scratch;
+use crate::serve::{runs_in_image, version};
 
 /// Not 8080, which the application under development may need.
 const CONSOLE_PORT: u16 = 9080;
@@ -50,6 +52,13 @@ pub(crate) struct DevArgs {
     /// Number of nodes; topics get up to three replicas
     #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
+    /// IPv4 address to listen on [default: 127.0.0.1, or 0.0.0.0 in Jackdaw's container image]
+    ///
+    /// Any client that reaches it has full access. With 0.0.0.0, the broker advertises 127.0.0.1, so publish its port
+    /// under the same number. Except on a loopback address, the console requires a token: JACKDAW_CONSOLE_TOKEN, or a
+    /// random one that is printed at startup.
+    #[arg(long, value_name = "ADDRESS")]
+    host: Option<Ipv4Addr>,
     /// Port of the first node; the others take the next ports. 0 selects free ports
     #[arg(short, long, default_value_t = 9092)]
     port: u16,
@@ -90,10 +99,12 @@ pub(crate) fn run(args: &DevArgs) -> ExitCode {
 
 async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
     let mut signals = Signals::listen().map_err(CliError::io("cannot handle signals"))?;
-    let console = bind_console(args)?;
+    // A published port does not reach a container's loopback address.
+    let host = args.host.unwrap_or(if runs_in_image() { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST });
     // Declared before the nodes, so that it is deleted after they have exited.
     let scratch = Scratch::create()?;
-    let mut nodes = Nodes::start(args.nodes, args.port, registry_port(args), &args.overrides, scratch.path())?;
+    let console = (!args.no_console).then(|| bind_console(args, host, &scratch)).transpose()?;
+    let mut nodes = Nodes::start(args.nodes, host, args.port, registry_port(args), &args.overrides, scratch.path())?;
     let ready = tokio::time::timeout(READY_TIMEOUT, prepare(&mut nodes, &args.topics));
     tokio::select! {
         ready = ready => ready.map_err(|_| not_ready())??,
@@ -115,7 +126,7 @@ async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
         output::complain(&format_args!("{}={bootstrap}{registry}{console}", child::BOOTSTRAP_VARIABLE));
         return child::run(program, arguments, &bootstrap, &mut signals, &mut nodes).await;
     }
-    output::line(&format!("jackdaw {}, throw-away data in {}", env!("CARGO_PKG_VERSION"), scratch.path().display()))?;
+    output::line(&format!("jackdaw {}, throw-away data in {}", version::full(), scratch.path().display()))?;
     nodes.describe().iter().try_for_each(|line| output::line(line))?;
     console_url.map(|url| output::line(&format!("console: {url}"))).transpose()?;
     if let Some(variable) = registry {
@@ -144,14 +155,24 @@ fn registry_port(args: &DevArgs) -> RegistryPort {
     }
 }
 
-fn bind_console(args: &DevArgs) -> Result<Option<Console>, CliError> {
-    let bind = |port: u16| Console::bind(&Options { listen: format!("127.0.0.1:{port}"), ..Options::default() });
-    match args.console_port {
-        _ if args.no_console => Ok(None),
-        Some(port) => bind(port).map(Some),
-        None if args.port == 0 => bind(0).map(Some),
-        None => bind(CONSOLE_PORT).or_else(|_| bind(0)).map(Some),
+fn bind_console(args: &DevArgs, host: Ipv4Addr, scratch: &Scratch) -> Result<Console, CliError> {
+    let lacks_token = !host.is_loopback() && std::env::var_os("JACKDAW_CONSOLE_TOKEN").is_none();
+    let token = lacks_token.then(|| uuid::Uuid::new_v4().simple().to_string());
+    let mut options = Options::default();
+    if let Some(token) = &token {
+        let file = options.token_file.insert(scratch.path().join("console-token"));
+        std::fs::write(file, token).map_err(CliError::io("cannot store the console's token"))?;
     }
+    let bind = |port: u16| Console::bind(&Options { listen: format!("{host}:{port}"), ..options.clone() });
+    let console = match args.console_port {
+        Some(port) => bind(port),
+        None if args.port == 0 => bind(0),
+        None => bind(CONSOLE_PORT).or_else(|_| bind(0)),
+    }?;
+    if let Some(token) = token {
+        output::complain(&format_args!("console token: {token}"));
+    }
+    Ok(console)
 }
 
 /// Creates the topics, and returns when a client's first request succeeds, whichever node it goes to.

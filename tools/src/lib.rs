@@ -13,6 +13,7 @@ mod serve;
 mod shell;
 
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use jackdaw_commands::{
@@ -22,11 +23,15 @@ use jackdaw_commands::{
 use jackdaw_console::top;
 use jackdaw_records::{consume, produce};
 use jackdaw_terminal::{output, stop};
+use serve::version::{RELEASE, commit, set_commit};
 use serve::{log_dedup, log_escape, log_filter};
+
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| commit().map_or_else(|| RELEASE.to_owned(), |commit| format!("{RELEASE} ({commit})")));
 
 /// A Kafka-compatible broker and its command-line tools
 #[derive(Parser, Debug)]
-#[command(version, after_help = jackdaw_kafka_tools::HELP)]
+#[command(version = VERSION.as_str(), after_help = jackdaw_kafka_tools::HELP)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -68,6 +73,13 @@ enum Command {
 #[doc(hidden)]
 pub fn command() -> clap::Command {
     Cli::command()
+}
+
+/// Like [`run`], in a binary that was built from this commit.
+#[doc(hidden)]
+pub fn run_with_commit(commit: Option<&'static str>) -> ExitCode {
+    set_commit(commit);
+    run()
 }
 
 /// Runs the command that the arguments of this process name.

@@ -12,7 +12,7 @@ fn main() -> ExitCode {
     if let Err(error) = apply_krb5_option() {
         eprintln!("jackdaw: warning: cannot apply -Djava.security.krb5.conf: {error}; set {KRB5_CONFIG} instead");
     }
-    jackdaw::run()
+    jackdaw::run_with_commit(jackdaw_commit::commit!())
 }
 
 /// Passes `-Djava.security.krb5.conf` on to the Kerberos library, which reads only the environment. Safe code cannot change its own

@@ -16,14 +16,18 @@ use std::sync::{Arc, LazyLock};
 use clap::{Args, FromArgMatches};
 use jackdaw_broker::Broker;
 use jackdaw_broker::broker::Running;
-use jackdaw_broker_core::config::{Config, ConfigSources, Listener, Loaded, is_in_image, unused_volumes};
+use jackdaw_broker::start::StartError;
+use jackdaw_broker_core::config::{
+    Config, ConfigSources, Listener, Loaded, MIN_NODE_MEMORY, is_in_image, unused_volumes,
+};
 use jackdaw_broker_core::limits;
+pub(crate) use jackdaw_broker_core::version;
 use jackdaw_client::human;
 use jackdaw_console::Supervision;
 use jackdaw_console::embedded::{self, Embedded, EmbeddedArgs};
-use jackdaw_storage::ProcessUsage;
+use jackdaw_storage::{OpenError, ProcessUsage, StorageError};
 use jackdaw_terminal::stop::{is_hangup_ignored, signals_are_handled};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Resource, Rlimit, getegid, geteuid, getrlimit, setrlimit};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -132,6 +136,16 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
     runtime.block_on(serve(loaded.config, console, args.logs_as_kafka || is_in_image(&env)))
 }
 
+/// Whether this process runs in Jackdaw's container image.
+pub(crate) fn runs_in_image() -> bool {
+    is_in_image(&ConfigSources::process_env())
+}
+
+/// The `node.memory.bytes` of each of several nodes that share this machine or container.
+pub(crate) fn memory_share(nodes: usize) -> Option<u64> {
+    ProcessUsage::memory_limit().map(|bytes| (bytes / nodes as u64).max(MIN_NODE_MEMORY))
+}
+
 /// Cleared when the runtime handles the signals.
 static IS_LOADING: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| Arc::new(AtomicBool::new(true)));
 
@@ -146,10 +160,11 @@ fn exit_on_signals_while_loading() -> std::io::Result<()> {
 
 /// Loads the configuration, with what `kafka-storage format` has recorded in its data directories.
 fn load(mut sources: ConfigSources) -> Result<Loaded, String> {
-    let loaded = Config::load(&sources).map_err(|errors| errors.to_string())?;
+    let memory = ProcessUsage::memory_limit();
+    let loaded = Config::load_for_memory(&sources, memory).map_err(|errors| errors.to_string())?;
     let Some(formatted) = Formatted::read(&loaded.config.log_dirs)? else { return Ok(loaded) };
     formatted.add_to(&mut sources, &loaded.config);
-    Config::load(&sources).map_err(|errors| errors.to_string())
+    Config::load_for_memory(&sources, memory).map_err(|errors| errors.to_string())
 }
 
 fn listeners_for_console(config: &Config) -> Vec<embedded::Listener> {
@@ -180,6 +195,22 @@ fn fail(error: &dyn std::fmt::Display) -> ExitCode {
     // The terminal may be gone; then there is nobody to tell.
     let _ = writeln!(std::io::stderr(), "jackdaw serve: {}", lines.join("\n"));
     ExitCode::FAILURE
+}
+
+/// A further line for an error about the permissions of a log directory.
+fn chown_hint(error: &StartError, log_dirs: &[PathBuf]) -> Option<String> {
+    let StartError::LogDir(OpenError::Storage(StorageError::Io { path, source, .. })) = error else { return None };
+    let is_denied = source.kind() == std::io::ErrorKind::PermissionDenied;
+    let dir = log_dirs.iter().find(|dir| is_denied && (path.starts_with(dir) || dir.starts_with(path)))?;
+    let (user, group) = (geteuid().as_raw(), getegid().as_raw());
+    let word = jackdaw_client::escape::shell_word(&std::path::absolute(dir).ok()?.to_string_lossy());
+    let fix = match runs_in_image() {
+        true => {
+            format!("For the host's directory that is mounted for {word}, run: sudo chown -R {user}:{group} DIRECTORY")
+        }
+        false => format!("Run: sudo mkdir -p {word} && sudo chown -R {user}:{group} {word}"),
+    };
+    Some(format!("\nThe broker runs with user id {user}. {fix}"))
 }
 
 /// Raises the limit of open files to the hard one: the usual soft limit of 1,024 is for programs that use `select`.
@@ -239,11 +270,12 @@ async fn serve(config: Config, console: Option<Embedded>, logs_as_kafka: bool) -
         tracing::info!("stopped before it was ready");
         std::process::exit(0);
     });
-    let started = Broker::start(config).await;
+    let log_dirs = config.log_dirs.clone();
+    let started = Broker::start_with_progress(config, |step| notify::status(&format!("starting: {step}"))).await;
     while_starting.abort();
     let running = match started {
         Ok(running) => running,
-        Err(error) => return fail(&error),
+        Err(error) => return fail(&format_args!("{error}{}", chown_hint(&error, &log_dirs).unwrap_or_default())),
     };
     let supervision =
         Supervision { total_memory_bytes: ProcessUsage::memory_limit(), warn: |failure| tracing::warn!("{failure}") };
@@ -255,6 +287,7 @@ async fn serve(config: Config, console: Option<Embedded>, logs_as_kafka: bool) -
     if logs_as_kafka {
         announce_as_kafka(&running.broker.config());
     }
+    notify::status("");
     notify::tell(notify::READY);
     let refused = tokio::select! {
         () = stop.asked() => None,
@@ -278,7 +311,7 @@ fn announce(running: &Running, console_url: Option<String>) {
     let dirs: Vec<String> = config.log_dirs.iter().map(|dir| dir.display().to_string()).collect();
     let mut lines = vec![format!(
         "jackdaw {} node {} of cluster {}, data in {}",
-        env!("CARGO_PKG_VERSION"),
+        version::full(),
         config.node_id,
         broker.cluster_id(),
         dirs.join(", ")

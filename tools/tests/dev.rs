@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::commands::{self, Ended};
-use jackdaw_test_support::ports;
+use jackdaw_test_support::{ports, scrape};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
+
+use crate::console::Console;
 
 struct Dev(TempDir);
 
@@ -198,5 +200,37 @@ fn mistakes_are_explained_and_leave_nothing_behind() {
         let ended = commands::run(&mut dev.command(arguments), "").expect(code);
         assert!(ended.err.contains(message), "{arguments:?}: {}", ended.err);
         assert_eq!(dev.files_left(), 0, "{arguments:?}");
+    }
+}
+
+/// 127.0.0.2 stands for the container's address: a listener on 127.0.0.1 does not accept connections to it.
+#[test]
+fn only_in_the_image_are_broker_console_and_registry_reachable_on_other_addresses() {
+    for (is_in_image, options, is_reachable) in
+        [(true, "--nodes=1", true), (true, "--host=127.0.0.1", false), (false, "--nodes=1", false)]
+    {
+        let (dev, [broker, console, registry]) = (Dev::new(), [(); 3].map(|()| ports::reserve()));
+        let line = format!("{options} --port={broker} --console-port={console} --schema-registry-port={registry}");
+        let mut command = dev.command(&line.split(' ').collect::<Vec<_>>());
+        command.envs(is_in_image.then_some(("JACKDAW_IMAGE_ROOT", dev.0.path())));
+        let (reader, writer) = std::io::pipe().unwrap();
+        let _running = Running(command.stdout(writer.try_clone().unwrap()).stderr(writer).spawn().unwrap());
+        drop(command);
+        let lines = BufReader::new(&reader).lines().map(Result::unwrap);
+        let lines: Vec<_> = lines.take_while(|line| !line.starts_with("ready")).collect();
+        for port in [broker, console, registry] {
+            assert!(TcpStream::connect(("127.0.0.1", port)).is_ok(), "{lines:?}");
+            assert_eq!(TcpStream::connect(("127.0.0.2", port)).is_ok(), is_reachable, "{line}: {port}");
+        }
+        if is_reachable {
+            let status = ["cluster", "status", "-b", &format!("127.0.0.2:{broker}")];
+            let status = commands::run(Command::new(binary()).args(status), "").expect(0).out;
+            assert!(status.contains(&format!(" 127.0.0.1:{broker} ")), "{status}");
+            assert_eq!(scrape::get(&format!("127.0.0.2:{registry}"), "/subjects").0, 200);
+            let mut console = Console::at(format!("127.0.0.2:{console}"));
+            assert_ne!(console.get("/brokers").status, 200);
+            console.sign_in(&[("token", after(&lines, "jackdaw: console token: "))]);
+            console.page("/brokers");
+        }
     }
 }

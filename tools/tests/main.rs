@@ -11,6 +11,8 @@ mod faults;
 mod kafka_tools;
 mod log;
 mod pipe;
+mod serve;
 mod storage_format;
 mod top;
+mod version;
 mod zookeeper_bridge;

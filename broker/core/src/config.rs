@@ -51,6 +51,8 @@ pub use broker::{Config, Roles};
 pub use error::{ConfigError, ConfigErrors};
 pub use listener::{Listener, SecurityProtocol};
 pub use load::Loaded;
+#[doc(hidden)]
+pub use memory::MIN_NODE_MEMORY;
 pub use memory::MemoryLimits;
 pub use quorum::Voter;
 pub use sources::{ConfigSources, read_file, read_named_file};

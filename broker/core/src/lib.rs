@@ -26,5 +26,7 @@ pub mod share;
 pub mod stall;
 mod topic_partition;
 pub mod txn;
+#[doc(hidden)]
+pub mod version;
 
 pub use topic_partition::{AsTopicPartition, TopicPartition};

@@ -1,7 +1,7 @@
 //! Bounds that no setting gives, with the relations between them. A bound that only one file needs may be in that file.
 //!
-//! The two lists below have the bounds of all the broker's memory, wherever they are defined. `docs/settings.md` has
-//! the defaults of the settings, their sum, and the errors.
+//! The two lists below have the bounds of all the broker's memory, wherever they are defined. `docs/reference/limits.md`
+//! has the defaults of the settings, their sum, and the errors. `config/memory.rs` lowers the defaults on a small node.
 //!
 //! # Queues and buffers
 //!

@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use bytes::Bytes;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
+use jackdaw_broker_core::version;
 use jackdaw_protocol::extensions::{
     ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG,
     UNENFORCED_ACLS_TAG, write_longs,
@@ -58,7 +59,7 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
     });
     DescribeNodeResponse::default()
         .with_node_id(config.node_id)
-        .with_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
+        .with_version(StrBytes::from_string(version::full()))
         .with_uptime_ms(uptime_ms.cast_signed())
         .with_is_broker(config.process_roles.broker)
         .with_is_controller(config.process_roles.controller)

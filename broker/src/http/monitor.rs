@@ -20,6 +20,7 @@ pub(crate) struct Monitor {
     /// The runtime of the request workers.
     workers: Handle,
     phase: Mutex<Phase>,
+    progress: fn(&str),
     /// Set once the logs are open. Before that, counts of partitions would be zero instead of unknown.
     sampler: ArcSwapOption<Sampler>,
     /// Held while a response is rendered, so that scrapes use one core at most.
@@ -34,14 +35,25 @@ impl Monitor {
             started_ms: clock.now_ms() - clock.monotonic().as_millis() as i64,
             workers: Handle::current(),
             phase: Mutex::new(Phase::Starting("looking for the controllers")),
+            progress: |_| {},
             sampler: ArcSwapOption::empty(),
             rendering: Arc::default(),
             isr: IsrCheck::default(),
         }
     }
 
+    /// Calls `progress` with the current step of the startup, and with each later one.
+    pub(crate) fn reporting_to(mut self, progress: fn(&str)) -> Monitor {
+        self.progress = progress;
+        self.enter(self.phase());
+        self
+    }
+
     pub(crate) fn enter(&self, phase: Phase) {
         *self.phase.lock() = phase;
+        if let Phase::Starting(step) = phase {
+            (self.progress)(step);
+        }
     }
 
     fn phase(&self) -> Phase {

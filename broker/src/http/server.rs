@@ -71,8 +71,8 @@ pub(crate) struct MetricsListener {
 
 impl MetricsListener {
     /// Has no port yet. Must be called on the runtime of the request workers.
-    pub(crate) fn new(clock: &Clock) -> MetricsListener {
-        MetricsListener { monitor: Arc::new(Monitor::new(clock)), serving: None }
+    pub(crate) fn new(clock: &Clock, progress: fn(&str)) -> MetricsListener {
+        MetricsListener { monitor: Arc::new(Monitor::new(clock).reporting_to(progress)), serving: None }
     }
 
     /// Binds the port, and serves it on `runtime`.

@@ -73,7 +73,8 @@ fn a_node_reports_its_process_its_traffic_by_topic_and_its_requests() {
     let (small, large) = (small.bytes().len() as i64, large.bytes().len() as i64);
 
     let node = client.call(0, &DescribeNodeRequest::default());
-    assert_eq!((node.error_code, &*node.version, node.is_broker), (0, env!("CARGO_PKG_VERSION"), true));
+    let release = node.version.split('+').next().unwrap();
+    assert_eq!((node.error_code, release, node.is_broker), (0, env!("CARGO_PKG_VERSION"), true));
     assert!(0 < node.open_descriptors && node.open_descriptors < node.max_descriptors, "{node:?}");
     assert!(0 < node.resident_memory_bytes && node.resident_memory_bytes < node.total_memory_bytes, "{node:?}");
     assert_eq!((node.bytes_in, node.bytes_out, node.messages_in), (small + large, large, 4));

@@ -16,6 +16,7 @@ use crate::survey::Survey;
 /// The state of a broker's process. Counters are totals since its startup.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct NodeStats {
+    /// With the commit as build metadata, if the broker knows it: `0.2.0+1a2b3c4d`.
     pub version: String,
     pub uptime_ms: u64,
     pub(crate) open_descriptors: Option<u64>,

@@ -74,12 +74,19 @@ pub struct Node {
     pub directory_id: Option<String>,
     /// Only a Jackdaw broker reports its version.
     pub version: Option<String>,
+    /// `None` before version 0.2.0, and for a build that does not know it.
+    pub(crate) commit: Option<String>,
     pub disks: Option<Vec<Disk>>,
     #[serde(skip)]
     pub stats: Option<NodeStats>,
 }
 
 impl Node {
+    /// The version with the commit, as one word.
+    pub fn full_version(&self) -> Option<&str> {
+        self.stats.as_ref().map(|stats| stats.version.as_str())
+    }
+
     /// Whether the node is a broker that is not fenced and responds.
     pub fn is_serving(&self) -> bool {
         self.broker == Some("active") && self.silent.is_none()
@@ -163,7 +170,8 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
         node.silent = silent.get(&node.id).map(ToString::to_string);
         node.disks = disks.remove(&node.id);
         node.stats = stats.remove(&node.id);
-        node.version = node.stats.as_ref().map(|stats| stats.version.clone());
+        let mut parts = node.stats.iter().flat_map(|stats| stats.version.splitn(2, '+')).map(str::to_owned);
+        (node.version, node.commit) = (parts.next(), parts.next());
     }
     for id in &status.fenced_brokers {
         survey.note(Unknown::because(disks::subject(*id), Cause::Unavailable, "it is fenced"));

@@ -1,6 +1,7 @@
 //! The broker processes of `jackdaw dev`.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::Ipv4Addr;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -10,6 +11,7 @@ use jackdaw_terminal::output::{self, CliError};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 
 use super::ports::{self, Port, RegistryPort};
+use crate::serve::memory_share;
 
 /// Settings for a short life and quick tests. The data is thrown away, so acknowledgements need not wait for the disk.
 const DEFAULTS: &[&str] = &[
@@ -47,7 +49,7 @@ const BROKER_VARIABLES: &[&str] = &["KAFKA_", "CLUSTER_ID", "JACKDAW_IMAGE_", "J
 pub(super) fn setting(text: &str) -> Result<(String, String), String> {
     let (key, value) = human::setting(text)?;
     if FIXED.contains(&key.trim()) {
-        return Err(format!("`jackdaw dev` sets {key} itself: use --port and --nodes, or `jackdaw serve`"));
+        return Err(format!("`jackdaw dev` sets {key} itself: use --port, --host and --nodes, or `jackdaw serve`"));
     }
     if key.trim() == REGISTRY_LISTENER {
         return Err(format!("`jackdaw dev` sets {key} itself: use --schema-registry-port or --no-schema-registry"));
@@ -73,15 +75,16 @@ pub(super) struct Nodes {
 impl Nodes {
     pub(super) fn start(
         count: u16,
+        host: Ipv4Addr,
         port: u16,
         registry: RegistryPort,
         overrides: &[(String, String)],
         data: &Path,
     ) -> Result<Nodes, CliError> {
         let (sender, events) = mpsc::unbounded_channel();
-        let ports = ports::reserve(port, count)?;
-        let registry_ports = ports::reserve_registries(registry, &ports)?;
-        let controller_ports = ports::reserve(0, if count > 1 { count } else { 0 })?;
+        let ports = ports::reserve(host, port, count)?;
+        let registry_ports = ports::reserve_registries(host, registry, &ports)?;
+        let controller_ports = ports::reserve(Ipv4Addr::LOCALHOST, 0, if count > 1 { count } else { 0 })?;
         let mut nodes = Nodes { processes: Vec::new(), ports, controller_ports, registry_ports, events };
         for index in 0..usize::from(count) {
             let mut settings = nodes.settings(index);
@@ -95,8 +98,10 @@ impl Nodes {
     fn settings(&self, index: usize) -> Vec<String> {
         let mut settings: Vec<String> = DEFAULTS.iter().map(|&setting| setting.to_owned()).collect();
         settings.push(format!("node.id={}", index + 1));
-        settings.extend(self.registry_ports.get(index).map(|port| format!("{REGISTRY_LISTENER}={}", port.address)));
-        let listener = format!("listeners=PLAINTEXT://{}", self.ports[index].address);
+        settings.extend(self.registry_ports.get(index).map(|port| format!("{REGISTRY_LISTENER}={}", port.bound)));
+        let Port { bound, address, .. } = &self.ports[index];
+        settings.extend((bound != address).then(|| format!("advertised.listeners=PLAINTEXT://{address}")));
+        let listener = format!("listeners=PLAINTEXT://{bound}");
         let Some(controller) = self.controller_ports.get(index) else {
             settings.push(listener);
             return settings;
@@ -113,6 +118,7 @@ impl Nodes {
         let factors = ["default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic"];
         settings.extend(factors.map(|prefix| format!("{prefix}.replication.factor={replicas}")));
         settings.push(format!("min.insync.replicas={}", replicas - 1));
+        settings.extend(memory_share(self.ports.len()).map(|bytes| format!("node.memory.bytes={bytes}")));
         settings
     }
 

@@ -1,4 +1,4 @@
-//! Notifies the service manager when the broker is ready and when it shuts down.
+//! Notifies the service manager of each step of the startup, when the broker is ready, and when it shuts down.
 //!
 //! This is the protocol of `systemd` services of `Type=notify`: a datagram to the socket in `NOTIFY_SOCKET`.
 
@@ -19,6 +19,11 @@ pub(crate) fn tell(state: &str) {
     if let Err(error) = send(&socket, state) {
         tracing::warn!(%error, state, socket = %socket.display(), "cannot notify the service manager");
     }
+}
+
+/// Sets the text that `systemctl status` shows. An empty one clears it.
+pub(crate) fn status(text: &str) {
+    tell(&format!("STATUS={text}"));
 }
 
 fn send(socket: &OsStr, state: &str) -> io::Result<()> {

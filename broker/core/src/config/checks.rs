@@ -151,8 +151,9 @@ fn check_cleaner_memory(values: &Values, errors: &mut Vec<ConfigError>) {
 fn check_memory(values: &Values, errors: &mut Vec<ConfigError>) {
     check_cleaner_memory(values, errors);
     let (queued, request) = (values.long("queued.max.request.bytes"), values.long("socket.request.max.bytes"));
-    if queued > 0 && queued < request {
-        let key = "queued.max.request.bytes";
+    let key = "queued.max.request.bytes";
+    // Kafka's rule, for explicit values. One request at a time may exceed the budget, so a lower default blocks none.
+    if queued > 0 && queued < request && super::memory::scaled_default(values, key).is_none() {
         let message = format!(
             "{key}={queued} is less than socket.request.max.bytes={request}, so the largest request never fits: set \
              it to at least {request}, or to -1 for no limit."

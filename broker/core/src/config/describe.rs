@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::broker::Config;
 use super::definition::Def;
 use super::dynamic;
+use super::memory::scaled_default;
 use super::table;
 use super::topic;
 use super::values::{REPLICA_FETCH_MAX_BYTES, Values};
@@ -164,7 +165,8 @@ fn broker_synonyms(name: &str, values: &Values, derived: Option<&str>) -> Vec<Sy
         chain => chain,
     };
     let sensitive = table::broker().get(base).is_none_or(|def| def.is_sensitive());
-    let fixed = |name: &str| values.fixed.get(name).map(|given| given.value.as_str());
+    let scaled = scaled_default(values, name);
+    let fixed = |name: &str| values.fixed.get(name).filter(|_| scaled.is_none()).map(|given| given.value.as_str());
     let mut found = Vec::new();
     let mut layer = |source, get: &dyn Fn(&str) -> Option<String>| {
         for name in chain {
@@ -177,7 +179,7 @@ fn broker_synonyms(name: &str, values: &Values, derived: Option<&str>) -> Vec<Sy
     layer(Source::DynamicBroker, &|name| values.dynamic.get(name).cloned());
     layer(Source::DynamicDefaultBroker, &|name| values.dynamic_default.get(name).cloned());
     layer(Source::StaticBroker, &|name| fixed(name).map(str::to_owned));
-    layer(Source::Default, &|name| derived.or_else(|| values.fallback(name)).map(str::to_owned));
+    layer(Source::Default, &|name| derived.or(scaled).or_else(|| values.fallback(name)).map(str::to_owned));
     let first = found.iter().position(|synonym| synonym.name == name).unwrap_or(found.len());
     found.split_off(first)
 }

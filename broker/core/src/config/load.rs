@@ -15,6 +15,7 @@ use super::error::{ConfigError, ConfigErrors};
 use super::hints;
 use super::images;
 use super::listener;
+use super::memory;
 use super::providers;
 use super::quorum;
 use super::sasl;
@@ -48,11 +49,17 @@ impl Config {
     /// # Errors
     /// All that is wrong, at once.
     pub fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
-        load(sources)
+        load(sources, None)
+    }
+
+    /// Like [`Config::load`], with the default budgets for a machine or container of this size. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn load_for_memory(sources: &ConfigSources, memory_bytes: Option<u64>) -> Result<Loaded, ConfigErrors> {
+        load(sources, memory_bytes)
     }
 }
 
-fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
+fn load(sources: &ConfigSources, memory_bytes: Option<u64>) -> Result<Loaded, ConfigErrors> {
     let mut errors = Vec::new();
     let sources = &ConfigSources { env: images::variables::resolve(&sources.env, &mut errors), ..sources.clone() };
     let collected = sources::collect(sources);
@@ -92,6 +99,7 @@ fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
     let opened = quorum::opened(&values, &listeners.controllers);
     let mut notes = notes(&values, &listeners.controllers, &opened);
     notes.extend(advertised);
+    notes.extend(memory::scale_defaults(&mut values, memory_bytes));
     if let Some(lowered) = values.lowered_message_max_bytes() {
         notes
             .push(format!("message.max.bytes is {lowered}, not its default, so that it fits replica.fetch.max.bytes."));

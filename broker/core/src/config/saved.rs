@@ -8,7 +8,7 @@ use super::alter::Settings;
 use super::broker::Config;
 use super::topic::TopicConfig;
 use super::values::Values;
-use super::{authorization, table};
+use super::{authorization, memory, table};
 
 /// Settings that identify a node or its place, and so differ on any replacement. Each entry is a prefix.
 const OF_ONE_NODE: &[&str] = &[
@@ -54,7 +54,7 @@ impl SavedSettings {
     pub fn of(config: &Config) -> SavedSettings {
         let fixed = config.values.fixed.iter().map(|(name, given)| (name.clone(), given.value.trim().to_owned()));
         let mut saved = SavedSettings { fixed: fixed.collect(), dynamic: config.values.dynamic.clone() };
-        saved.fixed.retain(|name, _| is_saved(name));
+        saved.fixed.retain(|name, _| is_saved(name) && memory::scaled_default(&config.values, name).is_none());
         saved.dynamic.retain(|name, _| is_saved(name));
         saved
     }

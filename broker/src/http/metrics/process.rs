@@ -1,13 +1,14 @@
 //! The metrics of the process, which are also served during startup.
 
+use jackdaw_broker_core::version::{RELEASE, commit};
 use jackdaw_storage::ProcessUsage;
 
 use crate::metrics::scrape::{Labels, Scrape};
 
 /// `started_ms` is the wall clock at startup.
 pub(crate) fn collect(scrape: &mut Scrape, started_ms: i64) {
-    let version = Labels::new(&[("version", &env!("CARGO_PKG_VERSION"))]);
-    scrape.gauges("jackdaw_build_info", "The version of this node; always 1").add(&version, 1);
+    let version = Labels::new(&[("version", &RELEASE), ("commit", &commit().unwrap_or_default())]);
+    scrape.gauges("jackdaw_build_info", "The version and commit of this node; always 1").add(&version, 1);
     scrape.gauge("process_start_time_seconds", "Start time of the process, since 1970", started_ms as f64 / 1000.0);
     let usage = ProcessUsage::read();
     scrape.counter("process_cpu_seconds_total", "User and system CPU time", usage.cpu_ms.map(|ms| ms as f64 / 1000.0));

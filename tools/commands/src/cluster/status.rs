@@ -108,7 +108,7 @@ fn row(node: &Node) -> Vec<String> {
         node.replicas.to_string(),
         node.out_of_sync.to_string(),
         node.directory_id.clone().unwrap_or_default(),
-        node.version.clone().unwrap_or_default(),
+        node.full_version().unwrap_or_default().to_owned(),
         node.log_bytes().map(|bytes| HumanBytes(bytes).to_string().replace(' ', "")).unwrap_or_default(),
         node.disk_used_share().map(|share| format!("{:.0}%", share * 100.0)).unwrap_or_default(),
     ]

@@ -84,6 +84,7 @@ const OWN: &[&str] = &[
     "max.partitions.per.broker",
     "metadata.max.bytes.per.type",
     "metrics.listener",
+    "node.memory.bytes",
     "producer.state.max.bytes",
     "recovery.leader.election.wait.ms",
     "log.remote.upload.max.age.ms",

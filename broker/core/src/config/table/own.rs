@@ -273,6 +273,16 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          Changes that would add more are rejected.",
     ),
     row(
+        "node.memory.bytes",
+        Long,
+        None,
+        Check::Range(64 << 20, MAX_LONG),
+        Medium,
+        ReadOnly,
+        "Jackdaw only. The memory that the default budgets, such as group.state.max.bytes, are sized for: below 4 GiB, \
+         they shrink in proportion. If unset, the limit of the container or the memory of the machine.",
+    ),
+    row(
         "producer.state.max.bytes",
         Long,
         Some("536870912"),
