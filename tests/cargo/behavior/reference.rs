@@ -141,7 +141,8 @@ fn settings_reference_is_current() {
     let mut page = format!(
         "{NOTICE}\n\n# Settings reference\n\nA dynamic setting can be changed without a restart; \"per broker\" means that it cannot be a \
          cluster default.\nSettings without effect are accepted so that Kafka's configuration files load unchanged.\n\
-         [Configuration](../settings.md) explains where to set them. `super.users` and `allow.everyone.if.no.acl.found` belong to the\n\
+         [Configuration](../settings.md) explains where to set them, and which defaults [follow the node's memory](../settings.md#memory-limits).\n\
+         `super.users` and `allow.everyone.if.no.acl.found` belong to the\n\
          [authorizer](../security.md#authorization-with-acls).\n"
     );
     write_settings(&mut page, "Broker settings", table::broker());
