@@ -185,6 +185,9 @@ fn assert_loss_is_reported_until_its_file_is_deleted(cluster: &mut Cluster) {
 #[test]
 fn doctor_reports_the_records_that_the_unclean_election_of_a_snapshot_has_displaced() {
     let mut cluster = roll_back_with_a_stale_replica(0);
+    stop(&mut cluster, 2);
+    fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
+    start(&mut cluster, 2);
     elect_uncleanly(&cluster);
     cluster.wait_isr("orders", 0, &[2, 4]);
     start(&mut cluster, 3);

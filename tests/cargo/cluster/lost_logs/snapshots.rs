@@ -320,6 +320,7 @@ fn snapshot_waits_for_a_waiting_replica_that_returns_with_a_failed_disk() {
     fs::rename(disk.with_extension("failed"), &disk).unwrap();
     cluster.configure(3, "log.dirs", disk.display().to_string());
     start(&mut cluster, 3);
+    elect_longer_log(&cluster);
     assert_records(&cluster, &[2, 3, 4], 2);
 }
 
@@ -490,7 +491,7 @@ fn snapshot_waits_for_the_unmounted_disk_of_a_replica_that_has_restarted_with_a_
 }
 
 #[test]
-fn empty_partition_recovers_once_the_awaited_disk_is_mounted() {
+fn empty_partition_recovers_after_the_wait_for_a_disk_that_was_not_mounted() {
     let mut cluster = empty_cluster_of(&[2, 3]);
     let disk = cluster.data_dir(3).to_owned();
     stop(&mut cluster, 3);
@@ -505,6 +506,7 @@ fn empty_partition_recovers_once_the_awaited_disk_is_mounted() {
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
     start(&mut cluster, 3);
+    end_wait(&cluster);
     assert_records(&cluster, &[2, 3], 0);
 }
 
