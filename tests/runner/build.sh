@@ -47,7 +47,7 @@ prepare() { # ROW...: installs and compiles what these rows of tiers.txt need, a
   for row; do
     read -ra words <<<"$row"
     case ${words[1]} in
-      runner | format | tiers | scripts | dependencies) ;;
+      runner | format | tiers | scripts | model | dependencies) ;;
       lint) needs+=(clippy) ;;
       kafka) needs+=(debug) programs+=(kafka) ;;
       cargo)

@@ -12,6 +12,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     runner | format | tiers | lint | dependencies) wanted+=(python3) ;;
     gate) wanted+=(python3 node npm javac mvn) ;;
     programs) wanted+=(python3 curl) ;;
+    model) wanted+=(python3) ;;
     operator) wanted+=(python3) ;;
     scripts) wanted+=(python3 shellcheck javac mvn) ;;
     examples) wanted+=(python3 javac mvn) ;;
@@ -19,6 +20,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
     *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl openssl) ;;
   esac
+  [[ $1 != extended && $1 != model ]] || wanted+=(spin)
   [[ $1 != suites ]] || wanted+=(ip unshare)
   [[ $1 != extended && $1 != scenarios ]] || wanted+=(chromium)
   [[ $1 != extended && $1 != packages ]] || wanted+=(busybox nc.openbsd)
