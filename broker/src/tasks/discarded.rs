@@ -144,11 +144,12 @@ fn replaced_strays(broker: &Broker, entries: &[Arc<Kept>]) -> Vec<Deletion> {
 }
 
 /// Whether the entry is a stray whose committed records another broker has. After a recovery of the quorum or an unclean
-/// election, a full ISR does not show that.
+/// election, a full ISR does not show that. Nor does it for an only replica, which may have restarted empty.
 fn is_replaced_stray(image: &Image, node: i32, entry: &Entry) -> bool {
     let topic = image.topic_by_id(entry.topic_id).filter(|_| entry.reason == Reason::Stray && !is_recovered(image));
     topic.and_then(|topic| topic.partitions.get(usize::try_from(entry.partition).ok()?)).is_some_and(|partition| {
-        partition.isr.len() == partition.replicas.len()
+        partition.replicas.len() > 1
+            && partition.isr.len() == partition.replicas.len()
             && partition.isr.iter().any(|replica| *replica != node && image.is_active(*replica))
             && losses::last_uncertain_election(image, entry.topic_id, entry.partition).is_none()
     })

@@ -13,6 +13,7 @@ use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Cluster, ClusterOptions, broker, requests};
 use serde_json::{Value, json};
 
+use crate::lost_logs::snapshots::create_topic;
 use crate::{expected, numbered, texts};
 
 const TOPIC: &str = "orders";
@@ -197,6 +198,23 @@ fn stray_is_reported_and_expires_while_its_partition_has_a_full_isr_elsewhere() 
     cluster.start_node(3);
     wait_entries(&cluster, &["reason"], &json!([]));
     cluster.wait_for("the end of the finding", |it| (!doctor(it).contains("[stray-partitions]")).then_some(()));
+}
+
+#[test]
+fn stray_of_a_partition_with_one_replica_does_not_expire() {
+    let mut cluster = start(|options| options, &[("min.insync.replicas", "1")]);
+    create_topic(&cluster, "single", &[2, 3]);
+    cluster.produce("single", 0, &numbered(0, 1));
+    cluster.stop(2);
+    for (topic, replicas) in [("single", "3"), (TOPIC, "3,1")] {
+        cluster.jackdaw(&["topic", "reassign", topic, "--partition", "0", "--replicas", replicas, "--yes"]);
+    }
+    cluster.wait_isr(TOPIC, 0, &[1, 3]);
+    cluster.jackdaw(&["config", "set", "--all-brokers", "log.discarded.retention.ms=1"]);
+    cluster.start_node(2);
+    cluster.wait_for("the expiry", |it| it.said(2).contains("removing an expired stray").then_some(()));
+    wait_entries(&cluster, &["topic"], &json!([["single"]]));
+    assert_eq!(cluster.said(2).matches("removing an expired stray").count(), 1, "[DATA_LOSS]");
 }
 
 #[test]
