@@ -19,7 +19,7 @@ use super::errors::{self, Failure};
 use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
-use crate::control_plane::handover;
+use crate::control_plane::handover::{self, Prepared};
 use crate::topics::ChangeError;
 
 const PREFERRED: i8 = 0;
@@ -59,16 +59,21 @@ fn elect_preferred(
     asked: Option<&[TopicPartitions]>,
 ) -> Result<Vec<ReplicaElectionResult>, ChangeError> {
     let defaults = election_defaults(&broker.config());
-    let decide = |image: &Image| {
+    let decide = |image: &Image, prepared: Option<&Prepared>| {
         let (offline, mut records) = (broker.members.offline(), Vec::new());
         let results = results(image, asked, |topic, index| {
-            records.push(elect(image, &offline, topic, index, Wanted::Preferred, defaults)?);
+            let record = elect(image, &offline, topic, index, Wanted::Preferred, defaults)?;
+            if prepared.is_some_and(|it| !it.allows(image, &record)) {
+                // It has become available only since the handover began.
+                return Err(ElectError::PreferredNotAvailable.into());
+            }
+            records.push(record);
             Ok(())
         });
         (records, results)
     };
-    handover::prepare(broker, |image| decide(image).0);
-    broker.topics.change(|catalog| decide(catalog.image()))
+    let prepared = handover::prepare(broker, |image| decide(image, None).0);
+    broker.topics.change(|catalog| decide(catalog.image(), Some(&prepared)))
 }
 
 fn elect_unclean(

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::controller::log_election::{PartitionId, locate};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::PrepareHandoverRequest;
@@ -32,16 +33,34 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 const EXPIRY: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// On the active controller, prepares the leaders that the records of `decide` would replace. Blocks, without the command lock,
-/// so the caller decides again afterwards.
-pub(crate) fn prepare(broker: &Broker, decide: impl FnOnce(&Image) -> Vec<Record>) {
-    if let Ok(catalog) = broker.topics.store().active_catalog() {
-        prepare_for(broker, catalog.image(), &decide(catalog.image()));
+/// The leaders that were prepared.
+#[derive(Default)]
+pub(crate) struct Prepared(BTreeSet<Leadership>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Leadership {
+    leader: i32,
+    partition: PartitionId,
+    epoch: i32,
+}
+
+impl Prepared {
+    /// Whether `record` replaces no running leader, or one that was prepared.
+    pub(crate) fn allows(&self, image: &Image, record: &Record) -> bool {
+        replaced_by(image, record).is_none_or(|it| self.0.contains(&it))
     }
 }
 
+/// On the active controller, prepares the leaders that the records of `decide` would replace. Blocks, without the command lock,
+/// so the caller decides again afterwards.
+pub(crate) fn prepare(broker: &Broker, decide: impl FnOnce(&Image) -> Vec<Record>) -> Prepared {
+    let Ok(catalog) = broker.topics.store().active_catalog() else { return Prepared::default() };
+    prepare_for(broker, catalog.image(), &decide(catalog.image()))
+}
+
 /// [`prepare`] for records that were decided on `image`.
-pub(crate) fn prepare_for(broker: &Broker, image: &Image, records: &[Record]) {
+pub(crate) fn prepare_for(broker: &Broker, image: &Image, records: &[Record]) -> Prepared {
+    let prepared = Prepared(records.iter().filter_map(|record| replaced_by(image, record)).collect());
     let call = |(leader, request): (i32, PrepareHandoverRequest)| {
         let (host, port) = members::address(broker, leader, image.brokers.get(&leader)?.registration.epoch)?;
         // Not a shared connection: the response waits, and an earlier release closes it.
@@ -55,23 +74,26 @@ pub(crate) fn prepare_for(broker: &Broker, image: &Image, records: &[Record]) {
             tracing::warn!(leader, error, "moving leadership without a handover; the last acks=1 records may be lost");
         })
     };
-    let calls: Vec<_> = requests(image, records).into_iter().filter_map(call).collect();
+    let calls: Vec<_> = requests(&prepared).into_iter().filter_map(call).collect();
     if !calls.is_empty() {
         // The panic hook reports a panic.
         let _ = tokio::runtime::Handle::current().block_on(spawn::task(join_all(calls)));
     }
+    prepared
 }
 
-/// The request for each running leader that these records replace.
-fn requests(image: &Image, records: &[Record]) -> BTreeMap<i32, PrepareHandoverRequest> {
-    let replaced = records.iter().filter_map(|record| {
-        let Record::PartitionChanged { id, partition, state } = record else { return None };
-        let before = image.topic_by_id(*id)?.partitions.get(usize::try_from(*partition).ok()?)?;
-        let is_planned = before.leader != state.leader && image.is_active(before.leader);
-        is_planned.then_some((before.leader, *id, *partition, before.leader_epoch))
-    });
+/// The running leader that this record replaces.
+fn replaced_by(image: &Image, record: &Record) -> Option<Leadership> {
+    let Record::PartitionChanged { id, partition, state } = record else { return None };
+    let (_, before) = locate(image, (*id, *partition))?;
+    let is_planned = before.leader != state.leader && image.is_active(before.leader);
+    is_planned.then_some(Leadership { leader: before.leader, partition: (*id, *partition), epoch: before.leader_epoch })
+}
+
+/// The request for each leader.
+fn requests(prepared: &Prepared) -> BTreeMap<i32, PrepareHandoverRequest> {
     let mut requests = BTreeMap::<_, PrepareHandoverRequest>::new();
-    for (leader, id, index, epoch) in BTreeSet::from_iter(replaced) {
+    for &Leadership { leader, partition: (id, index), epoch } in &prepared.0 {
         let partition = HandoverPartition::default().with_topic_id(id).with_partition_index(index);
         requests.entry(leader).or_default().partitions.push(partition.with_leader_epoch(epoch));
     }

@@ -61,15 +61,16 @@ fn balance(broker: &Broker) {
     let defaults = election_defaults(&broker.config());
     // Without anything to do, which is the rule, no command is held up.
     while !leaders::balance(&broker.topics.image(), defaults).is_empty() {
-        handover::prepare(broker, |image| leaders::balance(image, defaults));
+        let prepared = handover::prepare(broker, |image| leaders::balance(image, defaults));
         let changed = broker.topics.change(|catalog| {
-            let records = leaders::balance(catalog.image(), defaults);
+            let mut records = leaders::balance(catalog.image(), defaults);
+            records.retain(|record| prepared.allows(catalog.image(), record));
             let count = records.len();
             (records, count)
         });
         match changed {
-            Ok(count) if count == leaders::ELECTIONS_PER_PASS => {}
-            Ok(count) => return tracing::info!(partitions = count, "completed automatic leader election"),
+            Ok(0) => return,
+            Ok(count) => tracing::info!(partitions = count, "completed automatic leader election"),
             Err(ChangeError::NotController { .. }) => return,
             Err(error) => return tracing::warn!(%error, "automatic leader election failed; retrying later"),
         }

@@ -50,9 +50,13 @@ fn assert_nothing_is_lost(cluster: &Cluster, change: impl FnOnce() + Send) {
 }
 
 fn reassign(cluster: &Cluster, replicas: &[i32]) {
+    reassign_topic(cluster, TOPIC, replicas);
+}
+
+fn reassign_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
     let partition =
         ReassignablePartition::default().with_replicas(Some(replicas.iter().copied().map(BrokerId).collect()));
-    let topic = ReassignableTopic::default().with_name(TopicName(requests::text(TOPIC)));
+    let topic = ReassignableTopic::default().with_name(TopicName(requests::text(name)));
     let request =
         AlterPartitionReassignmentsRequest::default().with_topics(vec![topic.with_partitions(vec![partition])]);
     assert_eq!(cluster.client(1).call(0, &request).responses[0].partitions[0].error_code, 0);
@@ -64,6 +68,24 @@ fn preferred_election_waits_for_the_follower() {
     reassign(&cluster, &[3, 2]);
     let request = ElectLeadersRequest::default().with_topic_partitions(None);
     assert_nothing_is_lost(&cluster, || assert_eq!(cluster.client(1).call(2, &request).error_code, 0));
+}
+
+#[test]
+fn preferred_election_skips_a_partition_that_qualifies_only_during_the_handover() {
+    let cluster = start(|options| options);
+    create_topic(&cluster, "late", &[2, 3]);
+    reassign(&cluster, &[3, 2]);
+    cluster.pause(3);
+    let produce = || cluster.produce_to(2, TOPIC, 0, 1, &numbered(1, 1)).map(|it| it.error_code);
+    assert!((0..3).all(|_| produce() == Some(0)));
+    thread::scope(|scope| {
+        scope.spawn(|| cluster.client(1).call(2, &ElectLeadersRequest::default().with_topic_partitions(None)));
+        cluster.wait_for("the handover", |_| produce().filter(|code| *code == NOT_LEADER_OR_FOLLOWER));
+        reassign_topic(&cluster, "late", &[3, 2]);
+        cluster.resume(3);
+    });
+    cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
+    assert_eq!(cluster.leader("late", 0), 2);
 }
 
 #[test]
