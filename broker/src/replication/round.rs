@@ -254,7 +254,7 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
                 let high_watermark = log.high_watermark();
                 tracing::warn!(
                     %topic, partition = index, offset, high_watermark, leader_epoch, leaders_end,
-                    "truncating below the high watermark: the leader lacks committed records after an unclean leader election"
+                    "truncating below the high watermark: the leader lacks committed records, after an unclean leader election or the loss of unsynced writes"
                 );
             }
             tracing::info!(%topic, partition = index, end, offset, leader_epoch, leaders_end, "truncating to the offset where the log diverges from the leader's");

@@ -14,7 +14,7 @@ use crate::metadata::eligibility::crash_wait;
 use crate::metadata::image::{Image, PartitionImage};
 use crate::metadata::losses::has_crashed;
 
-/// How long an election waits for the report of a running replica, which syncs its log first.
+/// How long an election waits for the report of a replica that syncs its log, or that starts after the same power failure.
 const REPORT_WAIT: Duration = Duration::from_secs(2);
 
 impl Choice {
@@ -37,10 +37,11 @@ impl Choice {
             }
             return None;
         };
-        let report_wait = if lacks_report { REPORT_WAIT } else { Duration::ZERO };
+        let is_alone_after_crash = candidates.len() == 1 && has_crashed(image, leader.broker);
+        let may_be_starting = is_alone_after_crash && eligible().any(|it| it.state == ReplicaState::Absent);
+        let report_wait = if lacks_report || may_be_starting { REPORT_WAIT } else { Duration::ZERO };
         let wait = crash_wait(image, leader.broker);
-        let is_in_doubt =
-            !wait.is_zero() && candidates.len() == 1 && !allows_unclean && has_crashed(image, leader.broker);
+        let is_in_doubt = is_alone_after_crash && !wait.is_zero() && !allows_unclean;
         let awaited = self.without_logs(partition, leader.broker);
         let may_have_more = |it: &Replica| match it.state {
             ReplicaState::NotReported => true,

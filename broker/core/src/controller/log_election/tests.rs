@@ -447,11 +447,11 @@ fn after_a_power_failure(isr: &[i32], wait_ms: u64) -> Scene {
 }
 
 #[test]
-fn any_replica_of_the_last_confirmed_isr_leads_at_once() {
+fn any_replica_of_the_last_confirmed_isr_leads_within_seconds() {
     for (broker, leader) in [(1, Some(1)), (2, Some(2)), (3, None)] {
         let mut scene = after_a_power_failure(&[1, 2], 0);
         scene.start(broker, log(0, 10));
-        assert_eq!(scene.leader_at(0), leader);
+        assert_eq!([0, 2].map(|now| scene.leader_at(now)), [None, leader], "a longer log may be starting");
     }
 }
 
@@ -472,7 +472,7 @@ fn unclean_setting_does_not_pass_over_a_running_eligible_replica() {
     scene.commit(&[Record::BrokerUnfenced { broker: 1, epoch: scene.epoch(1), defaults: DEFAULTS }]);
     assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None, None], "[DATA_LOSS]");
     scene.report(1, log(0, 10));
-    assert_eq!(scene.leader_at(UNCLEAN_WAIT), Some(1));
+    assert_eq!([0, 2].map(|later| scene.leader_at(UNCLEAN_WAIT + later)), [None, Some(1)]);
 }
 
 #[test]
