@@ -3,6 +3,7 @@
 //!
 //! If the controller is in this process, the same requests are dispatched without a socket.
 
+mod silent_leaders;
 pub(crate) mod stalls;
 
 use std::collections::BTreeMap;
@@ -58,6 +59,7 @@ pub(crate) async fn join(broker: &Arc<Broker>) -> Result<(), Refused> {
 }
 
 /// The first [`join`]. Its response shows which log directories were rolled back, and a further registration reports their replicas.
+/// Must precede the listeners.
 ///
 /// # Errors
 /// As [`join`].
@@ -66,6 +68,7 @@ pub(crate) async fn join_at_startup(broker: &Arc<Broker>) -> Result<(), Refused>
     for report in broker.blocking(|| broker.topics.find_rollbacks()).chunks(REPORTED_AT_ONCE) {
         register(broker, report).await?;
     }
+    silent_leaders::wait_until_fenced(broker).await;
     Ok(())
 }
 

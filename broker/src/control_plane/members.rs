@@ -290,7 +290,7 @@ pub fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpoc
 /// Checks the liveness of the brokers while this node is the active controller. Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut leadership = broker.cluster.leadership();
-    let (mut term, mut led_before) = (None, None);
+    let (mut term, mut led_before, mut is_startup) = (None, None, true);
     loop {
         let now = broker.clock.monotonic();
         let known = *leadership.borrow_and_update();
@@ -304,6 +304,9 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 let unheard = Duration::from_millis(broker.config().controller_quorum_election_timeout_ms);
                 broker.members.liveness.lock().deposed(now, before, unheard);
             }
+        }
+        if std::mem::take(&mut is_startup) {
+            broker.members.liveness.lock().probe_until_heard(now);
         }
         // A registration ends the wait.
         let (due, wait) = match term {

@@ -118,6 +118,8 @@ fn assert_two_of_three_serve(min_isr: i32) {
     cluster.ids().into_iter().for_each(|id| cluster.pause(id));
     cluster.kill_all(&[1, 2]);
     [1, 2].into_iter().for_each(|id| cluster.launch(id));
+    let first = cluster.wait_for("a listener", |cluster| cluster.metadata_of(1, Some("orders")));
+    assert!(first.topics[0].partitions.iter().all(|it| it.leader_id.0 != 3), "clients are sent to the silent node");
     for index in 0..3 {
         cluster.wait_isr("orders", index, &[1, 2]);
         cluster.produce("orders", index, &producer.batch(10, 10));

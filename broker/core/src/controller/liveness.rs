@@ -65,6 +65,8 @@ struct Session {
     dialing: bool,
     /// Who follows it and has no answer, and when that was said.
     missed_by: BTreeMap<i32, Duration>,
+    /// When a controller that has just started began to wait for its first heartbeat.
+    expected_since: Option<Duration>,
     /// It is being asked whether it is there.
     asking: bool,
     /// It did not answer that.
@@ -84,6 +86,7 @@ impl Session {
             dial_at,
             dialing: false,
             missed_by: BTreeMap::new(),
+            expected_since: None,
             asking: false,
             is_silent: false,
             unresponsive_at: None,
@@ -97,7 +100,7 @@ impl Session {
     }
 
     fn is_missed(&self, now: Duration) -> bool {
-        self.missed_by.values().any(|said| now.saturating_sub(*said) < MISSED_FOR)
+        self.missed_by.values().chain(&self.expected_since).any(|said| now.saturating_sub(*said) < MISSED_FOR)
     }
 
     /// Whether those who follow it and this controller wait in vain for it.
@@ -165,6 +168,13 @@ impl Liveness {
         }
     }
 
+    /// This controller has just started, perhaps after a power failure of all nodes. No follower reports a dead leader then, so
+    /// each broker is probed until its first heartbeat. Internal.
+    #[doc(hidden)]
+    pub fn probe_until_heard(&mut self, now: Duration) {
+        self.sessions.values_mut().filter(|it| it.dial_at.is_some()).for_each(|it| it.expected_since = Some(now));
+    }
+
     /// This controller is the active one no more.
     pub fn end(&mut self) {
         self.sessions.clear();
@@ -179,6 +189,7 @@ impl Liveness {
         }
         let mut session = Session::new(epoch, now, connection, None);
         if let Some(before) = self.sessions.remove(&broker).filter(|before| before.epoch == epoch)
+            && !before.missed_by.is_empty()
             && connection.is_some()
             && before.is_missed(now)
         {
@@ -211,6 +222,7 @@ impl Liveness {
             Dialed::Taken => {
                 (session.is_silent, session.unresponsive_at) = (false, None);
                 session.missed_by.clear();
+                session.expected_since = None;
             }
             Dialed::Unknown => {
                 let was_suspected =

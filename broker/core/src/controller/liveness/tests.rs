@@ -285,3 +285,16 @@ fn probe_that_failed_before_a_delay_of_the_controller_is_repeated() {
         assert_eq!(liveness.tick(at(now)), asked(1, 100));
     }
 }
+
+#[test]
+fn controller_that_has_just_started_fences_only_a_broker_without_heartbeat_or_response() {
+    let mut liveness = Liveness::new(Duration::from_secs(9));
+    liveness.begin(at(0), [(1, 100), (2, 200)]);
+    liveness.probe_until_heard(at(0));
+    assert_eq!(liveness.tick(at(0)).ask, [(1, 100), (2, 200)]);
+    liveness.heard(at(100), 2, 200, Some(20));
+    for (broker, epoch) in [(1, 100), (2, 200)] {
+        liveness.asked(at(500), broker, epoch, Dialed::Unknown);
+    }
+    assert_eq!(liveness.tick(at(1200)).fence, [(1, 100)]);
+}
