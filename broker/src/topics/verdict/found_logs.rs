@@ -108,7 +108,7 @@ impl FoundLogs {
     }
 
     /// Adds logs of the `dir`-th directory.
-    pub(super) fn add(&mut self, dir: usize, logs: Vec<Arc<Log>>) {
+    pub(in crate::topics) fn add(&mut self, dir: usize, logs: Vec<Arc<Log>>) {
         self.logs.extend(logs.into_iter().map(|log| Found { dir, log, is_settled: false, is_gained: false }));
         self.logs.sort_by(|one, other| one.name().cmp(&other.name()));
     }
@@ -139,7 +139,7 @@ impl FoundLogs {
 
     /// Takes out what no partition of `image` accounts for, and a second copy of what one does. Before any log is made:
     /// a stray may stand in its place.
-    pub(super) fn set_strays_aside(&mut self, image: &Image, config: &Config, dirs: &[Arc<Flusher>]) {
+    pub(in crate::topics) fn set_strays_aside(&mut self, image: &Image, config: &Config, dirs: &[Arc<Flusher>]) {
         let node_id = config.node_id;
         for logs in self.logs.chunk_by_mut(|one, other| one.name() == other.name()) {
             let (topic, partition) = logs[0].name();
