@@ -46,6 +46,7 @@ impl Catalog {
         let mut gone = dirs.into_iter().flatten().filter(|dir| !registration.dirs.contains(dir)).peekable();
         let everything = known.is_none() || gone.peek().is_some();
         let is_empty = everything && dirs.is_none_or(|dirs| gone.count() == dirs.len());
+        let has_lost_disks = is_empty && known.is_some();
         let was_cached = known.is_some_and(|known| known.registration.write_caching);
         let cached = was_cached || registration.write_caching;
         // So it is until a heartbeat says otherwise.
@@ -57,6 +58,9 @@ impl Catalog {
         let now = BrokerImage { registration, fenced: true, in_controlled_shutdown: false, cordoned };
         Arc::make_mut(&mut self.image_mut().brokers).insert(broker, now);
         self.follow(broker, Event::Registered { unclean, everything, is_empty, cached }, defaults);
+        if has_lost_disks {
+            losses::record_lost_disks(self.image_mut(), broker);
+        }
         if unclean || everything {
             losses::record_crash(self.image_mut(), broker);
         }

@@ -3,8 +3,8 @@
 //!
 //! No record stores them: every node derives them, and only while `__share_group_state` exists.
 //!
-//! The *uncertain elections* are always derived: those of a replica that was not eligible. Any other leader has every committed
-//! record, also after a crash, so the tail that a follower then truncates had none.
+//! The *uncertain elections* are always derived: those of a replica that was not eligible, or of an only one without its disk.
+//! Any other leader has every committed record, also after a crash, so the tail that a follower then truncates had none.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -99,6 +99,16 @@ pub(super) fn record_crash(image: &mut Image, broker: i32) {
         let affected = (0..).zip(&topic.partitions).filter(|(_, partition)| may_lead(partition, broker));
         let losses = affected.map(|(index, it)| Loss { index, after_epoch: it.leader_epoch, unclean_epoch: None });
         record(&mut image.losses, topic.id, losses);
+    }
+}
+
+/// Records the partitions whose only replica restarts empty, because `broker` has registered with none of its disks.
+pub(super) fn record_lost_disks(image: &mut Image, broker: i32) {
+    let topics: Vec<Arc<TopicImage>> = image.topics().cloned().collect();
+    for topic in topics {
+        let affected = (0..).zip(&topic.partitions).filter(|(_, partition)| *partition.replicas == [broker]);
+        let losses = affected.map(|(index, it)| Loss { index, after_epoch: it.leader_epoch, unclean_epoch: None });
+        record(&mut image.uncertain_elections, topic.id, losses);
     }
 }
 

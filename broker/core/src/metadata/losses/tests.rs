@@ -86,3 +86,16 @@ fn crash_outlasts_a_restart_before_the_catch_up_and_the_election_of_an_ineligibl
     catalog.apply(election).unwrap();
     assert!(last_uncertain_election(catalog.image(), id, 0).is_some());
 }
+
+#[test]
+fn only_replica_that_returns_on_another_disk_is_uncertain() {
+    let (mut catalog, id) = (Catalog::default(), Uuid::from_u128(7));
+    let topic = Record::TopicCreated { name: "t".into(), id, assignments: vec![vec![1]], configs: [].into() };
+    catalog.apply(&topic).unwrap();
+    for (epoch, disk, is_uncertain) in [(1, "first", false), (2, "first", false), (3, "second", true)] {
+        let mut registration = registration(1, epoch);
+        registration.dirs = vec![disk.to_owned()];
+        registered(1, registration).iter().for_each(|record| catalog.apply(record).unwrap());
+        assert_eq!(last_uncertain_election(catalog.image(), id, 0).is_some(), is_uncertain, "[DATA_LOSS]");
+    }
+}
