@@ -78,7 +78,8 @@ fn check(request: &AddRaftVoterRequest, ctx: &Context<'_>) -> Result<(u64, Strin
     let ours = |name: &str| config.controller_listener_names.iter().any(|known| known.eq_ignore_ascii_case(name));
     let listener = request.listeners.iter().find(|listener| ours(&listener.name)).ok_or_else(|| {
         let names = config.controller_listener_names.join(", ");
-        let message = format!("The voter's listeners must include the controller listener {names}");
+        let message =
+            format!("The voter's listeners must include the controller listener {names}: pass it with --listener");
         Failure::with(ResponseError::InvalidRequest, message)
     })?;
     let host = listener.host.as_str();

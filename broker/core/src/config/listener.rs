@@ -364,7 +364,10 @@ fn unmapped(values: &Values, name: &str) -> ConfigError {
     fault(
         values,
         PROTOCOL_MAP,
-        format!("Listener {name} has no security protocol: add {name}:PLAINTEXT to {PROTOCOL_MAP}."),
+        format!(
+            "Listener {name} has no security protocol: add one to {PROTOCOL_MAP}, such as {name}:SASL_SSL, or \
+             {name}:PLAINTEXT without security."
+        ),
     )
 }
 

@@ -43,7 +43,9 @@ pub fn parse_with_credentials(text: &str) -> Result<(ScramUser, Option<Credentia
     for part in inner.split(',') {
         let (key, value) = part.split_once('=').ok_or_else(|| format!("a part has no equals sign: {example}"))?;
         let quoted = value.strip_prefix('"').and_then(|value| value.strip_suffix('"'));
-        parts.insert(key.trim(), quoted.unwrap_or(value));
+        if parts.insert(key.trim(), quoted.unwrap_or(value)).is_some() {
+            return Err("it has a part twice: for several users, repeat --add-scram".to_owned());
+        }
     }
     let name =
         parts.remove("name").filter(|name| !name.is_empty()).ok_or_else(|| format!("it has no name: {example}"))?;

@@ -27,6 +27,7 @@ fn what_cannot_be_a_user_is_refused_without_its_password() {
         "SCRAM-SHA-256=[name=a,password=geheim,iterations=1]",
         "SCRAM-SHA-256=[name=a,password=geheim,iterations=16385]",
         "SCRAM-SHA-256=[name=a,saltedpassword=geheim]",
+        "SCRAM-SHA-256=[name=a,password=geheim] SCRAM-SHA-256=[name=b,password=other]",
         "SCRAM-SHA-256=[name=a,password=geheim,x=y]",
         "SCRAM-SHA-256=[name=a,password=ab,geheim=ef]",
         "SCRAM-SHA-256=[name=a,password=ab,iterations=geheim]",
