@@ -491,7 +491,12 @@ impl Partition {
                 self.raise_high_watermark(&role, self.limit_to_own_sync(offset));
             }
             let now = Surroundings { high_watermark: self.log().high_watermark(), ..*around };
-            leading.state.lock().propose(&now)
+            let mut state = leading.state.lock();
+            // A corrupt leader must not end the eligibility of the replica that can replace it.
+            if state.awaits_confirmation(now.min_isr) && self.log().quarantine().is_some() {
+                return None;
+            }
+            state.propose(&now)
         });
         self.watch_lag(leading);
         if let Some(proposal) = proposal {

@@ -151,6 +151,7 @@ async fn an_unclean_election_must_be_asked_for_by_its_name() {
     let broker = TestBroker::with_others().await;
     assert_eq!(codes(&broker.elect(2, 1, Some(&[0])).await), [(0, Code::ElectionNotNeeded.code())]);
     broker.fence(12);
+    broker.isr(0, &[11]);
     broker.fence(11);
     let not_available = Code::EligibleLeadersNotAvailable.code();
     assert_eq!(codes(&broker.elect(2, 1, Some(&[0])).await), [(0, not_available)]);
@@ -168,6 +169,7 @@ async fn an_unclean_election_must_be_asked_for_by_its_name() {
 async fn a_topic_that_begins_to_allow_unclean_elections_gets_a_leader() {
     let broker = TestBroker::with_others().await;
     broker.fence(12);
+    broker.isr(0, &[11]);
     broker.fence(11);
     broker.apply(register(12).to_vec());
     broker.report_log(12);

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::controller::testing::{Cluster, DEFAULTS, registered, registration};
-use crate::metadata::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
+use crate::metadata::features::{ELECTION_VERSION, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
 use crate::metadata::record::Registration;
 use crate::metadata::record_versions::READS;
 use crate::metadata::snapshot;
@@ -105,7 +105,10 @@ fn an_old_node_is_admitted_only_while_all_features_are_off() {
     let mut cluster = Cluster::of(0);
     register(&mut cluster, 1, READS, &[]);
     assert_eq!(check_generation(cluster.image(), READS), Ok(()));
-    for feature in [GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION].iter().filter(|feature| feature.is_supported()) {
+    for feature in [GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, ELECTION_VERSION]
+        .iter()
+        .filter(|feature| feature.is_supported())
+    {
         let error = check_generation(cluster.image(), OLD).unwrap_err().to_string();
         assert!(error.contains(&format!("jackdaw feature downgrade {}=0", feature.name)), "{error}");
         cluster.apply(&set(cluster.image(), feature, 0).unwrap());
