@@ -75,7 +75,7 @@ pub struct Node {
     /// Only a Jackdaw broker reports its version.
     pub version: Option<String>,
     /// `None` before version 0.2.0, and for a build that does not know it.
-    pub(crate) commit: Option<String>,
+    pub commit: Option<String>,
     pub disks: Option<Vec<Disk>>,
     #[serde(skip)]
     pub stats: Option<NodeStats>,
