@@ -106,6 +106,10 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
 /// What people have or do before they read on, by the words that it stands behind; no words: at the begin of the page.
 const MEANWHILE: &[(&str, &str, &str)] = &[
     ("README.md", "Kill the broker (`kill -9`", "again jackdaw-data"),
+    ("docs/reference/data-formats.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
+    ("docs/reference/failover.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
+    ("docs/reference/startup-checks.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
+    ("docs/reference/storage.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
     ("docs/durability.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     (
         "docs/durability.md",
