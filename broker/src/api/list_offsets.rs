@@ -12,7 +12,7 @@
 //! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster. So are [`COMMITTED_ENDS_TAG`] and
 //! [`LONGER_LOGS_TAG`], which they send after a crash.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -188,27 +188,21 @@ fn respond_from_memory(
     ctx: &Context<'_>,
     searches: &mut Vec<Search>,
 ) -> Responses {
-    let (mut seen, mut twice) = (HashSet::new(), HashSet::new());
-    for topic in &topics {
-        for partition in &topic.partitions {
-            let key = (topic.name.clone(), partition.partition_index);
-            if !seen.insert(key.clone()) {
-                twice.insert(key);
-            }
-        }
-    }
+    let mut duplicates = BTreeSet::new();
     let (mut answers, version, now_ms) = (Responses::new(), ctx.api_version, ctx.broker.clock.now_ms());
     for topic in topics {
         let answers = answers.entry(topic.name.clone()).or_default();
         let allowed = ctx.check(Operation::Describe, ResourceType::Topic, &topic.name).map_err(|denied| denied.error);
         for asked in topic.partitions {
+            let is_duplicate = answers.contains_key(&asked.partition_index);
             // Version 0 tolerates duplicates; the first one counts.
-            if version == 0 && answers.contains_key(&asked.partition_index) {
+            if version == 0 && is_duplicate {
                 continue;
             }
             let result = if let Err(denied) = allowed {
                 Err(denied)
-            } else if version > 0 && twice.contains(&(topic.name.clone(), asked.partition_index)) {
+            } else if is_duplicate {
+                duplicates.insert((topic.name.clone(), asked.partition_index));
                 Err(ResponseError::InvalidRequest)
             } else {
                 find(&topic.name, &asked, ctx).and_then(|partition| {
@@ -232,6 +226,7 @@ fn respond_from_memory(
             answers.insert(asked.partition_index, response);
         }
     }
+    searches.retain(|it| !duplicates.contains(&(it.topic.clone(), it.request.partition_index)));
     answers
 }
 
