@@ -16,6 +16,7 @@ fn a_dry_run_and_a_forwarding_broker_reject_a_rewind_until_all_brokers_are_upgra
     target.create_mirror(source.proxy.address(), TOPIC);
     target.wait_end(TOPIC, 0, 20);
     let controller = target.controller();
+    target.jackdaw(&["feature", "disable", "jackdaw.election.version", "--yes"]);
     // It sends no heartbeat, so it stays fenced and gets no request.
     let listener = Listener::default().with_name(text("PLAINTEXT")).with_host(text("127.0.0.1"));
     let earlier = BrokerRegistrationRequest::default()
