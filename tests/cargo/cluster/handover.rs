@@ -12,6 +12,7 @@ use crate::{expected, numbered, texts};
 
 const TOPIC: &str = "orders";
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+const REQUEST_TIMED_OUT: i16 = 7;
 
 /// Node 1 is the controller. Broker 2 leads, and broker 3 stays in the ISR while it is paused.
 fn start(options: impl FnOnce(ClusterOptions) -> ClusterOptions) -> Cluster {
@@ -24,23 +25,34 @@ fn start(options: impl FnOnce(ClusterOptions) -> ClusterOptions) -> Cluster {
     cluster
 }
 
+/// The error code of a write with acks=1 to broker 2.
+fn produce(cluster: &Cluster, number: usize, timeout_ms: i32) -> i16 {
+    let request = requests::produce_request(TOPIC, 0, 1, numbered(number, 1).bytes()).with_timeout_ms(timeout_ms);
+    let response = cluster.ask(2, requests::PRODUCE, &request);
+    response.map_or(NOT_LEADER_OR_FOLLOWER, |it| it.responses[0].partition_responses[0].error_code)
+}
+
+/// Returns the number of the first record that is not acknowledged. One that is in flight when the handover begins waits for the
+/// paused follower, so it must time out before the handover does.
+fn produce_until_handover(cluster: &Cluster, mut number: usize) -> usize {
+    cluster.wait_for("the handover", |_| {
+        let code = produce(cluster, number, 300);
+        assert!(matches!(code, 0 | NOT_LEADER_OR_FOLLOWER | REQUEST_TIMED_OUT), "error {code}");
+        number += usize::from(code == 0);
+        (code != 0).then_some(number)
+    })
+}
+
 /// Produces with acks=1 while broker 3 is paused and `change` runs, until broker 2 rejects a record. Then checks that broker 3
 /// leads with all others.
 fn assert_nothing_is_lost(cluster: &Cluster, change: impl FnOnce() + Send) {
     cluster.pause(3);
-    let mut count = 1;
-    let mut is_acknowledged = || {
-        let response = cluster.produce_to(2, TOPIC, 0, 1, &numbered(count, 1));
-        let code = response.map_or(NOT_LEADER_OR_FOLLOWER, |it| it.error_code);
-        assert!(matches!(code, 0 | NOT_LEADER_OR_FOLLOWER), "error {code}");
-        count += usize::from(code == 0);
-        code == 0
-    };
     // The fetch that is in flight takes only the first one.
-    assert!((0..3).all(|_| is_acknowledged()));
+    let mut count = 4;
+    (1..count).for_each(|number| assert_eq!(produce(cluster, number, 30_000), 0));
     thread::scope(|scope| {
         scope.spawn(change);
-        cluster.wait_for("the handover", |_| (!is_acknowledged()).then_some(()));
+        count = produce_until_handover(cluster, count);
         cluster.resume(3);
     });
     cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
@@ -76,11 +88,10 @@ fn preferred_election_skips_a_partition_that_qualifies_only_during_the_handover(
     create_topic(&cluster, "late", &[2, 3]);
     reassign(&cluster, &[3, 2]);
     cluster.pause(3);
-    let produce = || cluster.produce_to(2, TOPIC, 0, 1, &numbered(1, 1)).map(|it| it.error_code);
-    assert!((0..3).all(|_| produce() == Some(0)));
+    (1..4).for_each(|number| assert_eq!(produce(&cluster, number, 30_000), 0));
     thread::scope(|scope| {
         scope.spawn(|| cluster.client(1).call(2, &ElectLeadersRequest::default().with_topic_partitions(None)));
-        cluster.wait_for("the handover", |_| produce().filter(|code| *code == NOT_LEADER_OR_FOLLOWER));
+        produce_until_handover(&cluster, 4);
         reassign_topic(&cluster, "late", &[3, 2]);
         cluster.resume(3);
     });
