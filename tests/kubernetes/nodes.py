@@ -76,8 +76,9 @@ class Image:
                 copy = root / library.lstrip("/")
                 copy.parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy(library, copy)
-        (root / "dev/null").touch()
-        run("mount", "--bind", "/dev/null", root / "dev/null")
+        for device in ["dev/null", "dev/random", "dev/urandom"]:
+            (root / device).touch()
+            run("mount", "--bind", f"/{device}", root / device)
         (root / "dev/fd").symlink_to("/proc/self/fd")
         bind(dns, root / "dns", read_only=True)
         (root / "etc/hosts").symlink_to("/dns/hosts")
