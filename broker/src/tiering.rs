@@ -34,7 +34,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_broker_core::metadata::tiered::{Head, Series, Tiered};
 use jackdaw_tiered::copy_marker::CopyMarker;
 use jackdaw_tiered::{Error, PartitionId, Remote, Store, StoreConfig, View};
 use uuid::Uuid;
@@ -101,6 +101,33 @@ pub fn store_config(config: &Config) -> Option<StoreConfig> {
 
 /// What a head refers to in the store; none if it is empty, or its manifest id is not of this release's format.
 pub fn view(topic_id: Uuid, partition: i32, head: &Head) -> Option<View> {
+    view_of(PartitionId { topic_id, partition }, head)
+}
+
+/// Like [`view`], for backups too. Internal.
+#[doc(hidden)]
+pub fn view_of(partition: PartitionId, head: &Head) -> Option<View> {
     let manifest = head.manifest.as_deref()?.parse().ok()?;
-    Some(View { partition: PartitionId { topic_id, partition }, manifest, start_offset: head.log_start })
+    Some(View { partition, manifest, start_offset: head.log_start })
+}
+
+/// The series that is stored under this id. Internal.
+#[doc(hidden)]
+pub fn series_of(id: PartitionId) -> Series {
+    if id.is_backup() { Series::Backup(id.index()) } else { Series::Tiered(id.index()) }
+}
+
+/// The head of the objects that are stored under this id. Internal.
+#[doc(hidden)]
+pub fn head_of(tiered: &Tiered, id: PartitionId) -> Option<&Head> {
+    tiered.head_in(id.topic_id, series_of(id))
+}
+
+/// The heads of tiered records and of backups, with the ids under which their objects are stored. Internal.
+#[doc(hidden)]
+pub fn heads_in_store(tiered: &Tiered) -> impl Iterator<Item = (PartitionId, &Head)> {
+    tiered.all_heads().map(|(topic_id, series, head)| match series {
+        Series::Backup(partition) => (PartitionId::of_backup(topic_id, partition), head),
+        Series::Tiered(partition) => (PartitionId { topic_id, partition }, head),
+    })
 }

@@ -1,6 +1,6 @@
 //! What a replica knows of its partition's backup, and whether its log continues that backup.
 
-use jackdaw_broker_core::metadata::tiered::Head;
+use jackdaw_broker_core::metadata::tiered::{Extent, Head};
 use jackdaw_storage::{Log, PausedLog};
 
 #[derive(Clone, Default)]
@@ -8,7 +8,7 @@ pub(super) struct BackupState {
     /// As of the last published metadata.
     pub(super) head: Option<Head>,
     /// Where the backup ended, if the operator has deleted it.
-    pub(super) deleted: Option<Head>,
+    pub(super) deleted: Option<Extent>,
     /// The leader epoch for which the backup is being downloaded, and how far that is.
     pub(super) download: Option<(i32, Download)>,
     /// Up to this generation, the backup has records that an unclean election has replaced in the log.
@@ -39,7 +39,7 @@ pub(super) enum Download {
 impl BackupState {
     /// Whether the log lacks records or markers of the backup, even of a deleted one, so that this broker cannot lead yet.
     pub(super) fn needs_download(&self, log: &Log, paused: &PausedLog<'_>) -> bool {
-        let Some(head) = self.head.as_ref().or(self.deleted.as_ref()) else { return false };
+        let Some(head) = self.head.as_ref().map(Extent::from).or(self.deleted) else { return false };
         let is_continued = head.log_start < head.end && !diverges(head, paused.epoch_at(head.end - 1));
         log.log_end_offset() < head.end || (is_continued && paused.has_open_transaction_before(head.end))
     }
@@ -52,7 +52,7 @@ impl BackupState {
     pub(super) fn begin_leading(&mut self, log: &Log, paused: &PausedLog<'_>) -> i64 {
         (self.download, self.error, self.started_ms) = (None, None, None);
         let Some(head) = &self.head else { return 0 };
-        if log.log_end_offset() < head.end || diverges(head, paused.epoch_at(head.end - 1)) {
+        if log.log_end_offset() < head.end || diverges(head.into(), paused.epoch_at(head.end - 1)) {
             self.diverged_generation = Some(head.generation);
             return 0;
         }
@@ -66,6 +66,6 @@ impl BackupState {
 }
 
 /// `epoch` is that of the log at the backup's last offset.
-fn diverges(head: &Head, epoch: Option<i32>) -> bool {
+fn diverges(head: Extent, epoch: Option<i32>) -> bool {
     head.last_epoch >= 0 && epoch.is_some_and(|epoch| epoch != head.last_epoch)
 }

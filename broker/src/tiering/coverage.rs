@@ -9,7 +9,7 @@ use std::time::Duration;
 use jackdaw_broker_core::config::schemas;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_broker_core::metadata::tiered::{Head, Tiered};
+use jackdaw_broker_core::metadata::tiered::{Head, Series, Tiered};
 use jackdaw_broker_core::metadata::{backups, stamps};
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::restore_point::AGE_PER_GAP;
@@ -126,8 +126,8 @@ fn restorable(tiering: &Tiering, heads: &Tiered, partition: &Partition, cover: C
     }
     // The next checkpoint may be in the bucket already, without the heads that were emptied since.
     let end_in = |heads: &Tiered| {
-        let ends = [index, backups::head_index(index)].map(|index| heads.head(id, index).map_or(0, Head::next_offset));
-        ends[0].max(ends[1])
+        let end = |series| heads.head_in(id, series).map_or(0, Head::next_offset);
+        end(Series::Tiered(index)).max(end(Series::Backup(index)))
     };
     let (end, backup) = (end_in(&checkpointed).min(end_in(heads)), backups::of(&checkpointed, id, index));
     if backup.is_some_and(|head| partition.tier().with_backup(|state| state.is_diverged(head))) {
@@ -176,7 +176,7 @@ pub(super) async fn watch_checkpoints(broker: &Broker, tiering: &Tiering) {
         broker.pause(Duration::from_millis(pause_ms)).await;
         let image = broker.topics.image();
         let (heads, owner) = (&image.tiered, image.tiered.owner);
-        if latest.as_ref().is_none_or(|it| it.owner != owner || heads.changed_since(it).next().is_some()) {
+        if latest.as_ref().is_none_or(|it| it.owner != owner || heads.series_changed_since(it).next().is_some()) {
             pending.truncate(MAX_PENDING - 1);
             pending.push_back((stamps::content_version(&image), latest.insert(heads.clone()).clone()));
         }

@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::config::{MirrorMode, TopicConfig};
-use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
 use jackdaw_broker_core::metadata::mirrors::{MirrorState, Mirrors};
@@ -66,8 +65,8 @@ impl Hosting {
         // Deletions first: they reserve the names that recreated topics need.
         topics.iter().filter(|id| image.topic_by_id(**id).is_none()).for_each(|id| update.remove(*id));
         // Before the roles: a new leader compares its log with the head.
-        for (id, index, _) in image.tiered.changed_since(&before.tiered) {
-            let index = backups::partition_of(index);
+        for (id, series) in image.tiered.series_changed_since(&before.tiered) {
+            let index = series.partition();
             if let Some(open) = update.registry.topic_by_id(id).and_then(|topic| topic.partition(index).ok()) {
                 open.tiered_replica().set_heads(&self.view, &image.tiered);
             }

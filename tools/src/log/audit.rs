@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use futures_util::{StreamExt, stream};
+use jackdaw_broker::tiering::heads_in_store;
 use jackdaw_log_tools::bucket::{Audit, Depth, RemotePartition};
 use jackdaw_log_tools::verify::remote::RemoteArgs;
 use jackdaw_terminal::output::CliError;
@@ -65,10 +66,10 @@ async fn check(
     is_wanted: impl Fn(PartitionId) -> bool,
 ) -> Vec<RemotePartition> {
     let mut checks = Vec::new();
-    for (topic_id, partition, head) in checkpoint.image.tiered.heads() {
-        let id = PartitionId { topic_id, partition };
-        let is_deleted_backup = id.is_backup() && head.end <= 0;
-        let Some(topic) = checkpoint.image.topic_by_id(topic_id).filter(|_| is_wanted(id) && !is_deleted_backup) else {
+    for (id, head) in heads_in_store(&checkpoint.image.tiered) {
+        let is_deleted_backup = id.is_backup() && head.end == 0;
+        let Some(topic) = checkpoint.image.topic_by_id(id.topic_id).filter(|_| is_wanted(id) && !is_deleted_backup)
+        else {
             continue;
         };
         let mut found = RemotePartition {

@@ -14,7 +14,7 @@ use crate::metadata::mirrors::MirrorState;
 use crate::metadata::names::{self, CONSUMER_OFFSETS};
 use crate::metadata::record::{ElectionDefaults, PartitionState, Record, Registration};
 use crate::metadata::record_versions;
-use crate::metadata::tiered::{self, Head, Owner};
+use crate::metadata::tiered::{self, Head, Owner, Series};
 
 /// A checkpoint, and the brokers that it is restored to.
 #[derive(Clone, Copy, Debug)]
@@ -129,7 +129,7 @@ impl<'a> Restore<'a> {
                 records.push(Record::TieredHeadChanged { id, partition, head });
             }
             if let Some(head) = backups::of(&self.image.tiered, id, partition).cloned() {
-                records.push(Record::TieredHeadChanged { id, partition: backups::head_index(partition), head });
+                records.push(Series::Backup(partition).record(id, head));
             }
         }
     }

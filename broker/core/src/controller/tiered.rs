@@ -14,7 +14,7 @@ use crate::config::remote::{DELETE_ON_DISABLE, ENABLE};
 use crate::metadata::backups;
 use crate::metadata::image::{Configs, Image, TopicImage};
 use crate::metadata::record::Record;
-use crate::metadata::tiered::{Head, is_enabled};
+use crate::metadata::tiered::{Head, Series, is_enabled};
 
 /// Bounds what one head adds to the metadata.
 const MAX_MANIFEST_ID_LEN: usize = 128;
@@ -24,7 +24,7 @@ const MAX_MANIFEST_ID_LEN: usize = 128;
 pub struct Advance {
     /// The topic's id.
     pub topic: Uuid,
-    /// The partition's index, or the negative index of its backup.
+    /// The partition's index, as the request encodes it.
     pub partition: i32,
     /// The epoch in which the broker leads the partition.
     pub leader_epoch: i32,
@@ -98,12 +98,13 @@ pub fn decide(image: &Image, broker: i32, advances: &[Advance]) -> (Vec<Record>,
     let none = Head::default();
     let mut changed = BTreeMap::new();
     let apply = |advance: &Advance| -> Result<(), Rejection> {
-        check_leader(image, broker, advance)?;
-        let key = (advance.topic, advance.partition);
-        let before = changed.get(&key).or(image.tiered.head(key.0, key.1)).unwrap_or(&none);
-        let after = match &advance.change {
-            Change::Upload(upload) if advance.partition < 0 => with_backup(before, upload)?,
-            change => advanced(before, change)?,
+        let series = Series::decode(advance.partition);
+        check_leader(image, broker, advance, series)?;
+        let key = (advance.topic, series);
+        let before = changed.get(&key).or(image.tiered.head_in(advance.topic, series)).unwrap_or(&none);
+        let after = match (series, &advance.change) {
+            (Series::Backup(_), Change::Upload(upload)) => with_backup(before, upload)?,
+            (_, change) => advanced(before, change)?,
         };
         if after != *before {
             changed.insert(key, after);
@@ -111,14 +112,13 @@ pub fn decide(image: &Image, broker: i32, advances: &[Advance]) -> (Vec<Record>,
         Ok(())
     };
     let results = advances.iter().map(apply).collect();
-    let records = changed.into_iter().map(|((id, partition), head)| Record::TieredHeadChanged { id, partition, head });
+    let records = changed.into_iter().map(|((id, series), head)| series.record(id, head));
     (records.collect(), results)
 }
 
-fn check_leader(image: &Image, broker: i32, advance: &Advance) -> Result<(), Rejection> {
+fn check_leader(image: &Image, broker: i32, advance: &Advance, series: Series) -> Result<(), Rejection> {
     let topic = image.topic_by_id(advance.topic).ok_or(Rejection::UnknownPartition)?;
-    let partition =
-        usize::try_from(backups::partition_of(advance.partition)).ok().and_then(|index| topic.partitions.get(index));
+    let partition = usize::try_from(series.partition()).ok().and_then(|index| topic.partitions.get(index));
     let partition = partition.ok_or(Rejection::UnknownPartition)?;
     if partition.leader != broker || partition.leader_epoch != advance.leader_epoch {
         return Err(Rejection::NotLeader);
@@ -126,9 +126,11 @@ fn check_leader(image: &Image, broker: i32, advance: &Advance) -> Result<(), Rej
     if image.tiered.owner.fenced {
         return Err(Rejection::Fenced);
     }
-    let is_wanted =
-        if advance.partition < 0 { backups::are_accepted(image, topic) } else { is_enabled(&topic.configs) };
-    if is_wanted && !image.mirrors.may_rewind(topic.id, advance.partition) { Ok(()) } else { Err(Rejection::NotTiered) }
+    let is_wanted = match series {
+        Series::Backup(_) => backups::are_accepted(image, topic),
+        Series::Tiered(index) => is_enabled(&topic.configs) && !image.mirrors.may_rewind(topic.id, index),
+    };
+    if is_wanted { Ok(()) } else { Err(Rejection::NotTiered) }
 }
 
 /// The head after a change by the partition's leader.

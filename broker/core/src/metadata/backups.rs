@@ -1,13 +1,10 @@
 //! The backups of partitions that are not tiered, as the metadata stores them. Pure. Internal.
 //!
-//! A backup is a second [`Head`] of its partition, under a negative index. So it is committed, fenced, checkpointed and swept
+//! A backup is a second [`Series`] of its partition, with its own [`Head`]. So it is committed, fenced, checkpointed and swept
 //! like tiered records, and a partition that becomes tiered keeps it until those have caught up. Its `uploaded_ms` is a time
 //! before which every appended record is in the backup.
 //!
 //! Only the metadata ends a backup. A broker's own default can start one, but may differ between nodes or be lost.
-//!
-//! The head of a backup that the operator has deleted keeps its offsets, negated, and its last leader epoch. A download may
-//! have been in flight, and groups may have offsets up to its end.
 
 use std::sync::Arc;
 
@@ -15,38 +12,26 @@ use uuid::Uuid;
 
 use super::image::{Configs, Image, TopicImage};
 use super::names;
-use super::tiered::{self, Head, Tiered};
+use super::tiered::{self, Backup, Extent, Head, Series, Tiered};
 use crate::config::remote::{BACKUP, BACKUP_DEFAULT};
 use crate::config::schemas;
 
 /// The generation (`record_versions::READS`) from which nodes read backups.
 pub const GENERATION: u16 = 6;
 
-/// The index of the head that is a partition's backup.
-pub fn head_index(partition: i32) -> i32 {
-    !partition
-}
-
-/// The partition that a head of either kind belongs to.
-pub fn partition_of(head_index: i32) -> i32 {
-    head_index.max(!head_index)
-}
-
 /// The backup of a partition. That of a log whose records are all deleted has offsets, but no manifest.
 pub fn of(tiered: &Tiered, topic: Uuid, partition: i32) -> Option<&Head> {
-    tiered.head(topic, head_index(partition)).filter(|head| head.end > 0)
+    tiered.head_in(topic, Series::Backup(partition)).filter(|head| head.end > 0)
 }
 
-/// The offsets and the last leader epoch of a backup that the operator has deleted.
-pub fn deleted(tiered: &Tiered, topic: Uuid, partition: i32) -> Option<Head> {
-    let head = tiered.head(topic, head_index(partition)).filter(|head| head.end < 0)?;
-    Some(Head { log_start: head.log_start.saturating_neg(), end: head.end.saturating_neg(), ..head.clone() })
+/// What remains of a backup that the operator has deleted.
+pub fn deleted(tiered: &Tiered, topic: Uuid, partition: i32) -> Option<Extent> {
+    tiered.backup(topic, partition)?.deleted
 }
 
 /// The backups of a topic, with their partitions.
 pub fn of_topic(tiered: &Tiered, topic: Uuid) -> impl Iterator<Item = (i32, &Head)> {
-    let heads = tiered.heads_in(topic, i32::MIN..=-1);
-    heads.filter(|(_, head)| head.end > 0).map(|(index, head)| (partition_of(index), head))
+    tiered.backups_of(topic).map(|(partition, backup)| (partition, &backup.head)).filter(|(_, head)| head.end > 0)
 }
 
 /// Whether any partition of the topic has a backup.
@@ -85,9 +70,8 @@ pub fn flag(configs: &Configs, name: &str) -> Option<bool> {
 /// Removes the backups that a change of this topic, or else of the cluster's settings, has ended.
 pub(super) fn remove_ended(image: &mut Image, changed: Option<Uuid>) {
     for id in changed.map_or_else(|| image.tiered.topics().collect(), |id| vec![id]) {
-        let is_ended = |topic: &&Arc<TopicImage>| {
-            image.tiered.heads_in(id, i32::MIN..=-1).next().is_some() && are_ended(image, topic)
-        };
+        let is_ended =
+            |topic: &&Arc<TopicImage>| image.tiered.backups_of(id).next().is_some() && are_ended(image, topic);
         let Some(topic) = image.topic_by_id(id).filter(is_ended).cloned() else { continue };
         for (index, partition) in (0..).zip(&topic.partitions) {
             // The offsets of a mirror's copy are its source's.
@@ -105,8 +89,8 @@ fn delete(tiered: &mut Tiered, topic: Uuid, partition: i32, leader_epoch: i32) {
     if let Some(&Head { generation, log_start, end, last_epoch, .. }) = of(tiered, topic, partition) {
         // After a restore with lost objects, only this bound is known.
         let last_epoch = if last_epoch < 0 { leader_epoch - 1 } else { last_epoch };
-        let head = Head { generation: generation + 1, log_start: -log_start, end: -end, last_epoch, ..Head::default() };
-        tiered.set_head(topic, head_index(partition), head);
+        let deleted = Extent { log_start, end, last_epoch };
+        tiered.set_backup(topic, partition, Backup::empty(generation + 1, Some(deleted)));
     }
 }
 
@@ -122,8 +106,8 @@ pub(super) fn remove_if_tiered(tiered: &mut Tiered, topic: Uuid, partition: i32)
 
 /// Uses a generation, so that no upload in flight can extend the removed backup.
 pub(super) fn remove(tiered: &mut Tiered, topic: Uuid, partition: i32) {
-    if let Some(head) = tiered.head(topic, head_index(partition)) {
+    if let Some(head) = tiered.head_in(topic, Series::Backup(partition)) {
         let generation = head.generation + u64::from(head.end > 0);
-        tiered.set_head(topic, head_index(partition), Head { generation, ..Head::default() });
+        tiered.set_backup(topic, partition, Backup::empty(generation, None));
     }
 }

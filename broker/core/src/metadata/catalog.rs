@@ -308,10 +308,10 @@ impl Catalog {
     }
 
     fn set_head(&mut self, id: Uuid, index: i32, head: &tiered::Head) -> Result<(), ApplyError> {
-        let partition = backups::partition_of(index);
-        self.partition_index(id, partition)?;
-        self.image.tiered.set_head(id, index, head.clone());
-        backups::remove_if_tiered(&mut self.image.tiered, id, partition);
+        let series = tiered::Series::decode(index);
+        self.partition_index(id, series.partition())?;
+        self.image.tiered.set_encoded(id, series, head.clone());
+        backups::remove_if_tiered(&mut self.image.tiered, id, series.partition());
         Ok(())
     }
 

@@ -15,7 +15,7 @@ pub fn descends_from(image: &Image, checkpoint: &Image) -> bool {
         now.epoch > version || then.is_some_and(|then| (then.epoch, then.incarnation) == (now.epoch, now.incarnation))
     });
     let has_uploads =
-        checkpoint.tiered.heads().all(|(topic, partition, then)| match image.tiered.head(topic, partition) {
+        checkpoint.tiered.all_heads().all(|(topic, series, then)| match image.tiered.head_in(topic, series) {
             Some(now) => {
                 now.generation > then.generation || (now.generation == then.generation && now.manifest == then.manifest)
             }

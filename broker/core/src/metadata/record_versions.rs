@@ -56,13 +56,16 @@ fn generation(record: &Record) -> u16 {
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
         Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
-        Record::TieredHeadChanged { partition: ..0, .. } => backups::GENERATION,
+        Record::TieredHeadChanged { partition, .. } => match tiered::Series::decode(*partition) {
+            tiered::Series::Backup(_) => backups::GENERATION,
+            tiered::Series::Tiered(_) => 4,
+        },
         Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
             if backups::flag(configs, BACKUP) == Some(true) =>
         {
             backups::GENERATION
         }
-        Record::TieredHeadChanged { .. } | Record::TieredOwnerChanged { .. } => 4,
+        Record::TieredOwnerChanged { .. } => 4,
         // An earlier release would delete segments of a tiered topic that are not uploaded.
         Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
             if tiered::is_enabled(configs) =>

@@ -1,9 +1,10 @@
-//! Tiered storage as the metadata stores it: one head for each partition, and the owner of the store.
+//! Tiered storage as the metadata stores it: the head and the backup of each partition, and the owner of the store.
 //!
 //! The objects of a partition are listed by a manifest in the store, so the metadata grows with the number of partitions and
 //! not with their history. `controller::tiered` decides the changes.
 
-use std::ops::RangeInclusive;
+mod stored;
+
 use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
@@ -14,6 +15,7 @@ use uuid::Uuid;
 use super::image::{Configs, TopicImage};
 use super::record::uuid_text;
 use crate::config::remote::ENABLE;
+use stored::Stored;
 
 /// The committed part of a partition in the object store. An object counts only if a head's manifest lists it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +66,55 @@ impl Head {
     }
 }
 
+/// One of the two series of objects that a partition can have, with the partition's index. Each has a head. Internal.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Series {
+    /// A copy of a log that is not tiered.
+    Backup(i32),
+    /// The tiered records.
+    Tiered(i32),
+}
+
+impl Series {
+    /// The partition's index in its topic.
+    pub fn partition(self) -> i32 {
+        let (Series::Backup(partition) | Series::Tiered(partition)) = self;
+        partition
+    }
+}
+
+/// The offsets and the last leader epoch of a [`Head`]. Internal.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Extent {
+    pub log_start: i64,
+    pub end: i64,
+    pub last_epoch: i32,
+}
+
+impl From<&Head> for Extent {
+    fn from(head: &Head) -> Extent {
+        Extent { log_start: head.log_start, end: head.end, last_epoch: head.last_epoch }
+    }
+}
+
+/// The state of a partition's backup. `metadata::backups` has its rules.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Backup {
+    /// What the next upload builds on.
+    pub(super) head: Head,
+    /// What the operator has deleted, until the next upload. A download may have been in flight, and groups may have
+    /// offsets up to its end.
+    pub(super) deleted: Option<Extent>,
+}
+
+impl Backup {
+    pub(super) fn empty(generation: u64, deleted: Option<Extent>) -> Backup {
+        Backup { head: Head { generation, ..Head::default() }, deleted }
+    }
+}
+
 /// The claim of a cluster to its place in the object store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -85,6 +136,7 @@ pub struct Tiered {
     pub owner: Owner,
     topics: OrdSet<Uuid>,
     heads: OrdMap<(Uuid, i32), Head>,
+    backups: OrdMap<(Uuid, i32), Backup>,
 }
 
 /// Whether a topic with these overrides is tiered. The setting has no broker default.
@@ -103,26 +155,55 @@ impl Tiered {
         self.heads.get(&(topic, partition))
     }
 
-    /// All heads, with their topic ids and partition indexes. Those of backups have negative indexes.
+    /// All heads, with their topic ids and partition indexes.
     pub fn heads(&self) -> impl Iterator<Item = (Uuid, i32, &Head)> {
         self.heads.iter().map(|((topic, partition), head)| (*topic, *partition, head))
     }
 
     /// The heads of one topic, with their partition indexes.
     pub fn heads_of(&self, topic: Uuid) -> impl Iterator<Item = (i32, &Head)> {
-        self.heads_in(topic, 0..=i32::MAX)
-    }
-
-    pub(super) fn heads_in(&self, topic: Uuid, indexes: RangeInclusive<i32>) -> impl Iterator<Item = (i32, &Head)> {
-        self.heads.range((topic, *indexes.start())..=(topic, *indexes.end())).map(|((_, index), head)| (*index, head))
+        of_topic(&self.heads, topic)
     }
 
     /// The heads that are new or different since `before`. For an earlier version of this state, the cost is that of the changes.
     pub fn changed_since<'a>(&'a self, before: &'a Tiered) -> impl Iterator<Item = (Uuid, i32, &'a Head)> {
-        before.heads.diff(&self.heads).filter_map(|change| match change {
-            DiffItem::Add(key, head) | DiffItem::Update { new: (key, head), .. } => Some((key.0, key.1, head)),
-            DiffItem::Remove(..) => None,
-        })
+        changed(&before.heads, &self.heads)
+    }
+
+    /// Like [`Tiered::head`], for backups too. Internal.
+    #[doc(hidden)]
+    pub fn head_in(&self, topic: Uuid, series: Series) -> Option<&Head> {
+        match series {
+            Series::Backup(partition) => self.backup(topic, partition).map(|backup| &backup.head),
+            Series::Tiered(partition) => self.head(topic, partition),
+        }
+    }
+
+    /// Like [`Tiered::heads`], followed by those of backups. Internal.
+    #[doc(hidden)]
+    pub fn all_heads(&self) -> impl Iterator<Item = (Uuid, Series, &Head)> {
+        let backups = self.backups.iter().map(|((topic, index), it)| (*topic, Series::Backup(*index), &it.head));
+        self.heads().map(|(topic, index, head)| (topic, Series::Tiered(index), head)).chain(backups)
+    }
+
+    /// Like [`Tiered::changed_since`], for backups too. Internal.
+    #[doc(hidden)]
+    pub fn series_changed_since<'a>(&'a self, before: &'a Tiered) -> impl Iterator<Item = (Uuid, Series)> {
+        let backups = changed(&before.backups, &self.backups).map(|(topic, index, _)| (topic, Series::Backup(index)));
+        self.changed_since(before).map(|(topic, index, _)| (topic, Series::Tiered(index))).chain(backups)
+    }
+
+    pub(super) fn backup(&self, topic: Uuid, partition: i32) -> Option<&Backup> {
+        self.backups.get(&(topic, partition))
+    }
+
+    pub(super) fn backups_of(&self, topic: Uuid) -> impl DoubleEndedIterator<Item = (i32, &Backup)> {
+        of_topic(&self.backups, topic)
+    }
+
+    pub(super) fn set_backup(&mut self, topic: Uuid, partition: i32, backup: Backup) {
+        self.topics.insert(topic);
+        self.backups.insert((topic, partition), backup);
     }
 
     /// The existing topics that are or were tiered or backed up.
@@ -153,42 +234,30 @@ impl Tiered {
     }
 
     pub(super) fn remove_topic(&mut self, topic: Uuid) {
-        if self.topics.remove(&topic).is_none() {
-            return;
-        }
-        let partitions: Vec<i32> = self.heads_in(topic, i32::MIN..=i32::MAX).map(|(partition, _)| partition).collect();
-        for partition in partitions {
-            self.heads.remove(&(topic, partition));
+        if self.topics.remove(&topic).is_some() {
+            remove_topic(&mut self.heads, topic);
+            remove_topic(&mut self.backups, topic);
         }
     }
 }
 
-/// [`Tiered`] in a snapshot.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-struct Stored {
-    owner: Owner,
-    topics: Vec<(StoredId, Vec<(i32, Head)>)>,
+fn of_topic<T>(map: &OrdMap<(Uuid, i32), T>, topic: Uuid) -> impl DoubleEndedIterator<Item = (i32, &T)> {
+    map.range((topic, 0)..=(topic, i32::MAX)).map(|((_, partition), value)| (*partition, value))
 }
 
-#[derive(Serialize, Deserialize)]
-struct StoredId(#[serde(with = "uuid_text")] Uuid);
-
-impl From<Tiered> for Stored {
-    fn from(tiered: Tiered) -> Stored {
-        let heads =
-            |id| tiered.heads_in(id, i32::MIN..=i32::MAX).map(|(partition, head)| (partition, head.clone())).collect();
-        Stored { owner: tiered.owner, topics: tiered.topics().map(|id| (StoredId(id), heads(id))).collect() }
-    }
+fn changed<'a, T: PartialEq>(
+    before: &'a OrdMap<(Uuid, i32), T>,
+    after: &'a OrdMap<(Uuid, i32), T>,
+) -> impl Iterator<Item = (Uuid, i32, &'a T)> {
+    before.diff(after).filter_map(|change| match change {
+        DiffItem::Add(key, value) | DiffItem::Update { new: (key, value), .. } => Some((key.0, key.1, value)),
+        DiffItem::Remove(..) => None,
+    })
 }
 
-impl From<Stored> for Tiered {
-    fn from(stored: Stored) -> Tiered {
-        let mut tiered = Tiered { owner: stored.owner, ..Tiered::default() };
-        for (StoredId(id), heads) in stored.topics {
-            tiered.topics.insert(id);
-            heads.into_iter().for_each(|(partition, head)| tiered.set_head(id, partition, head));
-        }
-        tiered
+fn remove_topic<T: Clone>(map: &mut OrdMap<(Uuid, i32), T>, topic: Uuid) {
+    let partitions: Vec<i32> = of_topic(map, topic).map(|(partition, _)| partition).collect();
+    for partition in partitions {
+        map.remove(&(topic, partition));
     }
 }

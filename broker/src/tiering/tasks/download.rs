@@ -7,16 +7,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_protocol::records::{Batch, filler};
 use jackdaw_storage::{AbortedTxn, AppendError, Log};
-use jackdaw_tiered::{Remote, View};
+use jackdaw_tiered::{PartitionId, Remote, View};
 
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::tiering::backup::Download;
-use crate::tiering::view;
+use crate::tiering::view_of;
 
 type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Result<T, E>;
 
@@ -58,7 +57,7 @@ impl Downloader<'_> {
             return self.restart(&head).await;
         }
         let remote = &self.broker.tiering.as_ref().ok_or("remote.log.storage.url is not set on this broker")?.remote;
-        let view = view(partition.topic_id(), backups::head_index(partition.index()), &head);
+        let view = view_of(PartitionId::of_backup(partition.topic_id(), partition.index()), &head);
         let view = view.ok_or("the manifest id in the metadata is not of this release's format")?;
         if end >= head.end {
             return self.end_transactions(remote, view, &head).await;
@@ -145,7 +144,7 @@ impl Downloader<'_> {
     /// The backup was deleted before the log had all of it, so the outcomes of the open transactions are unknown. The log
     /// continues at the backup's end, because a group may have an offset up to there, and would skip new records below it.
     async fn give_up(&self) -> Result<()> {
-        let Some(deleted) = self.partition.tier().with_backup(|state| state.deleted.clone()) else { return Ok(()) };
+        let Some(deleted) = self.partition.tier().with_backup(|state| state.deleted) else { return Ok(()) };
         self.change(|log| {
             let (end, backup_end) = (log.log_end_offset(), deleted.end);
             let abort = |producer_id| AbortedTxn {

@@ -29,6 +29,12 @@ pub struct PartitionId {
 }
 
 impl PartitionId {
+    /// The id under which the backup of a partition is stored. Internal.
+    #[doc(hidden)]
+    pub fn of_backup(topic_id: Uuid, index: i32) -> PartitionId {
+        PartitionId { topic_id, partition: !index }
+    }
+
     /// Whether this is the backup of a partition. Internal.
     #[doc(hidden)]
     pub fn is_backup(&self) -> bool {
@@ -143,7 +149,7 @@ pub fn parse_key(key: &str) -> Option<(PartitionId, Kind, ObjectId)> {
     let mut parts = key.split('/').skip(1);
     let (topic_id, dir) = (parts.next()?.parse().ok()?, parts.next()?);
     let partition = match dir.strip_suffix(BACKUP_SUFFIX) {
-        Some(index) => PartitionId { topic_id, partition: !index.parse::<i32>().ok()? },
+        Some(index) => PartitionId::of_backup(topic_id, index.parse().ok()?),
         None => PartitionId { topic_id, partition: dir.parse().ok()? },
     };
     let (id, extension) = parts.next()?.split_once('.')?;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use futures_util::{StreamExt, stream};
-use jackdaw_broker::tiering::view;
+use jackdaw_broker::tiering::{head_of, heads_in_store, series_of, view_of};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_terminal::output::CliError;
@@ -54,10 +54,9 @@ fn is_lost(error: &Error) -> bool {
 /// The partitions that lack objects. It checks each object's presence and size, and the footer that a leader starts from.
 pub(super) async fn incomplete(remote: &Remote, checkpoint: &Checkpoint) -> Result<Vec<Objects>, CliError> {
     let image = &checkpoint.image;
-    let heads = image.tiered.heads().filter(|(_, _, head)| !head.is_empty());
-    let checks = heads.map(|(topic_id, partition, head)| async move {
-        let topic = image.topic_by_id(topic_id).map(|topic| topic.name.to_string()).unwrap_or_default();
-        let id = PartitionId { topic_id, partition };
+    let heads = heads_in_store(&image.tiered).filter(|(_, head)| !head.is_empty());
+    let checks = heads.map(|(id, head)| async move {
+        let topic = image.topic_by_id(id.topic_id).map(|topic| topic.name.to_string()).unwrap_or_default();
         let mut objects = Objects {
             id,
             topic,
@@ -103,7 +102,7 @@ async fn use_earlier_manifests(
             result => result.map_err(failed)?,
         };
         for objects in found.iter_mut().filter(|objects| objects.unlisted.is_some()) {
-            let head = earlier.tiered.head(objects.id.topic_id, objects.id.partition);
+            let head = head_of(&earlier.tiered, objects.id);
             if let Some(head) = head.filter(|head| {
                 !head.is_empty() && head.log_start <= objects.head.log_start && head.end <= objects.head.end
             }) {
@@ -119,7 +118,7 @@ impl Objects {
     async fn check(&mut self, remote: &Remote, listing: &Head) -> Result<(), Error> {
         let (id, listing) = (self.id, Head { log_start: self.head.log_start, ..listing.clone() });
         let unknown = || Error::Invalid("a manifest id is not of this release's format: upgrade Jackdaw".to_owned());
-        let view = view(id.topic_id, id.partition, &listing).ok_or_else(unknown)?;
+        let view = view_of(id, &listing).ok_or_else(unknown)?;
         let mut segments = remote.segments(view).await;
         if segments.as_ref().is_err_and(is_lost) && self.unlisted.is_none() {
             // The objects that a backup has replaced fit too, but may have deleted keys.
@@ -195,7 +194,7 @@ impl Objects {
             manifest: manifest.map(|id| id.to_string().into()),
             uploaded_ms: self.head.uploaded_ms,
         };
-        Record::TieredHeadChanged { id: self.id.topic_id, partition: self.id.partition, head }
+        series_of(self.id).record(self.id.topic_id, head)
     }
 
     /// Uploads a manifest of the kept objects, if there are any, and returns the record that commits it.

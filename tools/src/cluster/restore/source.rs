@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join_all, try_join_all};
-use jackdaw_broker::tiering::view;
+use jackdaw_broker::tiering::{head_of, heads_in_store, view_of};
 use jackdaw_broker_core::config::saved::SavedSettings;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::checkpoint::offsets::{Header, OffsetsCopy};
@@ -140,13 +140,13 @@ pub(crate) struct SweptTopics {
 /// Compares the encoded `metadata` with the bucket.
 pub(crate) async fn swept_topics(remote: &Remote, metadata: &[u8]) -> Result<SweptTopics, CliError> {
     let image = snapshot::decode(metadata).map_err(failed)?;
-    let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head)).collect();
+    let views = heads_in_store(&image.tiered).filter_map(|(id, head)| view_of(id, head)).collect();
     let listed = image.topics().map(|topic| (topic.id, stored_offsets(&image, topic.id))).collect();
     let mut topics = SweptTopics { listed, ..SweptTopics::default() };
     for id in remote.swept(views, false).await.map_err(failed)? {
         if let Some(topic) = image.topic_by_id(id.topic_id)
-            && let Some(head) = image.tiered.head(id.topic_id, id.partition)
-            && let Some(view) = view(id.topic_id, id.partition, head)
+            && let Some(head) = head_of(&image.tiered, id)
+            && let Some(view) = view_of(id, head)
         {
             // The first check is the one with which the cluster accepts the bucket.
             let can_rebuild = remote.swept(vec![view], true).await.map_err(failed)?.is_empty()

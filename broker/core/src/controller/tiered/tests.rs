@@ -160,7 +160,7 @@ fn a_topic_is_tiered_only_when_every_node_can_read_heads() {
 /// Proposes a change of the backup of partition 0, and returns its end.
 fn back_up(cluster: &mut Cluster, change: Change) -> Result<Option<i64>, Rejection> {
     let topic = cluster.image().topic("t").unwrap().id;
-    let advance = Advance { topic, partition: backups::head_index(0), leader_epoch: 0, change };
+    let advance = Advance { topic, partition: Series::Backup(0).encode(), leader_epoch: 0, change };
     let (records, results) = decide(cluster.image(), 1, &[advance]);
     records.iter().for_each(|record| cluster.apply(record));
     results[0].map(|()| backups::of(&cluster.image().tiered, topic, 0).map(|head| head.end))
@@ -183,6 +183,24 @@ fn a_backup_is_replaced_only_by_the_next_generation_with_no_lower_end() {
     assert_eq!(back_up(&mut cluster, upload(4, 0, 20)), Err(Rejection::NotTiered));
     cluster.configure("t", "remote.backup.enable", "true");
     assert_eq!(back_up(&mut cluster, upload(3, 5, 20)), Err(Rejection::StaleGeneration));
+}
+
+#[test]
+fn backups_keep_their_stored_form_and_are_not_among_the_tiered_heads() {
+    let mut cluster = Cluster::of(1);
+    cluster.topic("t", &[&[1], &[1]]);
+    let (id, before) = (cluster.image().topic("t").unwrap().id, cluster.image().tiered.clone());
+    let head = Head { generation: 1, log_start: 5, end: 10, last_epoch: 3, ..Head::default() };
+    cluster.apply(&Record::TieredHeadChanged { id, partition: -2, head: head.clone() });
+    cluster.configure("t", "remote.backup.enable", "false");
+    cluster.configure("t", "remote.backup.enable", "true");
+    cluster.apply(&Record::TieredHeadChanged { id, partition: -1, head: head.clone() });
+
+    let tiered = &cluster.image().tiered;
+    assert_eq!((tiered.heads().count(), tiered.changed_since(&before).count(), tiered.head(id, -1)), (0, 0, None));
+    assert_eq!(Vec::from_iter(backups::of_topic(tiered, id)), [(0, &head)]);
+    let deleted = Head { generation: 2, log_start: -5, end: -10, ..head.clone() };
+    assert_eq!(serde_json::to_value(tiered).unwrap()["topics"][0][1], serde_json::json!([[-2, deleted], [-1, head]]));
 }
 
 #[test]

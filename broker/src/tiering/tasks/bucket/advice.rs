@@ -6,7 +6,7 @@ use jackdaw_tiered::{Error, PartitionId, Remote};
 
 use super::checkpoint_interval;
 use crate::broker::Broker;
-use crate::tiering::{Tiering, view};
+use crate::tiering::{Tiering, head_of, heads_in_store, view_of};
 
 /// The number of partitions whose records must be in a store before the cluster claims it again.
 const SAMPLED_PARTITIONS: usize = 100;
@@ -18,7 +18,7 @@ pub(super) async fn missing_records(
     may_rebuild: bool,
 ) -> Result<Vec<PartitionId>, Error> {
     let image = broker.topics.image();
-    let views = image.tiered.heads().filter_map(|(topic, partition, head)| view(topic, partition, head));
+    let views = heads_in_store(&image.tiered).filter_map(|(id, head)| view_of(id, head));
     let views = views.take(SAMPLED_PARTITIONS).collect();
     remote.swept(views, may_rebuild).await
 }
@@ -58,7 +58,6 @@ async fn outdated_topic(broker: &Broker, tiering: &Tiering) -> Option<String> {
         (*due, *partitions) = (now + checkpoint_interval(broker), found);
     }
     let image = broker.topics.image();
-    let is_tiered =
-        |id: &&PartitionId| image.tiered.head(id.topic_id, id.partition).is_some_and(|head| !head.is_empty());
+    let is_tiered = |id: &&PartitionId| head_of(&image.tiered, **id).is_some_and(|head| !head.is_empty());
     image.topic_by_id(partitions.iter().find(is_tiered)?.topic_id).map(|topic| topic.name.to_string())
 }

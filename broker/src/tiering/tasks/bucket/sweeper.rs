@@ -15,7 +15,7 @@ use jackdaw_tiered::sweep::{Committed, Inventory, Scan, Swept};
 
 use super::{POLL, checkpoint_interval, may_delete, renewal};
 use crate::broker::Broker;
-use crate::tiering::{Tiering, view};
+use crate::tiering::{Tiering, head_of, view_of};
 
 const JOB: &str = "delete unused objects";
 
@@ -114,8 +114,8 @@ fn committed(image: &Image, id: PartitionId) -> Committed {
     // A partition that this version lacks may be added later, and then starts in epoch 0.
     let partition = usize::try_from(id.index()).ok().and_then(|index| topic.partitions.get(index));
     let leader_epoch = partition.map_or(0, |partition| partition.leader_epoch);
-    let head = image.tiered.head(id.topic_id, id.partition).cloned().unwrap_or_default();
-    let view = view(id.topic_id, id.partition, &head);
+    let head = head_of(&image.tiered, id).cloned().unwrap_or_default();
+    let view = view_of(id, &head);
     if view.is_none() && !head.is_empty() {
         return Committed::Unknown;
     }

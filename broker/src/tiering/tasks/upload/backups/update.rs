@@ -23,7 +23,7 @@ use crate::tiering::coverage::Cover;
 use crate::tiering::heads::NotCommitted;
 use crate::tiering::tasks::bucket::claim;
 use crate::tiering::tasks::upload::partition::{FIRST_BACKOFF, MAX_BACKOFF, QUOTA_POLL, Shared};
-use crate::tiering::view;
+use crate::tiering::{head_of, series_of, view_of};
 
 /// A log that is not compacted is committed in parts of this size.
 const COMMIT_BYTES: u64 = 1 << 30;
@@ -98,7 +98,7 @@ impl Drop for Updater {
 impl Updater {
     pub(super) fn new(shared: Arc<Shared>, commits: Commits, partition: Arc<Partition>) -> Updater {
         partition.tier().with_backup(|it| (it.has_task, it.started_ms) = (true, Some(shared.broker.clock.now_ms())));
-        let id = PartitionId { topic_id: partition.topic_id(), partition: backups::head_index(partition.index()) };
+        let id = PartitionId::of_backup(partition.topic_id(), partition.index());
         Updater { shared, commits, id, leader_epoch: partition.leader_epoch(), partition }
     }
 
@@ -127,7 +127,7 @@ impl Updater {
         let (topic, heads) = (registry.topic_by_id(self.id.topic_id)?, &registry.image.tiered);
         let hosted = topic.partition(self.id.index()).ok().filter(|hosted| Arc::ptr_eq(hosted, &self.partition))?;
         let leads = hosted.leads_in(self.leader_epoch) && hosted.check_high_watermark().is_ok();
-        let head = heads.head(self.id.topic_id, self.id.partition).cloned().unwrap_or_default();
+        let head = head_of(heads, self.id).cloned().unwrap_or_default();
         (leads && Cover::of(&registry.image, topic) == Some(Cover::Backup)).then_some(Base { owner: heads.owner, head })
     }
 
@@ -178,7 +178,7 @@ impl Updater {
 
     /// See [`Draft::kept`].
     async fn kept(&self, head: &Head, start: i64, target: i64) -> Result<Option<(ObjectId, i64)>, Failure> {
-        let Some(view) = view(self.id.topic_id, self.id.partition, head) else { return Ok(None) };
+        let Some(view) = view_of(self.id, head) else { return Ok(None) };
         let (topic, partition) = (&**self.partition.topic(), self.id.index());
         if self.partition.tier().with_backup(|state| state.is_diverged(head)) {
             tracing::warn!(
@@ -327,8 +327,8 @@ impl Updater {
 
     async fn commit(&self, base: &Base, change: Change) -> Result<(), Failure> {
         self.check_current(base)?;
-        let advance =
-            Advance { topic: self.id.topic_id, partition: self.id.partition, leader_epoch: self.leader_epoch, change };
+        let partition = series_of(self.id).encode();
+        let advance = Advance { topic: self.id.topic_id, partition, leader_epoch: self.leader_epoch, change };
         let (waiter, result) = oneshot::channel();
         // If the send fails, it drops the waiter.
         let _ = self.commits.send((advance, waiter)).await;
