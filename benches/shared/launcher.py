@@ -238,7 +238,7 @@ class Nodes:
     def __init__(self, system: str, directory: Path, binary: str, settings: Sequence[str]) -> None:
         self.directory, self.port = directory, free_ports()
         self.commands: dict[int, list[str]] = {}
-        directory.mkdir(parents=True)
+        directory.mkdir(parents=True, exist_ok=True)
         cluster_id = base64.urlsafe_b64encode(b"A" + os.urandom(15)).decode().rstrip("=")
         for node in (1, 2, 3):
             config = directory / f"{node}.properties"

@@ -1,0 +1,126 @@
+"""The disks of a cluster's nodes, and their counters. benches/README.md describes the three kinds."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from launcher import cpu_seconds
+from runner import say
+
+KINDS = {"shared": "one shared file system", "own": "a file system for each node", "cloud": "cloud-like disks"}
+LATENCY_US, OPERATIONS_PER_S, BYTES_PER_S = 1000, 3000, 125_000_000
+LARGEST_IMAGE = 128 << 30
+
+
+class Counters(NamedTuple):
+    """Totals of block devices. `writes` excludes flushes."""
+
+    writes: int
+    written_bytes: int
+    flushes: int
+    reads: int
+
+    def since(self, earlier: Counters) -> Counters:
+        return Counters(*(now - then for now, then in zip(self, earlier)))
+
+
+class Disks(NamedTuple):
+    """`capacity` is the bytes for each node, and `pids` are the processes that emulate cloud-like disks."""
+
+    directories: list[Path]
+    capacity: int
+    pids: list[int]
+
+    def sync(self) -> None:
+        for process in [subprocess.Popen(["sync", "--file-system", it]) for it in self.directories]:
+            if process.wait():
+                raise RuntimeError(f"{process.args!r} failed")
+
+    def counters(self) -> Counters | None:
+        """None on a file system without a block device, such as tmpfs."""
+        devices = {it.stat().st_dev for it in self.directories}
+        files = [Path(f"/sys/dev/block/{os.major(it)}:{os.minor(it)}/stat") for it in devices]
+        if not all(it.exists() for it in files):
+            return None
+        stat = [sum(map(int, column)) for column in zip(*(it.read_text().split() for it in files))]
+        return Counters(stat[4] - stat[15], stat[6] * 512, stat[15], stat[0])
+
+    def cpu(self) -> float:
+        return sum(map(cpu_seconds, self.pids))
+
+
+def run(*command: str | Path) -> str:
+    try:
+        return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
+    except (FileNotFoundError, subprocess.CalledProcessError) as error:
+        cause = str(getattr(error, "stderr", error)).strip()
+        raise RuntimeError(f"{command[0]} failed: {cause}; only the disk `shared` works without it") from None
+
+
+def await_exit(process: subprocess.Popen[bytes]) -> None:
+    """The emulator must outlive its file system, which a process that was left running can keep in use."""
+    with suppress(subprocess.TimeoutExpired):
+        process.wait(10)
+
+
+def mount(directory: Path, size: int, emulator: Path | None, cleanup: ExitStack) -> list[int]:
+    """Only the mount refers to the image, the loop device and the emulator afterwards, so `umount` releases them."""
+    image, pids = directory.with_suffix(".image"), []
+    with ExitStack() as setup:
+        image.touch(exist_ok=False)
+        setup.callback(image.unlink)
+        os.truncate(image, size)
+        run("mkfs.ext4", "-q", "-b4096", "-m0", "-E", "lazy_itable_init=1,lazy_journal_init=1,nodiscard", image)
+        if emulator:
+            command = [str(it) for it in (emulator, image, image, LATENCY_US, OPERATIONS_PER_S, BYTES_PER_S)]
+            # In its own session, because Ctrl-C must not stop it before the unmount.
+            process = subprocess.Popen(command, stdout=subprocess.PIPE, start_new_session=True)
+            cleanup.callback(await_exit, process)
+            if not (process.stdout and process.stdout.readline()):
+                raise RuntimeError("cannot start the cloud-like disk: it needs root and /dev/fuse")
+            setup.callback(run, "umount", "--lazy", image)
+            pids.append(process.pid)
+        device = run("losetup", "--find", "--show", "--direct-io=on", image)
+        setup.callback(run, "losetup", "--detach", device)
+        run("mount", "-t", "ext4", "-o", "noinit_itable", device, directory)
+        cleanup.callback(run, "umount", "--lazy", directory)
+    return pids
+
+
+@contextmanager
+def mounted(kind: str, parent: Path, nodes: Sequence[int]) -> Iterator[Disks]:
+    """Creates `parent` with a directory for each node on that kind of disk, and deletes it on exit."""
+    parent.mkdir()
+    with ExitStack() as cleanup:
+        cleanup.callback(shutil.rmtree, parent, ignore_errors=True)
+        size = min(shutil.disk_usage(parent).free // (len(nodes) + 1), LARGEST_IMAGE) >> 20 << 20
+        disks = Disks([parent / str(node) for node in nodes], size, [])
+        emulator = parent / "cloud_disk" if kind == "cloud" else None
+        if emulator:
+            run("cc", "-O2", "-fno-strict-aliasing", "-o", emulator, Path(__file__).with_name("cloud_disk.c"))
+        for directory in disks.directories:
+            directory.mkdir()
+            if kind != "shared":
+                disks.pids.extend(mount(directory, size, emulator, cleanup))
+        yield disks
+
+
+def check(kind: str, directory: Path) -> None:
+    """Raises RuntimeError if this machine does not allow that kind."""
+    with mounted(kind, directory / "check", [1]):
+        pass
+
+
+def default_kind(directory: Path) -> str:
+    try:
+        check("own", directory)
+    except RuntimeError as error:
+        say(f"the nodes share one file system, because {error}")
+        return "shared"
+    return "own"
