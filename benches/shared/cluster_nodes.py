@@ -226,7 +226,7 @@ class Cluster:
         self.wait(f"{names[0]} to be created", created)
         self.wait_whole(names, len(leaders))
 
-    def delete(self, *names):
+    def delete(self, *names: str) -> None:
         body = struct.pack(">i", len(names)) + b"".join(map(string, names)) + struct.pack(">i", 60_000)
         self.ask_any(DELETE_TOPICS, 1, body)
 

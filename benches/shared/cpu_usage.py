@@ -12,6 +12,8 @@ from cluster_nodes import Cluster
 from launcher import cpu_seconds
 
 Sample = dict[str, float]
+# JIT compilers count as idle below this share of a core.
+IDLE_COMPILER_PERCENT = 5
 
 
 def compiler_seconds(pid: int) -> float:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 from html import escape
-from statistics import median
+from pathlib import Path
+from statistics import median, mode
 from typing import NamedTuple
 
 from parts import Results, hardware, origins
@@ -14,7 +15,7 @@ from runner import PROGRAMS, QUICK, ROOT, number
 
 PAGE, CHART = ROOT / "docs/benchmarks.md", ROOT / "docs/benchmarks.svg"
 FEATURES_PAGE = ROOT / "docs/reference/feature-benchmarks.md"
-BROKER_RESULTS, PRODUCTION_RESULTS = PROGRAMS / "one-broker/results.json", PROGRAMS / "production/production.json"
+PRODUCTION_RESULTS = PROGRAMS / "production/production.json"
 
 
 class Row(NamedTuple):
@@ -143,12 +144,16 @@ def broker(results: Results) -> str:
     """The tables of `benches/run`. Rows that `--write` replaced have their own entry in `remeasured`."""
 
     def origin(run: Results) -> str:
-        return f"{hardware(run['machine'])}; {run['rounds']} round{'s' * (run['rounds'] != 1)}"
+        text = f"{hardware(run['machine'])}; {run['rounds']} round{'s' * (run['rounds'] != 1)}"
+        if warm_up := run.get("warm_up"):
+            compilers = f"its JIT compilers then took {number(warm_up['compiler_percent'])} % of a core"
+            text += f"; Kafka warmed up for {warm_up['seconds']} s, and {compilers}"
+        return text
 
-    lines = [*table(broker_samples(results)), *baselines(results), f"- {origin(results)}."]
-    for name, run in results.get("remeasured", {}).items():
-        if origin(run) != origin(results):
-            lines.append(f"- Workload `{name}`: {origin(run)}.")
+    runs = {row.part: origin(results.get("remeasured", {}).get(row.part, results)) for row in BROKER + BASELINES}
+    usual = mode(runs.values())
+    lines = [*table(broker_samples(results)), *baselines(results), f"- {usual}."]
+    lines += [f"- Workload `{name}`: {run}." for name, run in runs.items() if run != usual]
     for name in dict.fromkeys(row.part for row in BROKER):
         for system, runs in results["runs"].get(name, {}).items():
             if failed := sum("failed" in run for run in runs):
@@ -240,19 +245,9 @@ def production(results: Results) -> str:
     return "\n".join([*lines, *failures]) + "\n"
 
 
-def production_shares(results: Results) -> list[tuple[str, float]]:
-    """Jackdaw's share of Kafka's CPU at each rate that both kept up with: otherwise their work differs."""
-    shares = []
-    for part, title in production_parts(results):
-        both = [medians(results["found"][part].get(system, {})) for system in SYSTEM_NAMES]
-        if part.startswith("load") and all(values and keeps_up(values) for values in both):
-            shares.append((f"production shape, {title}", both[0]["brokers_percent"] / both[1]["brokers_percent"]))
-    return shares
-
-
-def chart(production_results: Results, results: Results) -> str:
-    """The CPU rows of the first two tables, as a share of Kafka's. The colors suit light and dark backgrounds."""
-    shares = production_shares(production_results) + [
+def chart(results: Results) -> str:
+    """The single broker's CPU rows, as a share of Kafka's. The colors suit light and dark backgrounds."""
+    shares = [
         (row.workload, median(ours) / median(theirs))
         for row, (ours, theirs) in broker_samples(results)
         if (row.metric, row.key) in (CPU_REQUEST, CPU_GIB) and ours and theirs and median(theirs)
@@ -278,12 +273,12 @@ def chart(production_results: Results, results: Results) -> str:
     return "\n".join([*lines, "</svg>"]) + "\n"
 
 
-def write(program: str, section: str) -> None:
+def write(program: str, section: str, page: Path | None = None) -> None:
     """Replaces the text between the program's markers. The text around them is not generated."""
     if QUICK:
         return
     begin, end = f"<!-- begin: written by benches/{program} -->", f"<!-- end: benches/{program} -->"
-    page = PAGE if begin in PAGE.read_text() else FEATURES_PAGE
+    page = page or (PAGE if begin in PAGE.read_text() else FEATURES_PAGE)
     head, rest = page.read_text().split(begin)
     page.write_text(f"{head}{begin}\n\n{section}\n{end}{rest.split(end)[1]}")
 
@@ -291,10 +286,8 @@ def write(program: str, section: str) -> None:
 def write_broker(results: Results) -> None:
     write("run", broker(results))
     if not QUICK:
-        CHART.write_text(chart(saved_production(), results))
+        CHART.write_text(chart(results))
 
 
 def write_production(results: Results) -> None:
     write("production", production(results))
-    if not QUICK:
-        CHART.write_text(chart(results, json.loads(BROKER_RESULTS.read_text())))

@@ -1,91 +1,228 @@
-"""The table, the targets and the chart of `benches/sustained`."""
+"""The results file, the tables, the targets and the chart of `benches/sustained`.
+
+`found` has the steps of each case by rate, `probes` the probes of `--search`, and `warm_up` the end of each warm-up.
+"""
 
 from __future__ import annotations
 
 import json
-from itertools import takewhile
+from collections.abc import Iterable
 from math import log10
+from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
 import page
+from cpu_usage import IDLE_COMPILER_PERCENT
+from node_disks import KINDS
 from parts import Results, hardware
 from rounds import with_range
-from runner import PROGRAMS, QUICK, ROOT
+from runner import PROGRAMS, ROOT, number
+from sustained_rates import P99_LIMIT_MS, Step, first_failure, highest_rate, is_sustained
 
 RESULTS, CHART = PROGRAMS / "sustained/sustained.json", ROOT / "docs/sustained.svg"
 # In the order of a run. Kafka's long warm-up also warms up the clients.
 SYSTEMS = {"kafka": "Kafka 4.3.1", "unsynced": "Jackdaw, unsynced", "durable": "Jackdaw, durable"}
 COLORS = {"kafka": "#d1782f", "unsynced": "#2f81f7", "durable": "#2da44e"}
-P99_LIMIT_MS = 50
-TARGETS = {"unsynced": 4, "durable": 2}
+WORKLOADS = {
+    "java": "Java without keys",
+    "java-keys": "Java with keys",
+    "librdkafka": "librdkafka without keys",
+    "librdkafka-keys": "librdkafka with keys",
+}
+TARGETS = {"shared": 4, "own": 4, "cloud": 2}
 PERCENTILES = {"p50_ms": "p50", "p99_ms": "p99", "p999_ms": "p99.9"}
+METRICS = {
+    "p50_ms": "end-to-end p50 ms",
+    "p99_ms": "end-to-end p99 ms",
+    "p999_ms": "end-to-end p99.9 ms",
+    "produce_p50_ms": "produce p50 ms",
+    "produce_p99_ms": "produce p99 ms",
+    "brokers_percent": "brokers' CPU, % of a core",
+    "cpu_s_per_gib": "brokers' CPU s/GiB",
+    "bytes_per_byte": "bytes written per byte",
+    "writes_per_s": "writes/s",
+    "flushes_per_s": "flushes/s",
+    "control_p99_ms": "control p99 ms",
+    "control_max_ms": "control max ms",
+}
+# What a results file means if it lacks these fields.
+DEFAULTS: Results = {"workloads": ["java"], "disks": ["shared"], "partitions": 100, "consumer": True}
+DEFAULTS |= {"search": False, "probes": {}, "failed": []}
 
-# The values of each round, by metric.
-Step = dict[str, list[float]]
+
+class Case(NamedTuple):
+    system: str
+    workload: str
+    disk: str
+
+    def __str__(self) -> str:
+        return "/".join(self)
+
+    def key(self, results: Results) -> str:
+        """In the results file, a case of the headline has only its system's name."""
+        return self.system if self[1:] == (results["workloads"][0], results["disks"][0]) else str(self)
 
 
-def is_sustained(rate: int, step: Step) -> bool:
-    """With `--quick`, every step counts, so that a busy machine prints every row too."""
-    return (median(step["p99_ms"]) < P99_LIMIT_MS and median(step["delivered"]) >= 0.95 * rate) or QUICK
+def read(path: Path) -> Results:
+    try:
+        saved = json.loads(path.read_text())
+        required = {name: saved[name] for name in ("machine", "found", "warm_up", "seconds", "rounds")}
+    except (ValueError, LookupError, TypeError) as error:
+        raise RuntimeError(f"{path} is not a results file of benches/sustained: {error!r}") from None
+    return required | {name: saved.get(name, default) for name, default in DEFAULTS.items()}
 
 
-def highest_rate(steps: dict[str, Step]) -> int:
-    """The last rate before the first one that was not sustained; 0 if there is none."""
-    return max(takewhile(lambda rate: is_sustained(rate, steps[str(rate)]), sorted(map(int, steps))), default=0)
+def save(path: Path, results: Results) -> None:
+    path = path.resolve()
+    path.parent.mkdir(parents=True, exist_ok=True)
+    partial = path.with_name(f"{path.name}.partial")
+    partial.write_text(json.dumps(results) + "\n")
+    partial.replace(path)
 
 
-def limit(steps: dict[str, Step]) -> str:
-    """What used the cores in the first step that was not sustained."""
-    rate = next((rate for rate in steps if int(rate) > highest_rate(steps)), None)
-    if rate is None:
+def omission(results: Results, key: str) -> str:
+    """Why a measured case has no result; empty if it has one."""
+    steps = results["found"][key]
+    if key.startswith("kafka"):
+        if (share := results["warm_up"][key]["compiler_percent"]) >= IDLE_COMPILER_PERCENT:
+            return f"it was not warm, because the JIT compilers still took {share:.0f} % of a core"
+        if not first_failure(steps):
+            return "no step reached its limit"
+    return "" if highest_rate(steps) else f"no step passed, and the lowest had {first_failure(steps):,} records/s"
+
+
+def result(results: Results, key: str) -> int:
+    """0 if the case has none."""
+    return highest_rate(results["found"][key]) if key in results["found"] and not omission(results, key) else 0
+
+
+def headline(results: Results) -> dict[str, dict[str, Step]]:
+    """Kafka is left out unless it has a result."""
+    systems = [it for it in reversed(SYSTEMS) if it in results["found"] and (it != "kafka" or result(results, it))]
+    return {system: results["found"][system] for system in systems}
+
+
+def variants(results: Results) -> list[tuple[str, str]]:
+    return [(workload, disk) for disk in results["disks"] for workload in results["workloads"]]
+
+
+def row(*cells: str) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
+def head(*cells: str) -> list[str]:
+    return [row(*cells), "|---|" + "--:|" * (len(cells) - 1)]
+
+
+def metrics(results: Results) -> dict[str, str]:
+    return {key: title for key, title in METRICS.items() if results["consumer"] or key not in PERCENTILES}
+
+
+def all_steps(results: Results) -> str:
+    columns = {"seconds": "s"} | metrics(results) | {"control_stalled_percent": "control stalled %"}
+    lines = head("case", "records/s", "status", *columns.values())
+    for key, steps in results["found"].items():
+        for rate in sorted(steps, key=int):
+            status = "passed" if is_sustained(int(rate), steps[rate]) else "failed"
+            lines.append(row(key, rate, status, *(with_range(steps[rate].get(it, [])) for it in columns)))
+    return "\n".join(lines) + "\n"
+
+
+def comparison(results: Results, keys: Iterable[str]) -> list[str]:
+    """The headline with these metrics, and the result of each other workload and disk."""
+    found = headline(results)
+    highest = {system: highest_rate(steps) for system, steps in found.items()}
+    lines = head("metric", *(SYSTEMS[system] for system in found))
+    rates = (f"**{rate:,}**" for rate in highest.values())
+    lines.append(row(f"highest rate with p99 under {P99_LIMIT_MS} ms, records/s", *rates))
+
+    def add(title: str, key: str, rate_of: dict[str, int]) -> None:
+        values = [found[system].get(str(rate_of[system]), {}).get(key, []) for system in found]
+        if any(values) and key in metrics(results):
+            lines.append(row(f"{title}: {METRICS[key]}", *map(with_range, values)))
+
+    for key in keys:
+        add("at that rate", key, highest)
+    common = min(highest.values(), default=0)
+    if len(found) > 1 and all(str(common) in steps for steps in found.values()):
+        for key in ("cpu_s_per_gib", "p99_ms"):
+            add(f"at {common:,} records/s", key, dict.fromkeys(found, common))
+    for workload, disk in variants(results)[1:]:
+        cases = [Case(system, workload, disk).key(results) for system in found]
+        if any(it in results["found"] for it in cases):
+            title = WORKLOADS[workload] + f", {KINDS[disk]}" * (disk != results["disks"][0])
+            lines.append(row(f"highest rate, {title}", *(rate_cell(results, it) for it in cases)))
+    return lines
+
+
+def rate_cell(results: Results, key: str) -> str:
+    if rate := result(results, key):
+        return f"{rate:,}"
+    steps = results["found"].get(key)
+    return f"under {first_failure(steps):,}" if steps and not key.startswith("kafka") else "-"
+
+
+def conditions(results: Results) -> list[str]:
+    (workload, disk), seconds, rounds = variants(results)[0], results["seconds"], results["rounds"]
+    step = "one histogram" if rounds == 1 else f"the median and range of {rounds} rounds"
+    lines = [
+        f"- Unless stated otherwise: {WORKLOADS[workload]}, {results['partitions']:,} partitions, {KINDS[disk]}.",
+        f"- {hardware(results['machine'])}; {step} of {seconds:g} s for each result.",
+    ]
+    if results["search"]:
+        lines.append("- Lower rates had only short probes, which can miss a rare stall.")
+    if rounds > 1:
+        lines.append("- A rate counts if its median round meets the limit, so a result can include stalls.")
+    return lines
+
+
+def limit(results: Results, key: str) -> str:
+    """What happened in the first step that was not sustained."""
+    if reason := omission(results, key):
+        return f"no result: {reason}"
+    if not (rate := first_failure(results["found"][key])):
         return "no step reached its limit"
-    brokers, clients, idle = (median(steps[rate][f"{name}_percent"]) for name in ("brokers", "clients", "idle"))
-    shares = f"the brokers took {brokers:.0f} % of a core and the clients {clients:.0f} %; {idle:.0f} % was idle"
-    return f"at {int(rate):,} records/s, {shares}"
+    step = {name: median(values) for name, values in results["found"][key][str(rate)].items()}
+    shares = ", ".join(f"{name} {step[f'{name}_percent']:.0f} %" for name in ("brokers", "clients", "idle"))
+    control = f"; control max {number(step['control_max_ms'])} ms" if "control_max_ms" in step else ""
+    return f"failed at {rate:,} records/s ({shares} of a core{control})"
 
 
 def table(results: Results) -> str:
-    found = {system: results["found"][system] for system in reversed(SYSTEMS) if system in results["found"]}
-    highest = {system: highest_rate(steps) for system, steps in found.items()}
-    lines = [f"| metric | {' | '.join(SYSTEMS[system] for system in found)} |", "|---|" + "--:|" * len(found)]
-    rates = " | ".join(f"**{rate:,}**" if rate else "none" for rate in highest.values())
-    lines.append(f"| highest rate with p99 under {P99_LIMIT_MS} ms, records/s | {rates} |")
-
-    def add(title: str, key: str, rate_of: dict[str, int]) -> None:
-        steps = [found[system].get(str(rate_of[system])) for system in found]
-        lines.append(f"| {title} | {' | '.join(with_range(step[key]) if step else '-' for step in steps)} |")
-
-    add("at that rate: end-to-end p99 ms", "p99_ms", highest)
-    add("at that rate: brokers' CPU s/GiB", "cpu_s_per_gib", highest)
-    if common := min(highest.values()):
-        at_common = dict.fromkeys(found, common)
-        add(f"at {common:,} records/s: brokers' CPU s/GiB", "cpu_s_per_gib", at_common)
-        for key, name in PERCENTILES.items():
-            add(f"at {common:,} records/s: end-to-end {name} ms", key, at_common)
-    rounds = f"{results['rounds']} round{'s' * (results['rounds'] != 1)} of {results['seconds']:g} s"
-    lines += ["", f"- {hardware(results['machine'])}; the median and range of {rounds} at each rate."]
-    lines += [f"- {SYSTEMS[system]}: {limit(steps)}." for system, steps in found.items()]
-    if warm_up := results["warm_up"].get("kafka"):
-        compilers = f"the JIT compilers took {warm_up['compiler_percent']:.0f} % of a core"
+    lines = [*comparison(results, METRICS), "", *conditions(results)]
+    if result(results, "kafka"):
+        warm_up = results["warm_up"]["kafka"]
+        compilers = f"the JIT compilers took {number(warm_up['compiler_percent'])} % of a core"
         lines.append(f"- Kafka warmed up for {warm_up['seconds']:g} s, until {compilers}.")
+    lines += [f"- `{key}`: {limit(results, key)}." for key in results["found"]]
+    lines += [f"- Incomplete: {failure}." for failure in results["failed"]]
     return "\n".join(lines) + "\n"
 
 
 def targets(results: Results) -> str:
-    found, lines = results["found"], []
-    if kafka := highest_rate(found.get("kafka", {})):
-        for system in TARGETS.keys() & found.keys():
-            ratio = highest_rate(found[system]) / kafka
-            status = "met" if ratio >= TARGETS[system] else "missed"
-            lines.append(f"{SYSTEMS[system]}: {ratio:.1f} times Kafka's rate; target {TARGETS[system]}: {status}")
-    return "\n".join(sorted(lines))
+    """Without a Kafka on cloud-like disks, its result on the headline's faster disks counts."""
+    lines = []
+    for workload, disk in variants(results):
+        peers = [Case("kafka", workload, it) for it in [disk, *results["disks"][:1] * (disk == "cloud")]]
+        kafka = next((it for it in peers if result(results, it.key(results))), None)
+        for case in (Case(system, workload, disk) for system in ("durable", "unsynced")):
+            if kafka and case.key(results) in results["found"]:
+                ratio = result(results, case.key(results)) / result(results, kafka.key(results))
+                status = "met" if ratio >= TARGETS[disk] else "missed"
+                lines.append(f"{case}: {ratio:.1f} times the rate of {kafka}; target {TARGETS[disk]}: {status}")
+    return "\n".join(lines)
 
 
 def chart(results: Results) -> str:
     """A panel for each percentile, with a logarithmic axis of latency. The colors suit light and dark backgrounds."""
     width, height, top, title = 210, 180, 50, "End-to-end latency in ms, by thousands of records per second"
-    most = max(int(rate) for steps in results["found"].values() for rate in steps)
-    tick = next(it for it in (100, 10_000, 20_000, 50_000, 100_000, 200_000, most) if most / it <= 6)
+    found = headline(results)
+    curves = {system: results["probes"].get(system, {}) | steps for system, steps in found.items()}
+    # Above its first failure, a system's latency measures its backlog.
+    last = {system: first_failure(steps) or highest_rate(steps) for system, steps in found.items()}
+    most = max(last.values())
+    tick = next(it for it in (100, 1_000, 5_000, 10_000, 20_000, 50_000, 100_000, 200_000, most) if most / it <= 6)
 
     def y_of(ms: float) -> float:
         return top + height * (1 - min(max(log10(ms), 0), 3) / 3)
@@ -104,19 +241,24 @@ def chart(results: Results) -> str:
             lines.append(f'<text x="{left - 5}" y="{y_of(ms) + 4:.0f}" text-anchor="end">{ms}</text>')
         for rate in range(0, most + 1, tick):
             lines.append(f'<text x="{left + width * rate / most:.0f}" y="{top + height + 16}">{rate / 1000:g}</text>')
-        for system, steps in results["found"].items():
-            points = [
-                f"{left + width * int(rate) / most:.0f},{y_of(median(it[key])):.0f}" for rate, it in steps.items()
-            ]
-            style = f'fill="none" stroke="{COLORS[system]}" stroke-width="2"'
-            lines.append(f'<polyline points="{" ".join(points)}" {style}/>')
-    for at, system in enumerate(reversed(SYSTEMS)):
+        for system, steps in curves.items():
+            rates = [rate for rate in sorted(steps, key=int) if int(rate) <= last[system]]
+            points = {it: (round(left + width * int(it) / most), round(y_of(median(steps[it][key])))) for it in rates}
+            path, color = " ".join(f"{x},{y}" for x, y in points.values()), COLORS[system]
+            lines.append(f'<polyline points="{path}" fill="none" stroke="{color}" stroke-width="2"/>')
+            dots = [point for rate, point in points.items() if rate in found[system]]
+            lines += [f'<circle cx="{x}" cy="{y}" r="3" fill="{color}"/>' for x, y in dots]
+    for at, system in enumerate(found):
         style = f'fill="{COLORS[system]}" font-weight="bold"'
         lines.append(f'<text x="{230 + at * 160}" y="275" {style}>{SYSTEMS[system]}</text>')
     return "\n".join([*lines, "</svg>"]) + "\n"
 
 
 def write(results: Results) -> None:
-    RESULTS.write_text(json.dumps(results) + "\n")
+    if not results["consumer"] or not {"durable", "unsynced"} <= results["found"].keys():
+        raise RuntimeError("nothing was published: the headline needs durable and unsynced, with a consumer")
+    save(RESULTS, results)
     CHART.write_text(chart(results))
     page.write("sustained", table(results))
+    summary = [*comparison(results, ["p99_ms", "brokers_percent"]), "", *conditions(results), ""]
+    page.write("sustained", "\n".join(summary), ROOT / "README.md")

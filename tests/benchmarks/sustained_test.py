@@ -1,0 +1,69 @@
+"""Checks that `benches/sustained` overstates no result. A quick run cannot, because all of its steps count."""
+
+import sys
+import unittest
+from pathlib import Path
+
+BENCHES = Path(__file__).resolve().parents[2] / "benches"
+sys.path[:0] = [str(BENCHES / "shared"), str(BENCHES / "programs/sustained")]
+
+import sustained_report as report  # noqa: E402
+from sustained_rates import highest_rate, most_late, search  # noqa: E402
+
+RATES = list(range(1000, 9000, 1000))
+
+
+def steps(p99_by_rate):
+    rest = {f"{name}_percent": [50] for name in ("brokers", "clients", "idle")} | {"p50_ms": [1], "p999_ms": [99]}
+    return {str(rate): rest | {"p99_ms": [ms], "delivered": [rate]} for rate, ms in p99_by_rate.items()}
+
+
+def searched(probe_limit, limit):
+    measured = {}
+
+    def step(rate):
+        assert rate not in measured
+        measured[rate] = 10 if rate <= limit else 60
+        return rate <= limit
+
+    search(RATES, lambda rate: rate <= probe_limit, step)
+    return measured
+
+
+def results(kafka, compiler_percent):
+    saved = report.read(report.RESULTS) | report.DEFAULTS
+    found = {"durable": steps({4000: 10, 5000: 60}), "kafka": steps(kafka)}
+    return saved | {"found": found, "warm_up": {"kafka": {"seconds": 1, "compiler_percent": compiler_percent}}}
+
+
+class Sustained(unittest.TestCase):
+    def test_no_rate_above_a_failure_counts(self):
+        self.assertEqual(highest_rate(steps({3000: 10, 2000: 50, 1000: 10})), 1000)
+
+    def test_the_result_of_a_search_does_not_depend_on_its_probes(self):
+        for limit in [0, *RATES]:
+            for probe_limit in [0, *RATES]:
+                measured = searched(probe_limit, limit)
+                self.assertEqual(highest_rate(steps(measured)), limit)
+                self.assertTrue(limit == RATES[-1] or limit + 1000 in measured)
+
+    def test_with_accurate_probes_only_one_step_takes_the_whole_time(self):
+        for limit in RATES:
+            self.assertEqual([rate for rate in searched(limit, limit) if rate <= limit], [limit])
+
+    def test_a_step_ends_early_only_if_its_p99_is_late(self):
+        for count in range(10, 1000):
+            self.assertLessEqual(count - (most_late(count, 1) + 1), count * 99 // 100)
+
+    def test_only_a_warm_kafka_with_a_known_limit_is_compared(self):
+        self.assertIn("4.0 times", report.targets(results({1000: 10, 2000: 60}, 1)))
+        for partial in results({1000: 10, 2000: 60}, 20), results({1000: 60}, 1), results({1000: 10}, 1):
+            self.assertEqual(report.targets(partial), "")
+            self.assertNotIn("Kafka 4", report.table(partial) + report.chart(partial))
+            self.assertIn("`kafka`: no result", report.table(partial))
+
+    def test_the_page_has_the_saved_results(self):
+        self.assertIn(report.table(report.read(report.RESULTS)), report.page.PAGE.read_text())
+
+
+unittest.main()
