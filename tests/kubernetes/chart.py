@@ -20,6 +20,12 @@ VARIANTS = {
     "single": {"brokers": {"replicas": 1}, "controllers": {"replicas": 1}},
     "dedicated": {"controllers": {"dedicated": True}, "console": {"enabled": True, "tokenSecretName": "token"}},
     "node ports": {"external": NODE_PORTS, **SECURED},
+    "restore": {
+        "controllers": {"dedicated": True},
+        "config": {"remote.log.storage.url": "file:///bucket"},
+        "restore": {"enabled": True, "args": ["--checkpoint=0-7"]},
+        **SECURED,
+    },
     "complete": {
         **SECURED,
         **MONITORED,

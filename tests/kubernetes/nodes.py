@@ -108,6 +108,8 @@ class Pod:
         self.mount()
         self.nodes.before_start(self)
         self.variables = self.environment()
+        for container in self.spec.get("initContainers", []):
+            self.run_init_container(container)
         while not self.deleted.is_set():
             self.run_container()
             if self.spec["restartPolicy"] == "Never":
@@ -194,11 +196,19 @@ class Pod:
     def exec(self, *command, stdin=""):
         return subprocess.run(**self.inside(command), input=stdin, capture_output=True, timeout=300)
 
-    def run_container(self):
-        words = self.container["command"] + self.container.get("args", [])
+    def spawn(self, container):
+        words = container["command"] + container.get("args", [])
         with open(self.log, "a") as log:
             command = self.inside([expand(word, self.variables) for word in words])
-            process = subprocess.Popen(**command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            return subprocess.Popen(**command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def run_init_container(self, container):
+        """Repeats it until it succeeds. It gets the variables and mounts of the main container, as in the chart."""
+        while not self.deleted.is_set() and self.spawn(container).wait() != 0:
+            self.deleted.wait(3)
+
+    def run_container(self):
+        process = self.spawn(self.container)
         # Only this report publishes the pod's DNS name, so the process starts before its own name resolves.
         self.report("Running")
         probes = [name for name in ["readinessProbe", "livenessProbe"] if name in self.container]
@@ -257,7 +267,7 @@ class Nodes:
         for name, address in NODES.items():
             run("ip", "address", "add", f"{address}/24", "dev", "pods")
             self.register(name, address)
-        for number in range(30):
+        for number in range(45):
             storage = {"capacity": {"storage": "100Gi"}, "accessModes": ["ReadWriteOnce"]}
             api.create(
                 "PersistentVolume", {"name": f"disk-{number}"}, spec={**storage, "hostPath": {"path": "/unused"}}

@@ -47,6 +47,7 @@ REJECTED = [
     ("an external certificate without TLS", {"external": {**NODE_PORTS, "tlsSecretName": "a"}}, "Set tls.secretName"),
     ("a broker's port for bootstrapping", {**SECURED, "external": {**NODE_PORTS, "firstNodePort": 30089}}, "broker 2"),
     ("a second registry listener", {**REGISTRY, "config": {"schema.registry.listener": ":1"}}, "listener itself"),
+    ("a restore without a bucket", {"restore": {"enabled": True}}, "Set remote.log.storage.url"),
 ]
 
 
@@ -118,6 +119,17 @@ def check_complete():
     check("Prometheus can select both", all(it["metadata"]["labels"]["release"] == "metrics" for it in [rule, monitor]))
 
 
+def check_restore():
+    objects = render(VARIANTS["restore"])
+    spec = pod(objects, name="jackdaw-controller")["spec"]
+    (restore,), (node,) = spec["initContainers"], spec["containers"]
+    expected = [*node["args"], "--from=file:///bucket", "--checkpoint=0-7"]
+    check("a restore has the node's settings and its own arguments", restore["args"] == expected, restore["args"])
+    check("it has the node's credentials", all(restore[key] == node[key] for key in ["env", "volumeMounts"]))
+    check("only controllers restore", "initContainers" not in pod(objects)["spec"])
+    check("nothing is restored by default", "initContainers" not in pod(render({}))["spec"])
+
+
 def open_ports(objects, labels, is_in_namespace=True):
     """The ports that the NetworkPolicy opens to a pod."""
 
@@ -174,6 +186,7 @@ def check_rejections():
 check_metadata()
 check_default()
 check_complete()
+check_restore()
 check_network_policy()
 check_scope()
 check_manual()

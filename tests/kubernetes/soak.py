@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import re
+import shutil
 import socket
 import ssl
 import subprocess
@@ -581,6 +582,90 @@ def single():
     release.check_exit_codes()
 
 
+def lose_backed_up_release(namespace, values):
+    """Returns an uninstalled release with empty volumes. Its bucket has 100 records, of which a group has read 40."""
+    url = "file:///bucket/kafka"
+    config = {
+        "remote.log.storage.url": url,
+        "log.remote.backup.enable": True,
+        "log.remote.backup.interval.ms": 500,
+        "remote.log.checkpoint.interval.ms": 500,
+        "offsets.topic.num.partitions": 2,
+    }
+    bucket = {
+        "extraVolumes": [{"name": "bucket", "persistentVolumeClaim": {"claimName": "bucket"}}],
+        "extraVolumeMounts": [{"name": "bucket", "mountPath": "/bucket"}],
+    }
+    release = Release(namespace, {**values, **bucket, "config": config, "auth": {"secretName": "users"}})
+    api.put_secret(namespace, "users", {"node": "secret"})
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    api.create("PersistentVolumeClaim", {"name": "bucket", "namespace": namespace}, spec=claim)
+    release.apply("install")
+    release.jackdaw("topic", "create", "orders")
+    release.jackdaw("produce", "orders", stdin="".join(f"{number}\n" for number in range(100)))
+    release.jackdaw("consume", "orders", "--group", "billing", "--from-beginning", "-n", "40")
+
+    def is_restorable():
+        arguments = ["cluster", "restore", "--from", url, "--data-dir", "unused", "--dry-run", "--json"]
+        plan = release.pod().exec("jackdaw", *arguments).stdout
+        return '"end_offset": 100' in plan and '"offset": 40' in plan
+
+    wait_for("the backup", is_restorable)
+    release.uninstall()
+    for data in nodes.directory.glob(f"{namespace}.data-*/data"):
+        shutil.rmtree(data)
+    return release
+
+
+def check_restored(release):
+    read = release.jackdaw("consume", "orders", "--group", "billing", "--exit").split()
+    is_complete = list(map(int, read)) == list(range(40, 100))
+    check(f"{release.namespace}: the group resumes in the restored topic", is_complete, f"[DATA_LOSS] {read}")
+
+
+def restore():
+    release = lose_backed_up_release("restore", {"stopWaitSeconds": 0})
+    data = nodes.directory / "restore.data-jackdaw-0/data"
+    # What an interrupted attempt leaves.
+    data.mkdir()
+    for name in ["import-unfinished", "meta.properties"]:
+        (data / name).touch()
+    run("chown", "-R", str(release.pod().spec["securityContext"]["runAsUser"]), data)
+    notes = release.apply("install", restore={"enabled": True})
+    check_restored(release)
+    release.run_printed(notes, "cluster confirm-restore")
+
+    def replace_first_pod():
+        before = release.pod()
+        api.request("DELETE", before.path, {})
+        pod = wait_for("the new pod", lambda: release.pod() is not before and release.pod())
+        return wait_for("its init container", lambda: re.search(".*restore.*", pod.log.read_text()))[0]
+
+    line = replace_first_pod()
+    check("a restarted pod does not restore again", "the volume has data" in line, line)
+    release.wait_for_rollout()
+    nodes.before_start = lambda pod: pod.name == "jackdaw-0" and shutil.rmtree(data)
+    line = replace_first_pod()
+    nodes.before_start = lambda pod: None
+    check("a replaced volume does not restore a running cluster", "has a running cluster" in line, line)
+    release.uninstall()
+
+
+def restore_dedicated():
+    release = lose_backed_up_release("restore-dedicated", {"controllers": {"dedicated": True}, "stopWaitSeconds": 0})
+    notes = release.apply("install", restore={"enabled": True})
+    release.run_printed(notes, "broker drain")
+    release.run_printed(notes, "cluster confirm-restore")
+    release.apply("upgrade", restore={"enabled": False})
+    release.run_printed(notes, "cluster unregister")
+    status = release.status()
+    check(
+        "the restoring controller is dedicated again", (status["brokers"], status["fenced_brokers"]) == (3, []), status
+    )
+    check_restored(release)
+    release.uninstall()
+
+
 def define_prometheus_kinds():
     """The definitions accept any content: the schemas of the Prometheus Operator are not available here."""
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
@@ -607,7 +692,10 @@ def abort(error):
     os._exit(1)
 
 
-SCENARIOS = {it.__name__: it for it in [variants, smoke, failed_install, combined, secured, endpoints, single]}
+SCENARIOS = {
+    it.__name__: it
+    for it in [variants, smoke, failed_install, combined, secured, endpoints, single, restore, restore_dedicated]
+}
 
 directory = Path(sys.argv[1])
 threading.excepthook = lambda event: abort(event.exc_value)

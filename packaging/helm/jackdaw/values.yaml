@@ -91,6 +91,13 @@ external:
 schemaRegistry:
   enabled: false
 
+# Restores the cluster from remote.log.storage.url in `config`, if its volumes are empty. That fences the cluster that wrote the
+# bucket. Disable it after `jackdaw cluster confirm-restore`.
+restore:
+  enabled: false
+  # More arguments of `jackdaw cluster restore`, such as --checkpoint=0-4711.
+  args: []
+
 # Restricts incoming connections, if the network plugin enforces policies. Only the nodes and the upgrade check reach the
 # replication and controller ports; the external listener stays open. Each list has NetworkPolicy peers, and [] allows none.
 networkPolicy:

@@ -37,6 +37,10 @@
   {{- end }}
 {{- end }}
 
+{{- if and (.Values.restore).enabled (not (get .Values.config "remote.log.storage.url")) }}
+  {{- fail "restore.enabled needs the bucket. Set remote.log.storage.url in config." }}
+{{- end }}
+
 {{- with .Values.external }}
   {{- if and .enabled .tlsSecretName (not $.Values.tls.secretName) }}
     {{- fail "external.tlsSecretName replaces only the certificate of the external listener. Set tls.secretName too, which enables TLS." }}

@@ -6,6 +6,7 @@
 {{- $name := print (include "jackdaw.name" $) (ternary "" "-controller" $isBroker) }}
 {{- $selector := include "jackdaw.selector" (list $ $component) }}
 {{- $voters := ternary 0 $.Values.controllers.replicas (and $isBroker $dedicated) }}
+{{- $restores := and (gt (int $voters) 0) (default false ($.Values.restore).enabled) }}
 {{- $hasRegistry := and $isBroker ($.Values.schemaRegistry).enabled }}
 {{- $externalSecret := and $isBroker $.Values.external.enabled $.Values.external.tlsSecretName }}
 {{- $ports := dict }}
@@ -77,10 +78,13 @@ spec:
             matchLabels:
               {{- $selector | nindent 14 }}
         {{- end }}
-      containers:
-        - name: jackdaw
+      {{- /* The restore has the node's settings, variables and mounts, but no probe limits its time. */}}
+      {{- range $script := ternary (list "restore" "start") (list "start") $restores }}
+      {{- $isNode := eq $script "start" }}
+      {{ ternary "containers" "initContainers" $isNode }}:
+        - name: {{ ternary "jackdaw" "restore" $isNode }}
           {{- include "jackdaw.container" $ | nindent 10 }}
-          {{- include "jackdaw.command" (list $ "start") | nindent 10 }}
+          {{- include "jackdaw.command" (list $ "node" $script) | nindent 10 }}
           args:
             {{- include "jackdaw.settings" $ | trim | nindent 12 }}
             {{- if $isBroker }}
@@ -94,12 +98,20 @@ spec:
             {{- if $externalSecret }}
             - --override=listener.name.external.ssl.keystore.location=/run/jackdaw/external-keystore.pem
             {{- end }}
+            {{- if not $isNode }}
+            {{- range prepend (default (list) $.Values.restore.args) (print "--from=" (get $.Values.config "remote.log.storage.url")) }}
+            - {{ replace "$" "$$" . | toJson }}
+            {{- end }}
+            {{- end }}
           env:
             {{- include "jackdaw.env" $ | nindent 12 }}
             - {name: COMPONENT, value: {{ $component }}}
             - {name: FIRST_ID, value: {{ ternary "0" "9000" $isBroker | quote }}}
             - {name: STOP_WAIT_SECONDS, value: {{ int $.Values.stopWaitSeconds | quote }}}
             - {name: VOTERS, value: {{ quote $voters }}}
+            {{- if $restores }}
+            - {name: RESTORES, value: "true"}
+            {{- end }}
             - {name: POD_DOMAIN, value: {{ $name }}.{{ include "jackdaw.domain" $ }}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -117,6 +129,7 @@ spec:
             {{- range $.Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
+          {{- if $isNode }}
           ports:
             {{- range $port, $number := $ports }}
             - {name: {{ $port }}, containerPort: {{ $number }}}
@@ -137,6 +150,7 @@ spec:
             failureThreshold: 2
           lifecycle:
             {{- include "jackdaw.preStop" $ | nindent 12 }}
+          {{- end }}
           resources: {{ toJson $pool.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/jackdaw}
@@ -147,6 +161,7 @@ spec:
             {{- range $.Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
+      {{- end }}
       volumes:
         {{- include "jackdaw.volumes" (list $ false) | nindent 8 }}
         {{- with $externalSecret }}
