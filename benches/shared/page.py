@@ -9,6 +9,7 @@ from pathlib import Path
 from statistics import median, mode
 from typing import NamedTuple
 
+from cpu_usage import IDLE_COMPILER_PERCENT
 from parts import Results, hardware, origins
 from rounds import compared, medians, with_range
 from runner import PROGRAMS, QUICK, ROOT, number
@@ -112,8 +113,14 @@ CLUSTER = [
 Measured = tuple[Row, list[list[float]]]
 
 
+def kafka_was_cold(run: Results) -> bool:
+    return bool(run.get("warm_up") and run["warm_up"]["compiler_percent"] >= IDLE_COMPILER_PERCENT)
+
+
 def broker_samples(results: Results, wanted: Sequence[Row] = BROKER) -> list[Measured]:
     def samples(row: Row, system: str) -> list[float]:
+        if system == "kafka" and kafka_was_cold(results.get("remeasured", {}).get(row.part, results)):
+            return []
         values = results["runs"].get(row.part, {}).get(system, [])
         for name in row.key.split("."):
             values = [value[name] for value in values if value.get(name) is not None]
@@ -148,7 +155,7 @@ def broker(results: Results) -> str:
         if warm_up := run.get("warm_up"):
             compilers = f"its JIT compilers then took {number(warm_up['compiler_percent'])} % of a core"
             text += f"; Kafka warmed up for {warm_up['seconds']} s, and {compilers}"
-        return text
+        return text + ", so it was not warm and is omitted" * kafka_was_cold(run)
 
     runs = {row.part: origin(results.get("remeasured", {}).get(row.part, results)) for row in BROKER + BASELINES}
     usual = mode(runs.values())

@@ -25,7 +25,7 @@ import org.apache.kafka.common.serialization.ByteBufferDeserializer;
  */
 public class Sustained {
   private static final int RECORD_BYTES = 1024;
-  private static final long DRAIN_NANOS = Duration.ofSeconds(60).toNanos();
+  private static final long DRAIN_NANOS = Duration.ofSeconds(120).toNanos();
 
   private final String topic;
   private final boolean hasKeys;

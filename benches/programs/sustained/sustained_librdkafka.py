@@ -14,7 +14,7 @@ from functools import partial
 
 from confluent_kafka import Consumer, Producer  # type: ignore[import-not-found]
 
-RECORD_BYTES, DRAIN_S, BURST = 1024, 60, 200
+RECORD_BYTES, DRAIN_S, BURST = 1024, 120, 200
 DUE = struct.Struct("d")
 
 
