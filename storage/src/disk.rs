@@ -41,6 +41,7 @@ pub use kernel::map_budget;
 pub(crate) use lock::DirLock;
 pub(crate) use map::Map;
 pub use map::faults::{MapFaults, check_records, copy_records, write_records};
+pub use map::trim_heap;
 pub use priority::lower_thread_priority;
 pub use process::ProcessUsage;
 pub use sendfile::send_from_file;

@@ -177,11 +177,11 @@ pub use dir::{
 };
 #[doc(hidden)]
 pub use dir::{LogOrigin, StrayReach};
-#[doc(hidden)]
-pub use disk::lower_thread_priority;
 pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};
 #[doc(hidden)]
 pub use disk::{MapFaults, check_records, copy_records, write_records};
+#[doc(hidden)]
+pub use disk::{lower_thread_priority, trim_heap};
 pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;

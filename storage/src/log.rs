@@ -33,6 +33,7 @@ mod reserve;
 mod retain;
 mod roll;
 mod rollback;
+mod segments;
 mod start_file;
 mod tiered;
 mod truncate;
@@ -71,6 +72,7 @@ use reservation::Reservation;
 pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
+use segments::Segments;
 pub use types::{Append, Appended, Slice, TimestampOffset};
 
 /// The log of one partition. All methods may be called from any thread.
@@ -84,8 +86,7 @@ pub struct Log {
     shared: Weak<dyn Directory>,
     config: ArcSwap<LogConfig>,
     tiering: ArcSwapOption<Tiering>,
-    /// Never empty; by base offset. The last one is the active one.
-    segments: ArcSwap<Vec<Arc<Segment>>>,
+    segments: ArcSwap<Segments>,
     /// The segments before those whose files are not removed yet, oldest first. Changed under the flush lock.
     pending_removal: ArcSwapOption<Vec<Arc<Segment>>>,
     start: AtomicI64,
@@ -117,6 +118,8 @@ pub struct Log {
     untended: AtomicBool,
     /// The stored segment list is missing or incomplete.
     is_list_due: AtomicBool,
+    /// Which time indexes are complete was stored since startup.
+    has_stored_times: AtomicBool,
     /// The base offset in the name of the start marker, if that file exists.
     marked_base: AtomicI64,
     /// The local start offset when the log was loaded, or a lower one at which it has started over. A crash may have brought
@@ -134,6 +137,8 @@ pub struct Log {
     pub(crate) checkpointed: AtomicI64,
     /// The high watermark in the last checkpoint since the log was opened, or -1.
     pub(crate) checkpointed_high_watermark: AtomicI64,
+    /// Neither the recovery point nor the high watermark on the disk is below it; -1 if unknown.
+    pub(crate) checkpointed_floor: AtomicI64,
     deleted: AtomicBool,
     /// Another log, in another directory, has taken its place: it can be read for a while, and takes nothing more.
     moved: AtomicBool,
@@ -265,7 +270,7 @@ impl Log {
             checkpointed_start: AtomicI64::new(0),
             synced_start: AtomicI64::new(0),
             marked_base: AtomicI64::new(parts.segments[0].base()),
-            segments: ArcSwap::from_pointee(parts.segments),
+            segments: ArcSwap::from_pointee(parts.segments.into()),
             pending_removal: ArcSwapOption::empty(),
             start: AtomicI64::new(start),
             local_start: AtomicI64::new(local_start),
@@ -284,9 +289,11 @@ impl Log {
             journal_lock: Mutex::new(()),
             checkpointed: AtomicI64::new(-1),
             checkpointed_high_watermark: AtomicI64::new(-1),
+            checkpointed_floor: AtomicI64::new(-1),
             deleted: AtomicBool::new(false),
             untended: AtomicBool::new(false),
             is_list_due: AtomicBool::new(false),
+            has_stored_times: AtomicBool::new(false),
             stirred: AtomicBool::new(false),
             look_at_ms: AtomicI64::new(i64::MAX),
             moved: AtomicBool::new(false),

@@ -492,6 +492,8 @@ impl Segment {
         let largest = times.take().and_then(|times| times.largest());
         if self.completed_in_memory.swap(false, Ordering::AcqRel) {
             self.knows_times.store(false, Ordering::Release); // the files were written before
+        } else {
+            self.age.lock().last_entry = largest.map(Some);
         }
         if let Some(largest) = largest {
             self.age.lock().newest = Some((self.end().size, largest.timestamp));

@@ -18,10 +18,14 @@ use jackdaw_protocol::crc::crc32c;
 /// The name of the file. Earlier releases would not update it; the suffix makes them remove it when they load the log.
 pub(crate) const SEGMENT_LIST: &str = "segment-list.tmp";
 
+/// The base offset from which on no time index lacks a batch, in the [format of a log start offset](crate::log_start). Every later
+/// segment gets a complete index, so the file needs no update, and survives a crash. Earlier releases remove it, as the list.
+pub(crate) const COMPLETE_TIMES: &str = "segment-list-times.tmp";
+
 /// An empty file in the root of a log directory whose logs have been loaded once by a release with segment lists.
 pub(crate) const HAS_SEGMENT_LISTS: &str = ".has-segment-lists";
 
-/// The list and the start marker, as a shell pattern.
+/// The files of a partition that this module names, as a shell pattern.
 pub(crate) const SEGMENT_LIST_FILES: &str = "segment-list*";
 
 pub(crate) fn start_marker_name(base: i64) -> String {
@@ -36,9 +40,9 @@ pub fn start_marker_base(name: &str) -> Option<i64> {
     (base >= 0 && name == start_marker_name(base)).then_some(base)
 }
 
-/// Whether this is the list or a start marker.
+/// Whether this is one of the [`SEGMENT_LIST_FILES`].
 pub(crate) fn is_segment_list_file(name: &str) -> bool {
-    name == SEGMENT_LIST || start_marker_base(name).is_some()
+    name == SEGMENT_LIST || name == COMPLETE_TIMES || start_marker_base(name).is_some()
 }
 
 const VERSION: [u8; 2] = [0, 1];

@@ -6,12 +6,16 @@
 //!
 //! `removal-offset-checkpoint` has the [removal offsets](Log::removal_offset) of replicated logs, which only rise. Losing
 //! it can make a follower start over without need.
+//!
+//! Each write costs as much as the directory has compacted logs, so a batch of compactions shares its writes. Only a pass that
+//! removes a tombstone or a marker from a replicated log needs one of its own, before readers can see the removal.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 
+use super::LogDir;
 use super::recovery_point::lower_in_place;
 use super::shared::Shared;
 use crate::checkpoint::{CLEANER_OFFSETS, Offsets, REMOVAL_OFFSETS, decode_offsets, encode_offsets};
@@ -40,6 +44,11 @@ impl Cleaned {
         self.removal.get(log)
     }
 
+    /// Leaves the write to the end of the batch. Returns `false`, and changes nothing, if the offset would fall.
+    pub(super) fn raise_in_memory(&self, log: &Log, offset: i64) -> bool {
+        self.cleaned.raise_in_memory(log, offset)
+    }
+
     fn files(&self) -> [&OffsetFile; 2] {
         [&self.cleaned, &self.removal]
     }
@@ -66,6 +75,17 @@ impl OffsetFile {
             return None;
         }
         offsets.get(&key_of(log)).copied()
+    }
+
+    fn raise_in_memory(&self, log: &Log, offset: i64) -> bool {
+        let _writing = self.writing.lock(); // a write in progress would clear `is_behind`
+        let (mut offsets, key) = (self.offsets.lock(), key_of(log));
+        let before = offsets.get(&key).copied();
+        if before < Some(offset) && !log.is_deleted() {
+            offsets.insert(key, offset);
+            self.is_behind.store(true, Ordering::SeqCst);
+        }
+        before <= Some(offset)
     }
 
     fn forget(&self, disk: &Disk, logs: &[Arc<Log>]) -> Result<(), StorageError> {
@@ -113,6 +133,30 @@ fn read_file(disk: &Disk, name: &str) -> Result<Offsets, StorageError> {
     }))
 }
 
+impl LogDir {
+    /// Writes once what [`Log::compact_in_batch`] would otherwise write for each of these logs. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn begin_compactions(&self, logs: &[Arc<Log>], is_replica: &dyn Fn(&Log) -> bool) -> Result<(), StorageError> {
+        for log in logs {
+            if is_replica(log) {
+                self.shared.cleaned.removal.raise_in_memory(log, log.removal_offset());
+            }
+            // The pass retries a failed flush, and reports it.
+            if log.needs_flush() {
+                let _ = log.flush();
+            }
+        }
+        self.shared.settle_cleaned()?;
+        self.shared.checkpoint_if_due()
+    }
+
+    /// Stores the cleaned offsets of a batch. A crash before that repeats its passes. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn end_compactions(&self) -> Result<(), StorageError> {
+        self.shared.settle_cleaned()
+    }
+}
+
 impl Shared {
     /// Reads the files once the logs are loaded.
     pub(super) fn read_cleaned(&self) -> Result<(), StorageError> {
@@ -148,7 +192,7 @@ impl Shared {
         })
     }
 
-    /// Takes the lines of deleted logs out of the files, before a new log may get the name of one.
+    /// Brings the files up to date, as before a new log may get the name of a deleted one.
     pub(super) fn settle_cleaned(&self) -> Result<(), StorageError> {
         self.cleaned.files().into_iter().try_for_each(|file| file.write_if_behind(&self.disk, file.writing.lock()))
     }

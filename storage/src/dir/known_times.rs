@@ -1,6 +1,6 @@
 //! Which time indexes lack no batch, as a clean stop leaves it: `clean-shutdown-times`. Earlier versions left out
 //! batches whose header does not name their largest time. Of a segment of which nothing is known, a lookup looks at all
-//! headers first.
+//! headers first. After a crash, each log has [its own file](crate::segment_list::COMPLETE_TIMES) for its rolled segments.
 
 use std::sync::Arc;
 

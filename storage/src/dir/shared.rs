@@ -252,7 +252,7 @@ impl Shared {
     fn write_checkpoints(&self) -> Result<(), StorageError> {
         let (mut recovery_points, mut high_watermarks, mut starts) =
             <(OffsetLines, OffsetLines, OffsetLines)>::default();
-        let mut moved_starts = Vec::new();
+        let mut advanced = Vec::new();
         for ((topic, partition), log) in self.logs.lock().iter() {
             let flushed = log.flushed_offset();
             recovery_points.push(topic, *partition, flushed);
@@ -264,8 +264,10 @@ impl Shared {
             if start > 0 {
                 starts.push(topic, *partition, start);
             }
-            if log.checkpointed_start.fetch_min(start, Ordering::AcqRel) < start {
-                moved_starts.push((Arc::clone(log), start));
+            let floor = flushed.min(high_watermark);
+            let has_higher_floor = log.checkpointed_floor.fetch_min(floor, Ordering::AcqRel) < floor;
+            if log.checkpointed_start.fetch_min(start, Ordering::AcqRel) < start || has_higher_floor {
+                advanced.push((Arc::clone(log), start, floor));
             }
         }
         let root = self.disk.root();
@@ -274,7 +276,8 @@ impl Shared {
             self.disk.replace_file(&root.join(name), &lines.finish())?;
         }
         self.disk.sync_dir(root)?;
-        for (log, start) in moved_starts {
+        for (log, start, floor) in advanced {
+            log.checkpointed_floor.store(floor, Ordering::Release);
             log.checkpointed_start.store(start, Ordering::Release);
         }
         Ok(())
@@ -322,6 +325,10 @@ impl Directory for Shared {
         self.write_cleaned_offset(log, offset)
     }
 
+    fn advance_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
+        if self.cleaned.raise_in_memory(log, offset) { Ok(()) } else { self.write_cleaned_offset(log, offset) }
+    }
+
     fn stored_removal_offset(&self, log: &Log) -> Option<i64> {
         self.cleaned.removal_offset_of(log)
     }
@@ -367,7 +374,10 @@ impl Directory for Shared {
         let checkpointing = self.checkpointing.lock(); // a write in progress counts when it is on the disk
         let is_written = !self.disk.checkpoint_due.load(Ordering::SeqCst);
         let is_there = is_written && log.checkpointed.load(Ordering::Acquire) >= offset;
+        // In a busy directory, a checkpoint is always due for some other log.
+        let is_covered = log.checkpointed_floor.load(Ordering::Acquire) > offset
+            && log.checkpointed_start.load(Ordering::Acquire) >= log.local_start_offset();
         drop(checkpointing);
-        if is_there { Ok(()) } else { self.checkpoint() }
+        if is_there || is_covered { Ok(()) } else { self.checkpoint() }
     }
 }

@@ -1,5 +1,5 @@
 //! The only unsafe code of the crate: read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
-//! unreadable page from ending the process. `faults` has the rules for readers.
+//! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] unmaps the free pages of the heap.
 
 pub(super) mod faults;
 pub(super) mod list;
@@ -26,6 +26,15 @@ struct Inner {
     /// Stands before the map, and so goes before it.
     listed: Listed,
     mmap: Mmap,
+}
+
+/// Returns the free pages of the heap to the system. By itself, glibc's allocator keeps all that precede a live allocation. Locks one
+/// arena at a time. Does nothing with other C libraries. Internal to Jackdaw.
+pub fn trim_heap() {
+    #[cfg(target_env = "gnu")]
+    #[expect(unsafe_code, reason = "rustix does not wrap the allocator")]
+    // SAFETY: the function has no precondition, takes the allocator's locks, and touches only free memory.
+    let _ = unsafe { libc::malloc_trim(0) };
 }
 
 impl AsRef<[u8]> for Map {

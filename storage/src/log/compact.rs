@@ -124,6 +124,15 @@ impl Log {
         }
     }
 
+    /// The same, but a higher offset reaches the file only with its next write. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn advance_cleaned_offset(&self, offset: i64) -> Result<(), StorageError> {
+        match self.shared.upgrade() {
+            Some(shared) if !self.is_deleted() => shared.advance_cleaned_offset(self, offset),
+            _ => Ok(()),
+        }
+    }
+
     /// Below this offset, tombstones and transaction markers may have been removed. Where nothing is stored (the log had no
     /// other replica, an earlier release compacted it, or the file is lost), that may be so in all of the compacted part.
     ///

@@ -44,7 +44,7 @@ impl Log {
         hooks: &mut dyn CompactionHooks,
         now_ms: i64,
     ) -> Result<Compacted, CompactError> {
-        self.compact_with(dirty, &|_, _| true, memory, hooks, now_ms)
+        self.compact_with(dirty, None, memory, hooks, now_ms, &|offset| self.set_cleaned_offset(offset))
     }
 
     /// [`Log::compact`] for a log that has other replicas. An expired tombstone or marker is removed only if `may_remove`
@@ -58,22 +58,42 @@ impl Log {
         hooks: &mut dyn CompactionHooks,
         now_ms: i64,
     ) -> Result<Compacted, CompactError> {
-        // From now on the offset is stored, and no longer follows the cleaned offset.
-        self.raise_removal_offset(0)?;
-        // A batch of the dirty part may have come from the leader with its horizon set. The records that it deletes go in
-        // this round, and a follower may be copying them right now.
-        let may_remove = |offset, expired_ms| offset < dirty.first_dirty_offset && may_remove(offset, expired_ms);
-        self.compact_with(dirty, &may_remove, memory, hooks, now_ms)
+        self.compact_with(dirty, Some(may_remove), memory, hooks, now_ms, &|offset| self.set_cleaned_offset(offset))
+    }
+
+    /// [`Log::compact`], or with `may_remove` [`Log::compact_replica`], which leaves the write of the cleaned offset to
+    /// [`LogDir::end_compactions`](crate::LogDir::end_compactions). That must precede the next pass of this log. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn compact_in_batch(
+        &self,
+        dirty: &Dirty,
+        may_remove: Option<&dyn Fn(i64, i64) -> bool>,
+        memory: &mut CleanerMemory,
+        hooks: &mut dyn CompactionHooks,
+        now_ms: i64,
+    ) -> Result<Compacted, CompactError> {
+        let set_cleaned = |offset| self.advance_cleaned_offset(offset);
+        self.compact_with(dirty, may_remove, memory, hooks, now_ms, &set_cleaned)
     }
 
     fn compact_with(
         &self,
         dirty: &Dirty,
-        may_remove: MayRemove<'_>,
+        replica_may_remove: Option<MayRemove<'_>>,
         memory: &mut CleanerMemory,
         hooks: &mut dyn CompactionHooks,
         now_ms: i64,
+        set_cleaned: &dyn Fn(i64) -> Result<(), StorageError>,
     ) -> Result<Compacted, CompactError> {
+        if replica_may_remove.is_some() {
+            // From now on the offset is stored, and no longer follows the cleaned offset.
+            self.raise_removal_offset(0)?;
+        }
+        // A batch of the dirty part may have come from the leader with its horizon set. The records that it deletes go in
+        // this round, and a follower may be copying them right now.
+        let may_remove = &|offset: i64, expired_ms: i64| {
+            replica_may_remove.is_none_or(|agrees| offset < dirty.first_dirty_offset && agrees(offset, expired_ms))
+        };
         let Some(_cleaning) = self.cleaning.try_lock() else { return Err(CompactError::Interrupted) };
         self.check_cleaning_wanted()?;
         let dirty = self.still_dirty(dirty).ok_or(CompactError::Interrupted)?;
@@ -126,7 +146,7 @@ impl Log {
         }
         result?;
         // Before `cleaning` is let go: a later cut of the log lowers it.
-        self.set_cleaned_offset(done.clean_until)?;
+        set_cleaned(done.clean_until)?;
         Ok(done)
     }
 

@@ -24,6 +24,8 @@ pub(crate) trait Directory: Send + Sync {
     fn cleaned_offset(&self, log: &Log) -> Option<i64>;
     /// Remembers it, on the disk too.
     fn set_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
+    /// The same, but a higher offset reaches the disk only at the end of its batch of compactions.
+    fn advance_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
     /// The stored [`Log::removal_offset`]. Only logs that have been replicated have one.
     fn stored_removal_offset(&self, log: &Log) -> Option<i64>;
     /// Stores it durably, unless a higher one is stored.

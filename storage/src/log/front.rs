@@ -77,7 +77,7 @@ impl Log {
         if writer.epochs.truncate_start(self.log_start_offset()) {
             writer.epochs_dirty = true;
         }
-        self.segments.store(Arc::new(kept.to_vec()));
+        self.segments.store(Arc::new(kept.to_vec().into()));
         // Those of them that wait to be synced continue to wait: see `flush_before_removal`.
         writer.names_dirty = true;
         dropped.to_vec()

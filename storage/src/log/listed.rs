@@ -5,7 +5,8 @@ use std::sync::atomic::Ordering;
 
 use super::Log;
 use crate::error::StorageError;
-use crate::segment_list::{ListedSegment, SEGMENT_LIST, encode_segment_list, start_marker_name};
+use crate::log_start::encode_log_start;
+use crate::segment_list::{COMPLETE_TIMES, ListedSegment, SEGMENT_LIST, encode_segment_list, start_marker_name};
 
 /// The list while it is written. Startup removes it.
 const NEXT_LIST: &str = "next-segment-list.tmp";
@@ -72,6 +73,16 @@ impl Log {
         if self.disk.exists(&path)? { Ok(()) } else { self.disk.write_expendable(&path, &[]) }
     }
 
+    /// Stores which time indexes are complete, once after each startup. Without the file, a crash only causes more reads.
+    fn store_complete_times(&self) {
+        if !self.has_stored_times.load(Ordering::Relaxed)
+            && let Some(offset) = self.times_known_from()
+        {
+            let written = self.disk.write_expendable(&self.path.join(COMPLETE_TIMES), &encode_log_start(offset));
+            self.has_stored_times.store(written.is_ok(), Ordering::Relaxed);
+        }
+    }
+
     /// Returns whether a list was written.
     fn write_segment_list(&self) -> bool {
         self.is_list_due.swap(false, Ordering::AcqRel);
@@ -83,7 +94,7 @@ impl Log {
         let written = self
             .ensure_start_marker()
             .and_then(|()| self.disk.write_expendable(&next, &encode_segment_list(&segments)));
-        written.and_then(|()| self.disk.set_name(&next, &path)).unwrap_or_else(|error| {
+        written.and_then(|()| self.disk.set_name(&next, &path)).inspect(|_| self.store_complete_times()).unwrap_or_else(|error| {
             tracing::debug!(path = %path.display(), %error, "cannot write the segment list; the next flush retries");
             self.is_list_due.store(true, Ordering::Release);
             false

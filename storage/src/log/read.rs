@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use super::{Log, Slice};
+use super::{Log, Segments, Slice};
 use crate::disk::copy_records;
 use crate::error::{ReadError, StorageError};
 use crate::index::AbortedTxn;
@@ -120,16 +120,14 @@ impl Log {
     /// Whether a reader from `from` on may need to know aborted transactions: cheaper than to ask which.
     pub fn may_have_aborted(&self, from: i64) -> bool {
         let segments = self.segments.load();
-        let first = segments.partition_point(|s| s.base() <= from).saturating_sub(1);
-        segments[first..].iter().any(|segment| segment.has_txns())
+        segments.with_aborts_from(from).any(|at| segments[at].has_txns())
     }
 
     /// Whether [`Log::aborted_transactions`] from `from` on would probably read a whole transaction index, or rebuild it. Then
     /// [`Log::load_aborted`] should run first, on a thread that may block.
     pub fn aborted_probably_cold(&self, from: i64) -> bool {
         let segments = self.segments.load();
-        let first = segments.partition_point(|s| s.base() <= from).saturating_sub(1);
-        let sealed = segments[first..].iter().take_while(|segment| segment.is_sealed());
+        let sealed = segments.with_aborts_from(from).map(|at| &segments[at]).take_while(|segment| segment.is_sealed());
         sealed.filter_map(|segment| segment.txns_need_loading()).take(INDEXES_PER_READ).any(|is_cold| is_cold)
     }
 
@@ -145,17 +143,27 @@ impl Log {
 
     /// The aborted transactions that a reader of `from..to` needs to know.
     pub fn aborted_transactions(&self, from: i64, to: i64) -> Result<Vec<AbortedTxn>, StorageError> {
-        self.with_segments(|segments| {
-            let first = segments.partition_point(|s| s.base() <= from).saturating_sub(1);
-            let mut aborted = Vec::new();
-            for (at, segment) in segments.iter().enumerate().skip(first) {
-                if segment.find_txns(self.above_start(&segments[..at]), (from, to), &mut aborted)? {
-                    break;
+        let search = |segments: &Segments, aborted: &mut Vec<AbortedTxn>| {
+            for at in segments.with_aborts_from(from) {
+                let is_complete = segments[at].find_txns(self.above_start(&segments[..at]), (from, to), aborted)?;
+                if is_complete || segments[at].is_gone() {
+                    return Ok(at);
                 }
             }
-            Ok(aborted)
-        })
-        .inspect_err(|error| self.disk.note_read_error(error))
+            Ok::<_, StorageError>(segments.len() - 1)
+        };
+        loop {
+            let (segments, mut aborted) = (self.segments.load_full(), Vec::new());
+            match search(&segments, &mut aborted) {
+                // A truncation retires the active segment first. Other changes add no abort to a segment that was skipped.
+                Ok(last) if !segments[last].is_gone() && !segments[segments.len() - 1].is_gone() => return Ok(aborted),
+                Err(error) if !segments.iter().any(|segment| segment.is_gone()) => {
+                    self.disk.note_read_error(&error);
+                    return Err(error);
+                }
+                _ => self.await_new_segments()?,
+            }
+        }
     }
 
     /// Skips the segments below the local start offset: after a crash they may hold anything.

@@ -92,7 +92,7 @@ impl Log {
         list.extend_from_slice(&segments[..at]);
         list.push(Arc::clone(new));
         list.extend_from_slice(&segments[at + old.len()..]);
-        self.segments.store(Arc::new(list));
+        self.segments.store(Arc::new(list.into()));
         writer.sealed.retain(|sealed| !old.iter().any(|segment| Arc::ptr_eq(segment, &sealed.segment)));
         writer.names_dirty = true;
         self.stir();

@@ -209,7 +209,7 @@ impl Log {
         let next = Arc::new(next);
         let mut segments = Vec::clone(&self.segments.load());
         segments.push(Arc::clone(&next));
-        self.segments.store(Arc::new(segments));
+        self.segments.store(Arc::new(segments.into()));
         self.is_list_due.store(true, Ordering::Release);
         writer.active = next;
         writer.end = End { offset: base, size: 0 };

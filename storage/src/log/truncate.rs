@@ -221,7 +221,7 @@ impl Log {
 
     /// Publishes the segments that a truncation has left, and syncs their names.
     fn install(&self, segments: Vec<Arc<Segment>>) -> Result<(), StorageError> {
-        self.segments.store(Arc::new(segments));
+        self.segments.store(Arc::new(segments.into()));
         self.disk.sync_dir(&self.path)
     }
 
@@ -241,7 +241,7 @@ impl Log {
         writer.epochs.truncate_end(offset);
         writer.epochs_dirty = true;
         let pending = self.pending_segments();
-        writer.sealed.retain(|sealed| pending.iter().chain(&*segments).any(|s| Arc::ptr_eq(s, &sealed.segment)));
+        writer.sealed.retain(|sealed| pending.iter().chain(segments.iter()).any(|s| Arc::ptr_eq(s, &sealed.segment)));
         remove_snapshots_above(&self.disk, &self.path, offset)?;
         writer.producers = match producers {
             Some(producers) => producers,
@@ -289,9 +289,15 @@ impl Log {
         self.flushed.fetch_min(offset, Ordering::AcqRel);
         self.durable.fetch_min(offset, Ordering::AcqRel);
         let Some(shared) = self.shared.upgrade() else { return Ok(()) };
-        // A start below the end is in the `local-start` file, so a restore does not write a checkpoint for each partition.
-        shared
-            .lower_checkpoint(self, offset, start_over.is_some_and(|start| start >= offset))
+        let stored = if self.log_end_offset() == 0 && start_over == Some(offset) {
+            // A new replica has nothing that a crash could bring back, and the name of its segment will show its start. A checkpoint
+            // for each would make the replacement of a disk quadratic.
+            self.disk.sync_dir(self.disk.root()).and_then(|()| shared.lower_checkpoint(self, offset, false))
+        } else {
+            // A start below the end is in the `local-start` file, so a restore does not write a checkpoint for each partition.
+            shared.lower_checkpoint(self, offset, start_over.is_some_and(|start| start >= offset))
+        };
+        stored
             .and_then(|()| match shared.cleaned_offset(self) {
                 Some(cleaned) if cleaned > offset => shared.set_cleaned_offset(self, offset),
                 _ => Ok(()),

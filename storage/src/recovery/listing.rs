@@ -16,7 +16,7 @@ use crate::local_start::LOCAL_START;
 use crate::log_start::{LOG_START_FILE, decode_log_start};
 use crate::names::{ABORT_FLAG, base_of, file_name};
 use crate::segment::recovery_snapshot::RECOVERY_SNAPSHOT;
-use crate::segment_list::{ListedSegment, SEGMENT_LIST, decode_segment_list, start_marker_base};
+use crate::segment_list::{COMPLETE_TIMES, ListedSegment, SEGMENT_LIST, decode_segment_list, start_marker_base};
 use crate::swap::{CLEANED, SWAP, settle};
 
 /// Files of a partition directory, by base offset.
@@ -36,6 +36,8 @@ pub(super) struct Listing {
     pub(super) is_mixed: bool,
     /// The log start offset after the last deletion within a segment.
     pub(super) log_start: Option<i64>,
+    /// The time indexes of the segments from this base offset on lack no batch.
+    pub(super) complete_times_from: Option<i64>,
     /// The last start found it damaged.
     pub(super) was_quarantined: bool,
     pub(super) has_local_start: bool,
@@ -78,6 +80,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
             listing.expected = decode_segment_list(&bytes).unwrap_or_default();
         } else if name == LOG_START_FILE {
             listing.log_start = disk.read_file(&path.join(name))?.and_then(|bytes| decode_log_start(&bytes));
+        } else if name == COMPLETE_TIMES {
+            listing.complete_times_from = disk.read_file(&path.join(name))?.and_then(|bytes| decode_log_start(&bytes));
         } else if name == RECOVERY_SNAPSHOT {
             listing.has_recovery_snapshot = true;
         } else if let Some(base) = start_marker_base(name) {
@@ -108,6 +112,10 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
         } else if name == LOCAL_START {
             listing.has_local_start = true;
         }
+    }
+    // Segments may have been copied here by hand.
+    if (listing.was_quarantined || listing.is_mixed) && listing.complete_times_from.take().is_some() {
+        disk.remove_file(&path.join(COMPLETE_TIMES))?;
     }
     for base in listing.sketches.iter().filter(|base| !listing.logs.contains_key(base)) {
         disk.remove_file(&path.join(file_name(*base, "keys")))?;

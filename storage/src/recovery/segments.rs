@@ -30,6 +30,9 @@ impl Loader<'_> {
         let has_txns = listing.indexes.contains_key(&(base, Kind::Txn));
         let (disk, path) = (Arc::clone(self.request.disk), Arc::clone(&self.request.path));
         let segment = Segment::sealed(disk, Arc::clone(&path), base, end, has_txns);
+        if listing.complete_times_from.is_some_and(|from| from <= base) {
+            segment.set_knows_times();
+        }
         self.restore_txn_index(&segment, listing)?;
         if !self.epochs_known {
             let file = segment.open_read()?;

@@ -7,7 +7,7 @@ use jackdaw_protocol::records::HEADER_LEN;
 use super::scan::scan_headers;
 use super::{Header, Segment};
 use crate::error::StorageError;
-use crate::index::TimeIndex;
+use crate::index::{TimeEntry, TimeIndex};
 use crate::times::newest_known;
 
 /// No record is younger than the last write to its segment by more: so far ahead may a producer's clock be.
@@ -18,6 +18,8 @@ const CLOCKS_AHEAD_MS: i64 = 60_000;
 pub(super) struct Age {
     /// In ms, for a segment of this size.
     pub(super) newest: Option<(u32, i64)>,
+    /// The last entry of the time index file, once that was written or validated. Changes under the lock of the index.
+    pub(super) last_entry: Option<Option<TimeEntry>>,
     /// When it was last written to, where damage hides some of its batches.
     pub(super) hidden_ms: Option<i64>,
     /// It was told that it lies in the future.

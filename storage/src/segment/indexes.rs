@@ -97,6 +97,7 @@ impl Segment {
     /// New index files; where the disk is full, the indexes stay in memory. Under the lock of the time index, so that
     /// one thread does it.
     fn replace_indexes(&self, times: &mut Option<TimeIndex>, why: &str) -> Result<(), StorageError> {
+        self.age.lock().last_entry = None;
         if let Some((index, new_times)) = rebuild_indexes(&self.disk, self, why)? {
             self.index.store(Some(Arc::new(index)));
             *times = Some(new_times);
@@ -189,13 +190,19 @@ impl Segment {
     /// The largest timestamp, and the batch that has it. Below `least`, it may be too small.
     pub(crate) fn largest_time(&self, least: i64) -> Result<Option<TimeEntry>, StorageError> {
         let knows_times = self.knows_times();
-        let largest = self.with_times(|times| times.largest())?;
+        let largest = self.last_time_entry()?;
         let least = largest.map_or(least, |largest| largest.timestamp.max(least));
         if knows_times || !self.may_reach(least)? {
             return Ok(largest);
         }
         self.complete_times()?;
-        self.with_times(|times| times.largest())
+        self.last_time_entry()
+    }
+
+    /// The entry with the largest timestamp. Reads the file of a sealed segment at most once.
+    fn last_time_entry(&self) -> Result<Option<TimeEntry>, StorageError> {
+        let cached = self.age.lock().last_entry;
+        cached.map_or_else(|| self.with_times(|times| times.largest()), Ok)
     }
 
     /// Where a search for the first record of `timestamp` may begin, relative to the base: no record before it is as
@@ -204,7 +211,8 @@ impl Segment {
         let look = |times: &mut TimeIndex| (times.largest(), times.floor_entry(timestamp));
         let is_older = |largest: Option<TimeEntry>| largest.is_none_or(|largest| largest.timestamp < timestamp);
         let knows_times = self.knows_times();
-        let (mut largest, mut entry) = self.with_times(look)?;
+        let last = self.last_time_entry()?;
+        let (mut largest, mut entry) = if is_older(last) { (last, None) } else { self.with_times(look)? };
         if !knows_times {
             // A search from the first batch on passes over none.
             let may_miss = if is_older(largest) { self.may_reach(timestamp)? } else { entry.is_some() };
@@ -261,7 +269,8 @@ impl Segment {
         }
         let bytes = self.disk.read_file(&self.path("timeindex"))?.unwrap_or_default();
         let mut loaded = TimeIndex::decode(&bytes).unwrap_or_default();
-        // Not kept: lookups by time are rare, and the entries of all sealed segments would add up.
+        self.age.lock().last_entry = Some(loaded.largest());
+        // The rest is not kept: lookups by time are rare, and the entries of all sealed segments would add up.
         Ok(f(&mut loaded))
     }
 }

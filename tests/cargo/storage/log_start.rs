@@ -189,3 +189,38 @@ fn lost_snapshot_is_rebuilt_with_its_producers_after_a_restart_at_a_lower_offset
     let dir = open(temp.path(), &tiny());
     assert_eq!(only_log(&dir).producers().len(), 1);
 }
+
+#[test]
+fn new_replica_keeps_its_start_and_synced_records_without_a_checkpoint() {
+    for (operations, is_checkpointed) in (0..).flat_map(|operations| [(operations, false), (operations, true)]) {
+        let temp = fast_temp();
+        let disk = Arc::new(Faulty::new(temp.path()));
+        let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+        let log = create(&dir, &tiny());
+        if is_checkpointed {
+            log.begin_epoch(0);
+            log.flush().unwrap();
+            dir.create("other", log.topic_id(), 0, tiny()).and_then(|other| dir.delete(&other)).unwrap();
+            dir.checkpoint().unwrap();
+        }
+        disk.cut_power_after(operations);
+        let has_started = log.restart_at(100, 100).is_ok();
+        let is_synced = has_started && append(&log, &batch(&["record"])).is_ok() && log.flush().is_ok();
+        for seed in 0..6 {
+            let after = fast_temp();
+            disk.materialize(after.path(), &mut StdRng::seed_from_u64(seed));
+            let logs = open(after.path(), &tiny()).logs();
+            assert!(logs.iter().all(|log| log.quarantine().is_none()), "after {operations} operations");
+            match logs.first().map(|log| (log.log_start_offset(), log.log_end_offset())) {
+                Some((100, 101)) => {}
+                Some((100, 100)) if !is_synced => {}
+                None | Some((0, 0)) if !has_started => {}
+                found => panic!("[DATA_LOSS] {found:?} after {operations} operations"),
+            }
+        }
+        if is_synced && !is_checkpointed {
+            assert_eq!(log.durable_log_start(), 0, "a checkpoint was written");
+            return;
+        }
+    }
+}

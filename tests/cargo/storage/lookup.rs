@@ -214,7 +214,9 @@ fn what_a_clean_stop_has_left_is_not_looked_through_again() {
     let found = |dir: &LogDir| only_log(dir).offset_for_timestamp(45).unwrap().map(|found| found.offset);
     // The index that was changed behind its back is believed: nothing but a look at every batch could tell.
     assert_eq!(found(&open(temp.path(), &config)), Some(3));
-    // After a crash, nothing is known.
+    assert_eq!(found(&open(temp.path(), &config)), Some(3), "after a crash too");
+    std::fs::write(partition_path(temp.path()).join("segment-list-times.tmp"), [0; 12]).unwrap();
+    // With a corrupt file, nothing is known.
     assert_eq!(found(&open(temp.path(), &config)), Some(1));
 }
 
@@ -308,4 +310,25 @@ fn a_batch_that_does_not_decode_is_answered_for_by_its_head() {
     append(&log, &summed_up(bytes)).unwrap();
     assert_eq!(log.offset_for_timestamp(70).unwrap().map(|found| (found.offset, found.timestamp)), Some((0, 70)));
     assert_eq!(log.offset_for_timestamp(71).unwrap(), None);
+}
+
+#[test]
+fn time_indexes_of_an_earlier_version_stay_unverified_through_a_roll_and_a_crash() {
+    for seed in 0..6 {
+        let (mut random, temp, mut model) = (StdRng::seed_from_u64(seed), fast_temp(), Model::new());
+        let config = any_config(&mut random, 3000);
+        let dir = open(temp.path(), &config);
+        fill(&create(&dir, &config), &mut model, &mut random, 60);
+        dir.close().unwrap();
+        drop(dir);
+        believe_headers(temp.path());
+        forget_known_times(temp.path());
+        let dir = open(temp.path(), &config);
+        fill(&only_log(&dir), &mut model, &mut random, 60);
+        only_log(&dir).flush().unwrap();
+        dir.checkpoint().unwrap();
+        drop(dir);
+        assert!(partition_path(temp.path()).join("segment-list-times.tmp").exists());
+        check(&only_log(&open(temp.path(), &config)), &model, &format!("seed {seed}"));
+    }
 }

@@ -171,6 +171,7 @@ pub(crate) fn forget_known_times(dir: &Path) {
     for name in ["clean-shutdown-index", "clean-shutdown-times"] {
         let _ = std::fs::remove_file(dir.join(name));
     }
+    let _ = std::fs::remove_file(partition_path(dir).join("segment-list-times.tmp"));
 }
 
 /// The `.log` files, in order.

@@ -87,3 +87,26 @@ fn a_restored_tombstone_below_the_cleaned_offset_does_not_expire_before_its_key(
     }
     assert_eq!(short(&log), []);
 }
+
+#[test]
+fn a_batch_stores_a_higher_cleaned_offset_at_its_end_and_a_lower_one_at_once() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &compacted());
+    let log = create(&dir, &compacted());
+    let stored = || std::fs::read_to_string(temp.path().join("cleaner-offset-checkpoint")).ok();
+    let line = |offset: i64| Some(format!("0\n1\n{TOPIC} 0 {offset}\n"));
+    let compact = || {
+        put(&log, "a", "1");
+        seal(&log);
+        dir.begin_compactions(std::slice::from_ref(&log), &|_| false).unwrap();
+        let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+        log.compact_in_batch(&dirty, None, &mut memory(), &mut Free, NOW).unwrap().clean_until
+    };
+    let first = compact();
+    assert_eq!((log.cleaned_offset(), stored()), (Some(first), None));
+    dir.end_compactions().unwrap();
+    assert_eq!(stored(), line(first));
+    assert!(compact() > first);
+    log.truncate_to(first - 1).unwrap();
+    assert_eq!(stored(), line(first - 1));
+}

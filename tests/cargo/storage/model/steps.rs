@@ -293,6 +293,10 @@ impl Model {
         }
         let map_bytes = if self.rng.random_bool(0.7) { 1 << 20 } else { 100 };
         let mut memory = CleanerMemory::new(map_bytes, 0.9, self.rng.random_range(0..9000));
+        if map_bytes > 100 && self.end % 2 == 0 {
+            // As in a batch that a crash may end before its cleaned offsets are stored.
+            return Some(self.log.compact_in_batch(&dirty, None, &mut memory, &mut Free, self.made));
+        }
         let done = self.log.compact(&dirty, &mut memory, &mut Free, self.made);
         if let Ok(done) = &done {
             // If that fails, the next round begins where this one did.

@@ -1,0 +1,43 @@
+//! The segments of a log at one moment.
+
+use std::ops::Deref;
+use std::sync::{Arc, OnceLock};
+
+use crate::segment::Segment;
+
+/// Never empty, and ordered by base offset. The last one is the active segment.
+pub(super) struct Segments {
+    all: Vec<Arc<Segment>>,
+    /// The positions of the rolled segments that may have aborted transactions. Only the active segment gains any.
+    with_aborts: OnceLock<Box<[usize]>>,
+}
+
+impl Segments {
+    /// The positions of the segments that may have an abort marker at or after `offset`, ascending.
+    pub(super) fn with_aborts_from(&self, offset: i64) -> impl Iterator<Item = usize> {
+        let active = self.all.len() - 1;
+        let rolled = if offset >= self.all[active].base() { &[][..] } else { self.rolled_with_aborts_from(offset) };
+        rolled.iter().copied().chain([active])
+    }
+
+    fn rolled_with_aborts_from(&self, offset: i64) -> &[usize] {
+        // `has_txns` would wait for an index that is being rebuilt.
+        let find = || (0..self.all.len() - 1).filter(|at| self.all[*at].txns_need_loading().is_some()).collect();
+        let positions = self.with_aborts.get_or_init(find);
+        &positions[positions.partition_point(|at| self.all[at + 1].base() <= offset)..]
+    }
+}
+
+impl From<Vec<Arc<Segment>>> for Segments {
+    fn from(all: Vec<Arc<Segment>>) -> Segments {
+        Segments { all, with_aborts: OnceLock::new() }
+    }
+}
+
+impl Deref for Segments {
+    type Target = Vec<Arc<Segment>>;
+
+    fn deref(&self) -> &Vec<Arc<Segment>> {
+        &self.all
+    }
+}
