@@ -3,6 +3,8 @@
 //! There is no thread, and no memory for keys, while there is nothing to clean: a task looks every
 //! `log.cleaner.backoff.ms`, and starts up to `log.cleaner.threads` workers when there is. A worker goes on until nothing
 //! is due. `storage` knows what a round of compaction is.
+//!
+//! A scan and a checkpoint cost as much as there are logs, so a worker takes small logs in batches, which share both.
 
 mod copied_offsets;
 
@@ -27,6 +29,8 @@ use copied_offsets::CopiedOffsets;
 
 /// The longest sleep of the throttle before it looks around again.
 const NAP: Duration = Duration::from_millis(20);
+/// A batch takes no further log beyond this size. It bounds what a crash repeats, and how long a dirtier log waits.
+const BATCH_BYTES: u64 = 64 << 20;
 /// A rate above this is none: the setting's default is the largest number there is.
 const UNBOUNDED_RATE: f64 = 1e15;
 
@@ -95,11 +99,26 @@ fn work(cleaner: &Cleaner) {
     // Given up for now; the next worker tries them again.
     let mut tried = HashSet::new();
     while !cleaner.stopping.load(Ordering::Acquire) {
-        let Some(due) = cleaner.take_due(&tried) else { return };
-        let key = key_of(&due.log);
-        let _busy = Busy(cleaner, key.clone());
-        if !cleaner.clean(&due, &mut memory) {
-            tried.insert(key);
+        let batch = cleaner.take_batch(&tried);
+        let Some(dir) = batch.first().map(|due| due.dir.clone()) else { return };
+        let logs: Vec<_> = batch.iter().map(|due| due.log.clone()).collect();
+        let _busy: Vec<_> = logs.iter().map(|log| Busy(cleaner, key_of(log))).collect();
+        if logs.len() > 1
+            && let Err(error) = dir.begin_compactions(&logs, &|log| cleaner.is_copied(log))
+        {
+            tracing::debug!(%error, "cannot prepare a batch of compactions; each of them retries");
+        }
+        for due in batch.into_iter().take_while(|_| !cleaner.stopping.load(Ordering::Acquire)) {
+            // Its settings may have changed while it waited.
+            let (key, dirty) = (key_of(&due.log), cleaner.candidate(&due.log, cleaner.clock.now_ms()));
+            let dirty = dirty.filter(|dirty| dirty.is_due(due.log.config().min_cleanable_dirty_ratio));
+            if !dirty.is_some_and(|dirty| cleaner.clean(&Due { dirty, ..due }, &mut memory)) {
+                tried.insert(key);
+            }
+        }
+        if let Err(error) = dir.end_compactions() {
+            tracing::warn!(dir = %dir.path().display(), %error, "cannot write the cleaner checkpoint; retrying later");
+            tried.extend(logs.iter().map(|log| key_of(log)));
         }
     }
 }
@@ -127,7 +146,7 @@ fn key_of(log: &Log) -> TopicPartition {
 impl Cleaner {
     /// Whether any log needs compaction. May block on a disk.
     pub(crate) fn has_work(&self) -> bool {
-        self.find_due(&HashSet::new()).is_some()
+        !self.find_due(&HashSet::new()).is_empty()
     }
 
     /// Starts a worker thread, unless `log.cleaner.threads` of them run already.
@@ -188,6 +207,11 @@ impl Cleaner {
         Some(partition.and_then(|partition| partition.tier().copying_from()).unwrap_or(i64::MAX))
     }
 
+    /// Whether another replica or a backup may copy the log.
+    fn is_copied(&self, log: &Log) -> bool {
+        self.removal_limits(log).is_some() || self.backup_limit(log).is_some()
+    }
+
     /// Whether the cluster uploads its group offsets with their resets.
     fn copies_resets(&self) -> bool {
         let image =
@@ -217,53 +241,66 @@ impl Cleaner {
         }
     }
 
-    fn take_due(&self, tried: &HashSet<TopicPartition>) -> Option<Due> {
-        loop {
-            let due = self.find_due(tried)?;
-            // Another worker may have been faster.
-            if self.work.lock().busy.insert(key_of(&due.log)) {
-                return Some(due);
-            }
-        }
-    }
-
-    /// The log with the largest share of dirty bytes, of those that are due and nobody is at.
-    fn find_due(&self, tried: &HashSet<TopicPartition>) -> Option<Due> {
-        let now_ms = self.clock.now_ms();
-        let (mut dirtiest, mut best) = (0.0f64, None::<Due>);
-        for flusher in &self.flushers {
-            let dir = flusher.dir();
-            if !flusher.is_available() {
+    /// Marks the dirtiest logs of one directory as busy, and leaves the other workers their share. Empty if nothing is due.
+    fn take_batch(&self, tried: &HashSet<TopicPartition>) -> Vec<Due> {
+        let found = self.find_due(tried);
+        let share = found.len().div_ceil(self.config.load().log_cleaner_threads.max(1));
+        let (mut batch, mut bytes, mut work) = (Vec::<Due>::new(), 0, self.work.lock());
+        for due in found {
+            if batch.first().is_some_and(|first| !Arc::ptr_eq(&first.dir, &due.dir)) {
                 continue;
             }
-            for log in dir.logs_to_compact() {
-                if self.is_to_be_left_alone(&log, tried) || self.is_held(&log, now_ms) {
-                    continue;
-                }
-                let candidate = if log.topic() == names::CONSUMER_OFFSETS && self.copies_resets() {
-                    self.copied_offsets.compaction_candidate(&log, now_ms)
-                } else {
-                    log.compaction_candidate(now_ms)
-                };
-                let dirty = match candidate {
-                    Ok(Some(dirty)) => dirty,
-                    Ok(None) => continue,
-                    Err(error) => {
-                        // Segments that were replaced or dropped meanwhile, or a file that cannot be read now.
-                        tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot check whether the log needs compaction");
-                        continue;
-                    }
-                };
-                forget_if_reset(&log, &dirty);
+            let size = due.dirty.clean_bytes + due.dirty.cleanable_bytes;
+            if batch.len() == share || (!batch.is_empty() && bytes + size > BATCH_BYTES) {
+                break;
+            }
+            // Another worker may have been faster.
+            if work.busy.insert(key_of(&due.log)) {
+                bytes += size;
+                batch.push(due);
+            }
+        }
+        batch
+    }
+
+    /// The logs that are due and have no worker, the dirtiest first.
+    fn find_due(&self, tried: &HashSet<TopicPartition>) -> Vec<Due> {
+        let mut work = self.work.lock();
+        work.uncleanable.retain(|_, log| log.strong_count() > 0);
+        self.stats.uncleanable_partitions.store(work.uncleanable.len() as u64, Ordering::Relaxed);
+        drop(work);
+        let now_ms = self.clock.now_ms();
+        let (mut dirtiest, mut found) = (0.0f64, Vec::new());
+        for dir in self.flushers.iter().filter(|flusher| flusher.is_available()).map(|flusher| flusher.dir()) {
+            for log in dir.logs_to_compact().into_iter().filter(|log| !self.is_to_be_left_alone(log, tried)) {
+                let Some(dirty) = self.candidate(&log, now_ms) else { continue };
                 dirtiest = dirtiest.max(dirty.ratio());
-                let is_dirtier = best.as_ref().is_none_or(|best| dirty.ratio() > best.dirty.ratio());
-                if is_dirtier && dirty.is_due(log.config().min_cleanable_dirty_ratio) {
-                    best = Some(Due { log, dir: dir.clone(), dirty });
+                if dirty.is_due(log.config().min_cleanable_dirty_ratio) {
+                    found.push(Due { log, dir: dir.clone(), dirty });
                 }
             }
         }
         self.stats.max_dirty_percent.store((dirtiest * 100.0) as u64, Ordering::Relaxed);
-        best
+        found.sort_by(|one, other| other.dirty.ratio().total_cmp(&one.dirty.ratio()));
+        found
+    }
+
+    /// The part of a log that may be compacted now, whether or not it is due.
+    fn candidate(&self, log: &Log, now_ms: i64) -> Option<Dirty> {
+        if self.is_held(log, now_ms) {
+            return None;
+        }
+        let candidate = if log.topic() == names::CONSUMER_OFFSETS && self.copies_resets() {
+            self.copied_offsets.compaction_candidate(log, now_ms)
+        } else {
+            log.compaction_candidate(now_ms)
+        };
+        let dirty = candidate.unwrap_or_else(|error| {
+            // Segments that were replaced or dropped meanwhile, or a file that cannot be read now.
+            tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot check whether the log needs compaction");
+            None
+        });
+        dirty.inspect(|dirty| forget_if_reset(log, dirty))
     }
 
     /// Whether a restore or a recovery awaits confirmation. Until that hold has an end, it applies only to restored records.
@@ -278,10 +315,7 @@ impl Cleaner {
     }
 
     fn is_to_be_left_alone(&self, log: &Arc<Log>, tried: &HashSet<TopicPartition>) -> bool {
-        let key = key_of(log);
-        let mut work = self.work.lock();
-        work.uncleanable.retain(|_, log| log.strong_count() > 0);
-        self.stats.uncleanable_partitions.store(work.uncleanable.len() as u64, Ordering::Relaxed);
+        let (key, work) = (key_of(log), self.work.lock());
         let failed = work.uncleanable.get(&key).is_some_and(|failed| std::ptr::eq(failed.as_ptr(), Arc::as_ptr(log)));
         failed || work.busy.contains(&key) || tried.contains(&key)
     }
@@ -293,12 +327,12 @@ impl Cleaner {
         let begun = self.clock.monotonic();
         let (mut hooks, now_ms) = (Throttle(self), self.clock.now_ms());
         let result = match (self.removal_limits(log), self.backup_limit(log)) {
-            (None, None) => log.compact(dirty, memory, &mut hooks, now_ms),
+            (None, None) => log.compact_in_batch(dirty, None, memory, &mut hooks, now_ms),
             (replicas, backup) => {
                 let may_remove = |offset, ms| {
                     backup.is_none_or(|limit| offset < limit) && replicas.is_none_or(|limits| limits.allow(offset, ms))
                 };
-                log.compact_replica(dirty, &may_remove, memory, &mut hooks, now_ms)
+                log.compact_in_batch(dirty, Some(&may_remove), memory, &mut hooks, now_ms)
             }
         };
         match result {
@@ -362,7 +396,7 @@ impl Cleaner {
     }
 }
 
-/// A checkpoint that made no sense was dropped: so it shall be on the disk.
+/// A checkpoint that made no sense was dropped: so it shall be on the disk. One that retention has passed is harmless there.
 fn forget_if_reset(log: &Log, dirty: &Dirty) {
     if !dirty.was_reset {
         return;
@@ -376,7 +410,7 @@ fn forget_if_reset(log: &Log, dirty: &Dirty) {
             "the cleaner checkpoint is out of range: treating the whole log as dirty"
         );
     }
-    if let Err(error) = log.set_cleaned_offset(start) {
+    if let Err(error) = log.advance_cleaned_offset(start) {
         tracing::debug!(topic, partition, %error, "cannot write the cleaner checkpoint");
     }
 }

@@ -13,6 +13,7 @@ use jackdaw_broker_core::config::{Config, Listener, authorization};
 use jackdaw_broker_core::controller::features;
 use jackdaw_broker_core::fetch::session::Sessions;
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::features::is_drill;
 use jackdaw_broker_core::quota::Quotas;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
 use tokio::task::{JoinHandle, JoinSet};
@@ -55,10 +56,12 @@ use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
 use crate::spawn;
 use crate::tasks::{
-    credential_upkeep, discarded, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry, retention,
-    sketches, state_change_log,
+    credential_upkeep, discarded, heap, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry,
+    retention, sketches, state_change_log,
 };
 use crate::tiering::Tiering;
+use crate::tiering::gate::TieringGate;
+use crate::tiering::reader::BucketReader;
 use crate::tiering::reads::TieredReads;
 use crate::tiering::tasks::{bucket, upload};
 use crate::topics::Topics;
@@ -286,8 +289,8 @@ impl Broker {
         let topics = Topics::open(quorum, flushers.clone(), failed, config.clone(), clock.clone())?;
         let groups = Arc::new(Groups::new(config.clone(), clock.clone()));
         let transactions = Arc::new(Transactions::new(config.clone(), clock.clone()));
-        let remote = tiering.as_ref().map(|tiering| tiering.remote.clone());
-        let tiered_reads = TieredReads::new(remote, config.clone(), clock.clone());
+        let bucket_reader = tiering.as_ref().map(|tiering| BucketReader::new(tiering.remote.clone()));
+        let tiered_reads = TieredReads::new(bucket_reader.clone(), config.clone(), clock.clone());
         let broker = Arc::new(Broker {
             channel: Channel::new(config.clone(), cluster.clone(), tls.clone()),
             share_states: Arc::new(ShareStates::new(config.clone(), clock.clone(), groups.budget())),
@@ -320,7 +323,8 @@ impl Broker {
             ),
             cluster,
             cluster_id,
-            tiering,
+            bucket_reader,
+            tiering: TieringGate::new(tiering),
             ports: ArcSwap::default(),
             clock,
             authentication,
@@ -422,11 +426,14 @@ impl Running {
         spawn::in_place(|| broker.topics.inspect_disks());
         broker.topics.enable_copy_ids();
         spawn::in_place(|| broker.host(earlier.as_ref()))?;
+        // Only now has the quorum of a restored node taken over its metadata.
+        broker.tiering.decide(is_drill(broker.topics.quorum().catalog().image()));
         let replaces_logs = broker.topics.has_withheld_replicas() || broker.topics.awaits_copy_ids();
         authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
         broker.set_metadata_state(MetadataState::Current);
         spawn::in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
         tasks.push(spawn::task(housekeeping::run(broker.clone())));
+        tasks.push(spawn::task(heap::run()));
         tasks.push(spawn::task(discarded::run(broker.clone())));
         tasks.push(spawn::task(state_change_log::run(broker.clone())));
         tasks.push(spawn::task(broker.tls.clone().watch(broker.config.clone(), broker.clock.clone())));
@@ -444,12 +451,14 @@ impl Running {
             groups.load();
             transactions.load();
         }));
-        if let Some(tiering) = &broker.tiering {
+        if let Some(tiering) = broker.tiering.as_ref() {
             tasks.push(spawn::task(upload::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(bucket::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(crate::schemas::backup::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(crate::diskless::uploader::run(broker.clone(), tiering.clone())));
             tasks.push(spawn::task(crate::diskless::sweeper::run(broker.clone(), tiering.clone())));
+        } else if broker.bucket_reader.is_some() {
+            tracing::warn!("this cluster is a restore drill: it only reads the bucket, and backs up nothing");
         } else if !broker.topics.image().tiered.owner.token.is_nil() {
             tracing::warn!(
                 "the cluster has used an object store, but this node lacks remote.log.storage.url: it uploads nothing, deletes \

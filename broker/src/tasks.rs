@@ -5,6 +5,7 @@
 //! - `discarded`: removes the records that logs have set aside. `writeback`: syncs logs in the background.
 //! - `disk_round`: keeps a log directory that hangs from stopping these tasks for the others.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
+//! - `heap`: returns free memory to the system.
 //! - `hot_keys`: reads the keys of sampled batches, for misuse detection.
 //! - `leader_balance`: automatic leader elections.
 //! - `state_change_log`: log lines for controller elections and fencing.
@@ -16,6 +17,7 @@ pub(crate) mod cleaner;
 pub(crate) mod credential_upkeep;
 pub(crate) mod discarded;
 pub(crate) mod disk_round;
+pub(crate) mod heap;
 pub(crate) mod hot_keys;
 pub(crate) mod housekeeping;
 pub(crate) mod key_refresh;

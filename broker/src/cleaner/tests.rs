@@ -84,10 +84,10 @@ fn a_log_for_which_there_was_no_descriptor_is_compacted_when_there_is_one() {
     let (mut memory, nothing) = (CleanerMemory::new(1 << 20, 0.9, 4096), HashSet::new());
     for is_short in [true, false] {
         are_short.store(is_short, Ordering::SeqCst);
-        let due = cleaner.find_due(&nothing).expect("it is dirty");
+        let due = cleaner.find_due(&nothing).pop().expect("it is dirty");
         assert_eq!(cleaner.clean(&due, &mut memory), !is_short);
     }
-    assert!(cleaner.find_due(&nothing).is_none());
+    assert!(cleaner.find_due(&nothing).is_empty());
     flusher.stop();
 }
 
@@ -98,7 +98,7 @@ fn a_log_is_due_when_more_of_it_is_dirty_than_its_topic_allows() {
     // All of it is dirty, and that is not more than all.
     for (allowed, is_due) in [("0.99", true), ("1", false)] {
         log.update_config(compacted_from(allowed));
-        assert_eq!(cleaner.find_due(&HashSet::new()).is_some(), is_due, "{allowed}");
+        assert_eq!(cleaner.find_due(&HashSet::new()).len(), usize::from(is_due), "{allowed}");
     }
     flusher.stop();
 }

@@ -19,6 +19,8 @@ use crate::partition::{IsrRequest, Partition};
 
 /// How long one request may take before the next one is made of all that still waits.
 const WITHIN: Duration = Duration::from_secs(5);
+/// The changes of one response that get a line each at the INFO level. A restart changes the ISR of every partition.
+const LOGGED_CHANGES: usize = 20;
 /// The pause before a request is tried again.
 const PAUSE: Duration = Duration::from_millis(50);
 /// Every partition of a fenced broker needs a confirmation, and those with uncommitted records must not wait for the idle ones.
@@ -103,6 +105,7 @@ fn request(broker: &Broker, waiting: &Waiting) -> AlterPartitionRequest {
 /// Takes in what the controller says; what another one has to be asked for stays.
 fn answer(waiting: &mut Waiting, response: &AlterPartitionResponse) {
     let mut again = Waiting::new();
+    let (mut changes, mut updated) = (0, 0);
     for topic in &response.topics {
         for data in &topic.partitions {
             let key = (topic.topic_id, data.partition_index);
@@ -122,9 +125,18 @@ fn answer(waiting: &mut Waiting, response: &AlterPartitionResponse) {
                 _ => Answer::Unknown,
             };
             let (name, index) = (partition.topic(), partition.index());
+            let is_change = !(proposal.added.is_empty() && proposal.removed.is_empty());
+            changes += usize::from(is_change);
             match &answer {
-                _ if proposal.added.is_empty() && proposal.removed.is_empty() => {
+                _ if !is_change => {
                     tracing::debug!(topic = %name, partition = index, ?answer, "requested the confirmation of the ISR");
+                }
+                _ if changes > LOGGED_CHANGES => {
+                    updated += usize::from(matches!(answer, Answer::Committed { .. }));
+                    tracing::debug!(
+                        topic = %name, partition = index, ?answer,
+                        joining = ?proposal.added, leaving = ?proposal.removed, "requested an ISR change"
+                    );
                 }
                 Answer::Committed { isr, partition_epoch } => tracing::info!(
                     topic = %name, partition = index, ?isr, partition_epoch,
@@ -137,6 +149,10 @@ fn answer(waiting: &mut Waiting, response: &AlterPartitionResponse) {
             }
             partition.isr_answered(&proposal, answer);
         }
+    }
+    if changes > LOGGED_CHANGES {
+        let not_applied = changes - LOGGED_CHANGES - updated;
+        tracing::info!(updated, not_applied, "further ISR changes are logged at the DEBUG level");
     }
     // A change that the controller has passed over is not asked for again.
     *waiting = again;

@@ -4,7 +4,8 @@
 //! `storage` schedules the checks: a log with nothing due or nearly due (80 % of its retention) is skipped until that
 //! time, unless it changes. Committed offsets are fetched only for logs with something due or nearly due. Groups in
 //! `retention.hold.groups` hold segments back; all other groups are reported in a warning and in the metrics, before
-//! and after the deletion. All replicas delete the same records, so only the leader reports.
+//! and after the deletion. All replicas delete the same records, so only the leader reports, and a follower
+//! fetches offsets only for a hold.
 //!
 //! - `round`: the warnings and metrics of one round.
 //! - `tiering/tasks/retention.rs`: retention over both tiers. Here, a tiered partition only loses local copies.
@@ -74,7 +75,7 @@ async fn run_local(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Late
             latest.local = gauges;
             latest.publish(broker);
         }
-        if broker.tiering.is_none() {
+        if broker.bucket_reader.is_none() {
             warn_of_missing_store(broker);
         }
         tokio::time::sleep(interval).await;
@@ -99,7 +100,7 @@ fn warn_of_missing_store(broker: &Broker) {
 }
 
 async fn run_tiered(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Latest>) {
-    let Some(tiering) = &broker.tiering else { return };
+    let Some(tiering) = broker.tiering.as_ref() else { return };
     let (mut warned, mut idle) = (Warned::default(), tiered::Idle::default());
     loop {
         let mut round = Round::new(broker, &mut warned);
@@ -125,7 +126,11 @@ impl Round<'_> {
         // The scan may read from the disk, and deleting segments waits for syncs, so each directory gets a thread.
         let mut found = in_parallel(&dirs, |flusher| self.look(&flusher.dir().retention_candidates(self.now_ms)));
         found.retain(|of_dir| !of_dir.is_empty());
-        let partitions: Vec<_> = found.iter().flatten().map(|(partition, _)| partition.clone()).collect();
+        // A hold that is set after this check finds no offsets, and so keeps everything for this round.
+        let needs_offsets =
+            |it: &&Arc<Partition>| it.is_leader() || !it.topic_config().retention_hold_groups.is_empty();
+        let partitions: Vec<_> =
+            found.iter().flatten().map(|(partition, _)| partition).filter(needs_offsets).cloned().collect();
         let committed = tokio::runtime::Handle::current().block_on(committed_offsets(self.broker, &partitions))?;
         let committed_of =
             |it: &Partition| committed.get(&(it.topic().clone(), it.index())).map_or(&[][..], Vec::as_slice);

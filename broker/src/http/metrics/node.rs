@@ -1,4 +1,4 @@
-//! The metrics of a node's cleaner, memory budgets, quotas, connections and certificates.
+//! The metrics of a node's cleaner, memory budgets, quotas, connections, fetch sessions and certificates.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -21,6 +21,17 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker) {
     collect_budgets(scrape, broker);
     collect_quotas(scrape, broker);
     collect_connections(scrape, broker);
+    collect_fetch_sessions(scrape, broker);
+}
+
+fn collect_fetch_sessions(scrape: &mut Scrape, broker: &Broker) {
+    let sessions = &broker.fetch_sessions;
+    let name = "kafka_server_fetchsessioncache_numincrementalfetchsessions";
+    scrape.gauge(name, "Fetch sessions of consumers and followers", sessions.len() as u64);
+    let name = "kafka_server_fetchsessioncache_numincrementalfetchpartitionscached";
+    scrape.gauge(name, "Partitions in all fetch sessions", sessions.cached_partitions() as u64);
+    let name = "kafka_server_fetchsessioncache_incrementalfetchsessionevictions_total";
+    scrape.counter(name, "Fetch sessions evicted from the full cache", sessions.evictions());
 }
 
 fn collect_cleaner(scrape: &mut Scrape, stats: &CleanerStats) {

@@ -144,11 +144,8 @@ fn note(found: &mut CommittedOffsets, fetched: &OffsetFetchResponseGroup, is_act
 pub(super) fn add(committed: &mut CommittedOffsets, elsewhere: CommittedOffsets) {
     for (place, others) in elsewhere {
         let known = committed.entry(place).or_default();
-        for other in others {
-            if !known.iter().any(|own| own.group == other.group) {
-                known.push(other);
-            }
-        }
+        let mut groups: HashSet<Arc<str>> = known.iter().map(|own| own.group.clone()).collect();
+        known.extend(others.into_iter().filter(|other| groups.insert(other.group.clone())));
     }
 }
 
