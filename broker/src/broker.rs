@@ -36,7 +36,8 @@ use crate::share::calls::ShareCalls;
 use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
 use crate::spawn;
-use crate::tiering::Tiering;
+use crate::tiering::gate::TieringGate;
+use crate::tiering::reader::BucketReader;
 use crate::topics::Topics;
 
 #[doc(hidden)]
@@ -105,7 +106,9 @@ pub struct Broker {
     pub(crate) schemas: Arc<Schemas>,
     pub(crate) share_leader: ShareLeader,
     /// None if `remote.log.storage.url` is not set.
-    pub(crate) tiering: Option<Arc<Tiering>>,
+    pub(crate) bucket_reader: Option<BucketReader>,
+    /// None in that case too, and in a restore drill.
+    pub(crate) tiering: TieringGate,
     pub(crate) ports: ArcSwap<Vec<(Arc<str>, u16)>>,
 }
 

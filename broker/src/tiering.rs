@@ -2,9 +2,9 @@
 //!
 //! - Layer 1, with partitions. `reads`: reads of the records that only the object store has. `head_check` (pure): compares a
 //!   log with its head. `state`: what each partition keeps. `replica`: brings its log in line with its head.
-//!   `backup`: compares a log with its backup.
+//!   `backup`: compares a log with its backup. `reader`: the handle that only reads the store.
 //! - Layer 2, in the handle. `progress`: the pending uploads. `checkpoints`: the state of checkpoints and of the sweeper.
-//!   `timeline`: when records were appended.
+//!   `timeline`: when records were appended. `gate`: withholds the handle from a restore drill.
 //! - Layer 4, with the whole broker. `tasks`: uploads, retention and the upkeep of logs and the bucket. `heads`: proposes
 //!   changes of heads to the active controller. `disabling`: compares the replicas before tiering is disabled.
 //!   `coverage`: what a restore would lose.
@@ -19,11 +19,13 @@ pub(crate) mod catch_up;
 pub(crate) mod checkpoints;
 pub(crate) mod coverage;
 pub(crate) mod disabling;
+pub(crate) mod gate;
 pub(crate) mod head_check;
 pub(crate) mod heads;
 pub(crate) mod progress;
+pub(crate) mod reader;
 pub(crate) mod reads;
-mod replica;
+pub(crate) mod replica;
 pub(crate) mod state;
 pub(crate) mod tasks;
 mod timeline;

@@ -205,6 +205,12 @@ pub const ABSENT_DIRS_TAG: i32 = 6;
 /// Internal. The DescribeNode response: the number of partitions with records that are unreadable because of corruption, 8 bytes.
 #[doc(hidden)]
 pub const CORRUPT_PARTITIONS_TAG: i32 = 7;
+/// Internal. The DescribeNode response: 1 if the cluster is a restore drill, 8 bytes.
+#[doc(hidden)]
+pub const DRILL_TAG: i32 = 9;
+/// Internal. The DescribeNode response: 1 if the object store ignores the condition of a write, 8 bytes.
+#[doc(hidden)]
+pub const IGNORED_CONDITIONS_TAG: i32 = 10;
 
 /// Bytes of a partition: its topic's id and its index.
 const PARTITION_BYTES: usize = 20;

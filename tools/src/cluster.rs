@@ -1,6 +1,7 @@
 //! `jackdaw cluster`: adds the commands for recovery and restore, which need the broker's code, to those that are clients.
 
 mod abandon_bucket;
+mod handover;
 mod recover;
 pub(crate) mod restore;
 
@@ -30,7 +31,10 @@ enum ClusterCommand {
     Recover(recover::RecoverArgs),
     Restore(restore::RestoreArgs),
     ConfirmRestore(restore::confirm::ConfirmRestoreArgs),
+    UndoRestore(restore::undo::UndoRestoreArgs),
+    VerifyBackup(restore::verify::VerifyBackupArgs),
     AbandonBucket(abandon_bucket::AbandonBucketArgs),
+    ClaimBucket(restore::claim_bucket::ClaimBucketArgs),
     #[command(flatten)]
     Brokers(BrokersCommand),
     /// Show, pause or resume the balancer
@@ -46,6 +50,9 @@ pub(crate) fn run(args: ClusterArgs) -> ExitCode {
         ClusterCommand::Balancer(command) => cluster::balancer::run(*command, &args.connect, args.output),
         ClusterCommand::Restore(restore) => runtime::run(restore::run(restore, args.output)),
         ClusterCommand::AbandonBucket(abandon) => runtime::run(abandon_bucket::run(abandon, args.output)),
+        ClusterCommand::ClaimBucket(claim) => runtime::run(restore::claim_bucket::run(claim, args.output)),
+        ClusterCommand::UndoRestore(undo) => runtime::run(restore::undo::run(undo, args.output)),
+        ClusterCommand::VerifyBackup(verify) => runtime::run(restore::verify::run(verify, &args.connect, args.output)),
         ClusterCommand::ConfirmRestore(confirm) => runtime::run(async {
             let mut report = Report::new(args.output);
             let result = restore::confirm::run(confirm, &args.connect, &mut report).await;

@@ -166,6 +166,18 @@ fn a_tiered_topic_shows_its_remote_size_and_upload_lag() {
 }
 
 #[test]
+fn the_overview_identifies_a_restore_drill() {
+    let [bucket, dir] = [(); 2].map(|()| tempfile::TempDir::new().unwrap());
+    let url = format!("file://{}", bucket.path().display());
+    let options = || jackdaw_test_support::Options::new().set("remote.log.storage.url", &url);
+    let live = options().start();
+    let restore = ["cluster", "restore", "--drill", "--from", &url, "--data-dir", dir.path().to_str().unwrap()];
+    live.wait_for("a checkpoint", || jackdaw(&live, &restore).output().unwrap().status.success());
+    let drill = options().data_dir(dir.path()).start();
+    assert_eq!([&live, &drill].map(|it| Console::start(it, &[]).page("/").contains("restore drill")), [false, true]);
+}
+
+#[test]
 fn a_mirror_is_listed_with_its_topics_and_what_it_skips() {
     let (source, broker) = (Broker::start(), Broker::start());
     assert!(Console::start(&broker, &[]).page("/mirrors").contains("No mirrors"));

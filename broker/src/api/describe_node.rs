@@ -8,10 +8,11 @@ use std::cmp::Reverse;
 use bytes::Bytes;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
+use jackdaw_broker_core::metadata::features::is_drill;
 use jackdaw_broker_core::version;
 use jackdaw_protocol::extensions::{
-    ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG,
-    UNENFORCED_ACLS_TAG, write_longs,
+    ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, DRILL_TAG, IGNORED_CONDITIONS_TAG, POSSIBLE_LOSSES_TAG,
+    ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, write_longs,
 };
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, StrayPartitions, TopicTraffic,
@@ -93,12 +94,15 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, Bytes)> {
     let acls = if broker.authorizer.is_none() { broker.topics.image().access.acls.len() } else { 0 };
     let rolled_back_ms = broker.topics.rolled_back_to_ms().map_or(0, |time| time.max(1));
     let corrupt: usize = broker.flushers().iter().map(|flusher| flusher.dir().corrupt_partitions()).sum();
+    let has_conditions = broker.tiering.as_ref().and_then(|it| it.checkpoints.has_conditional_writes.get().copied());
     let fields = [
         (ROLLED_BACK_TAG, rolled_back_ms),
         (POSSIBLE_LOSSES_TAG, clamp(broker.topics.loss_report().partitions()).into()),
         (CORRUPT_PARTITIONS_TAG, clamp(corrupt).into()),
         (DELETION_HOLD_TAG, if is_held { until_ms } else { 0 }),
         (UNENFORCED_ACLS_TAG, clamp(acls).into()),
+        (DRILL_TAG, is_drill(&broker.topics.image()).into()),
+        (IGNORED_CONDITIONS_TAG, (has_conditions == Some(false)).into()),
     ];
     let numbers = fields.into_iter().filter(|(_, value)| *value != 0).map(|(tag, value)| (tag, write_longs(&[value])));
     numbers.chain(broker.topics.missing_logs().awaited_dirs().map(|dirs| (ABSENT_DIRS_TAG, dirs.clone().into())))

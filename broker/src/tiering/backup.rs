@@ -11,8 +11,12 @@ pub(super) struct BackupState {
     pub(super) deleted: Option<Extent>,
     /// The leader epoch for which the backup is being downloaded, and how far that is.
     pub(super) download: Option<(i32, Download)>,
-    /// Up to this generation, the backup has records that an unclean election has replaced in the log.
+    /// Up to this generation, the backup lacks objects, or has records that an unclean election has replaced in the log.
     pub(super) diverged_generation: Option<u64>,
+    /// For group offsets and schemas: the last leader epoch before the last uncertain election.
+    pub(super) uncertain_election: Option<i32>,
+    /// The last such election after which the log is known to need nothing from the bucket.
+    pub(super) compared_election: Option<i32>,
     /// Whether a task is updating the backup.
     pub(super) has_task: bool,
     /// When the last such task started.

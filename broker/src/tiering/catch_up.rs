@@ -6,7 +6,9 @@
 
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AbortedTxn, Boundary};
-use jackdaw_tiered::{Error, Remote, SegmentRef, View};
+use jackdaw_tiered::{Error, SegmentRef, View};
+
+use super::reader::BucketReader;
 
 /// What a step of a replica needs from the store.
 pub(crate) enum Downloaded {
@@ -17,7 +19,7 @@ pub(crate) enum Downloaded {
 }
 
 /// What brings a log that ends at `log_end` closer to `target`, which is above it and below the tiered end.
-pub(crate) async fn towards(remote: &Remote, view: View, log_end: i64, target: i64) -> Result<Downloaded, Error> {
+pub(crate) async fn towards(remote: &BucketReader, view: View, log_end: i64, target: i64) -> Result<Downloaded, Error> {
     let object = object_before(remote, view, target).await?;
     if object.end_offset == target {
         return footer_at(remote, view, target).await;
@@ -37,7 +39,7 @@ pub(crate) async fn towards(remote: &Remote, view: View, log_end: i64, target: i
 }
 
 /// The footer of the object that ends at `offset`.
-pub(crate) async fn footer_at(remote: &Remote, view: View, offset: i64) -> Result<Downloaded, Error> {
+pub(crate) async fn footer_at(remote: &BucketReader, view: View, offset: i64) -> Result<Downloaded, Error> {
     let object = object_before(remote, view, offset).await?;
     if object.end_offset != offset {
         return Err(Error::Invalid(format!("no object of manifest {} ends at offset {offset}", view.manifest)));
@@ -49,7 +51,7 @@ pub(crate) async fn footer_at(remote: &Remote, view: View, offset: i64) -> Resul
 }
 
 /// The object that covers the offset before `offset`.
-async fn object_before(remote: &Remote, view: View, offset: i64) -> Result<SegmentRef, Error> {
+async fn object_before(remote: &BucketReader, view: View, offset: i64) -> Result<SegmentRef, Error> {
     let objects = remote.segments_page(View { start_offset: offset - 1, ..view }).await?;
     objects
         .first()

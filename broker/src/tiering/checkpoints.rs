@@ -35,6 +35,8 @@ pub(crate) struct CheckpointStatus {
     pub(crate) saved_settings: tokio::sync::Mutex<Option<SavedSettings>>,
     /// When this node first found the cluster's claim in its store, by the monotonic clock.
     pub(crate) reached_at: OnceLock<Duration>,
+    /// Whether the store rejects a conditional write to an existing object, once this node has tested that.
+    pub(crate) has_conditional_writes: OnceLock<bool>,
     /// Whether the wait before this node's first renewal is over.
     pub(crate) has_waited: AtomicBool,
     /// This node's last renewal. It is locked during the next.

@@ -6,7 +6,6 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::config::schemas;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::{Head, Series, Tiered};
@@ -15,6 +14,7 @@ use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::restore_point::AGE_PER_GAP;
 
 use super::Tiering;
+use super::replica::has_copies;
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::topics::Topic;
@@ -49,7 +49,7 @@ impl Cover {
             None
         } else if topic.config.remote.enabled {
             Some(Cover::Tiering)
-        } else if &**topic.name() == CONSUMER_OFFSETS || schemas::is_managed(&topic.image.configs) {
+        } else if has_copies(image, &topic.image) {
             Some(Cover::Copies)
         } else {
             let is_wanted = topic.config.backup || backups::exist(&image.tiered, topic.id());

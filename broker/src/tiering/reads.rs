@@ -27,12 +27,13 @@ use arc_swap::ArcSwap;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_storage::TimestampOffset;
-use jackdaw_tiered::{Error, PartitionId, Records, Remote, View};
+use jackdaw_tiered::{Error, PartitionId, Records, View};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
+use crate::tiering::reader::BucketReader;
 
 /// The least time between two warnings about failed reads.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
@@ -51,7 +52,7 @@ pub(crate) enum Lookup {
 /// The reader of all tiered partitions of a broker.
 pub(crate) struct TieredReads {
     /// `None` without `remote.log.storage.url`.
-    remote: Option<Remote>,
+    remote: Option<BucketReader>,
     config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
     /// `remote.log.manager.fetch.max.bytes.per.second`.
@@ -91,7 +92,11 @@ fn tiered_view(partition: &Partition) -> Result<View, Error> {
 }
 
 impl TieredReads {
-    pub(crate) fn new(remote: Option<Remote>, config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> Arc<TieredReads> {
+    pub(crate) fn new(
+        remote: Option<BucketReader>,
+        config: Arc<ArcSwap<Config>>,
+        clock: Arc<Clock>,
+    ) -> Arc<TieredReads> {
         Arc::new(TieredReads {
             remote,
             config,
@@ -163,7 +168,7 @@ impl TieredReads {
         Some(timeout(self.max_wait(), first).await.ok()?.ok()??.timestamp)
     }
 
-    fn remote(&self) -> Result<&Remote, Error> {
+    fn remote(&self) -> Result<&BucketReader, Error> {
         self.remote.as_ref().ok_or_else(|| Error::Config("remote.log.storage.url is not set on this broker".to_owned()))
     }
 

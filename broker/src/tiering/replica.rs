@@ -23,10 +23,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::config::MirrorMode;
-use jackdaw_broker_core::metadata::backups;
-use jackdaw_broker_core::metadata::image::PartitionImage;
+use jackdaw_broker_core::config::{MirrorMode, schemas};
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::{Head, Tiered};
+use jackdaw_broker_core::metadata::{backups, losses};
 use jackdaw_storage::{AppendError, Log, PausedLog, Tiering};
 
 use crate::partition::{Partition, View};
@@ -52,6 +53,8 @@ pub(crate) enum TierStep {
     DeleteBefore { epoch: i32, offset: i64 },
     /// Download a part of the backup (`tiering/tasks/download.rs`), before this broker leads in `epoch`.
     DownloadBackup { epoch: i32 },
+    /// Compare the log with its copy in the bucket (`tiering/tasks/reload.rs`), before this broker leads in `epoch`.
+    Reload { epoch: i32, intact_epoch: i32 },
     /// Take the deferred leadership.
     Lead,
 }
@@ -65,6 +68,9 @@ fn step_before_leading(
     backup: &BackupState,
     epoch: i32,
 ) -> Option<TierStep> {
+    if let Some(intact_epoch) = backup.uncertain_election.filter(|it| Some(*it) != backup.compared_election) {
+        return Some(TierStep::Reload { epoch, intact_epoch });
+    }
     // Once records are tiered, leaders follow those, so the log may have another history than a remaining backup.
     if !head.has_had_records() && backup.needs_download(log, paused) {
         return Some(TierStep::DownloadBackup { epoch });
@@ -82,6 +88,12 @@ fn step_before_leading(
         }
         HeadCheck::Matches => None,
     }
+}
+
+/// Whether the bucket gets copies of the topic's state instead of its records.
+pub(crate) fn has_copies(image: &Image, topic: &TopicImage) -> bool {
+    (&*topic.name == CONSUMER_OFFSETS || schemas::is_managed(&topic.configs))
+        && image.mirrors.read_only(topic.id).is_none()
 }
 
 /// The operations that keep a replica's log in line with its head. Only `set_head` affects a partition that was never tiered.
@@ -107,6 +119,18 @@ impl TieredReplica<'_> {
             tier.with_backup(|state| (state.head, state.deleted) = (backup.cloned(), deleted));
         }
         self.set_head(view, tiered.head(id, index));
+    }
+
+    /// Records an election after which the bucket may have a better copy than the leader. To be called before
+    /// [`Partition::update_role`] with the same metadata.
+    pub(crate) fn set_uncertain_election(&self, image: &Image) {
+        let id = self.partition.topic_id();
+        if !image.tiered.owner.token.is_nil()
+            && let Some(epoch) = losses::last_uncertain_election(image, id, self.partition.index())
+            && image.topic_by_id(id).is_some_and(|topic| has_copies(image, topic))
+        {
+            self.partition.tier().with_backup(|state| state.uncertain_election = Some(epoch));
+        }
     }
 
     /// Applies the head and the topic's settings of tiering. To be called after either changes, and before

@@ -23,6 +23,11 @@ impl LazyTierState {
         self.get()?.lock().head.clone()
     }
 
+    /// Whether this broker is elected, but its log needs further steps.
+    pub(crate) fn defers_leadership(&self) -> bool {
+        self.get().is_some_and(|state| state.lock().deferred.is_some())
+    }
+
     /// Whether the next segment to upload is corrupt on this replica, so that another should lead.
     pub(crate) fn blocks_uploads(&self) -> bool {
         self.get().is_some_and(|state| state.lock().blocks_uploads)

@@ -94,6 +94,7 @@ impl Hosting {
                         partition.update_config(topic.config.clone());
                     }
                     partition.tiered_replica().set_heads(&self.view, &update.registry.image.tiered);
+                    partition.tiered_replica().set_uncertain_election(&update.registry.image);
                     self.update_role(partition, &topic.image.partitions[index]);
                     partition.sync_soon();
                     topic.creating.remove(&index);

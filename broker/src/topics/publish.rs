@@ -19,6 +19,7 @@ use super::registry::Topic;
 use super::update::Update;
 use super::verdict::found_logs::{FoundLogs, is_held_without};
 use super::verdict::state::Verdict;
+use crate::tiering::replica::has_copies;
 
 /// Publishes until `hosting` is dropped, or nothing can change any more.
 pub(super) fn run(hosting: &Weak<Hosting>, news: &News) {
@@ -69,6 +70,11 @@ impl Hosting {
             let index = series.partition();
             if let Some(open) = update.registry.topic_by_id(id).and_then(|topic| topic.partition(index).ok()) {
                 open.tiered_replica().set_heads(&self.view, &image.tiered);
+            }
+        }
+        for id in topics.iter().filter(|id| image.topic_by_id(**id).is_some_and(|topic| has_copies(&image, topic))) {
+            for open in update.registry.topic_by_id(*id).into_iter().flat_map(|topic| topic.partitions()) {
+                open.tiered_replica().set_uncertain_election(&image);
             }
         }
         let mut opener = Opener {

@@ -80,6 +80,7 @@ impl<'a> Update<'a> {
         let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
         let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
         open.tiered_replica().set_heads(&hosting.view, &self.registry.image.tiered);
+        open.tiered_replica().set_uncertain_election(&self.registry.image);
         hosting.update_role(&open, &topic.image.partitions[index]);
         if is_new {
             open.sync_soon();

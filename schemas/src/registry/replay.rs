@@ -160,6 +160,12 @@ impl Registry {
         Registry { highest_ids: self.highest_ids.clone(), ..Registry::default() }
     }
 
+    /// Assigns none of the ids of `other` from now on.
+    #[doc(hidden)]
+    pub fn skip_ids_of(&mut self, other: &Registry) {
+        other.highest_ids.iter().for_each(|(context, id)| self.use_id(context.clone(), *id));
+    }
+
     /// Skips ids in each context, also in future ones: this is an older copy, and clients may know later ids. The number is
     /// random, because another copy of the same state may skip too.
     pub fn skip_ids(&mut self, random: u32) {

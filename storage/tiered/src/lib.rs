@@ -7,6 +7,7 @@
 //! - `cache`: the blocks of records and the decoded metadata in memory; shared downloads.
 //! - `remote`: [`Remote`], the remote part of all partitions: uploads, reads, read-ahead, lookups by time, verification.
 //! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the objects that a restore reads, and garbage collection.
+//! - `ownership`: pure. The rule by which nodes claim a bucket, and restores select its objects.
 //! - `schemas`: copies of the Schema Registry's state. `restore_point`: up to which time the uploads are complete.
 //! - `diskless`: the shared objects of diskless topics.
 //! - `stamps`, `probe`: the renewals of a claim, and the check of a cluster before it gets the bucket.
@@ -51,6 +52,8 @@ pub mod fuzzing;
 mod layout;
 pub mod mock;
 pub mod owner;
+#[doc(hidden)]
+pub mod ownership;
 #[doc(hidden)]
 pub mod probe;
 mod remote;

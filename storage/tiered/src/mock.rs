@@ -157,6 +157,12 @@ impl MockS3 {
         });
     }
 
+    /// Lets conditional writes replace existing objects, as some stores do. Internal.
+    #[doc(hidden)]
+    pub fn ignore_conditions(&self) {
+        self.state.lock().bucket.ignores_conditions = true;
+    }
+
     /// Removes all faults and resumes the requests that hang.
     pub fn heal(&self) {
         let mut state = self.state.lock();

@@ -1,10 +1,13 @@
 //! Which cluster may write checkpoints to a bucket and delete its objects.
 //!
 //! A cluster and the clusters that are restored from it share one cluster id. Each has an owner number, and the object
-//! `owners/NUMBER` holds its random token. The highest number owns the bucket.
+//! `owners/NUMBER` holds its random token. This module reads and writes those objects, and `ownership` decides.
 
 use uuid::Uuid;
 
+use crate::checkpoint::{CheckpointId, OffsetsId};
+use crate::ownership::{Claim, Owners};
+use crate::schemas::SchemasId;
 use crate::{Error, Result, Store, seal, unseal};
 
 const DIR: &str = "owners";
@@ -16,8 +19,8 @@ pub enum Fenced {
     /// This later owner number exists.
     #[error(
         "the bucket has passed to another cluster (owner {0}), by `jackdaw cluster restore`, by `abandon-bucket`, or because \
-         two copies of this cluster have used it: move the clients to that cluster, run `jackdaw cluster restore` again if \
-         no such cluster runs"
+         two copies of this cluster have used it: move the clients to that cluster. If it does not run, and this one has \
+         no newer records, run `jackdaw cluster restore` again"
     )]
     Restored(u32),
     /// The object of this owner number has another token.
@@ -60,8 +63,49 @@ pub async fn token(store: &Store, number: u32) -> Result<Uuid> {
 /// The highest owner number. Internal.
 #[doc(hidden)]
 pub async fn latest(store: &Store) -> Result<Option<u32>> {
+    Ok(numbers(store).await?.into_iter().max())
+}
+
+async fn numbers(store: &Store) -> Result<Vec<u32>> {
     let listed = store.list(DIR).await?;
-    Ok(listed.iter().filter_map(|object| object.key.rsplit('/').next()?.parse().ok()).max())
+    Ok(listed.iter().filter_map(|object| object.key.rsplit('/').next()?.parse().ok()).collect())
+}
+
+/// Reads all owner objects. Internal.
+#[doc(hidden)]
+pub async fn list(store: &Store) -> Result<Owners> {
+    let mut owners = Owners::default();
+    for number in numbers(store).await? {
+        let token = match token(store, number).await {
+            Err(Error::Corrupt { .. }) => None,
+            token => Some(token?),
+        };
+        owners.0.insert(number, token);
+    }
+    Ok(owners)
+}
+
+/// Gives the bucket to `token`, with a number above `previous` that no object has used. Fails with [`Error::AlreadyExists`] if
+/// the owners are no longer those that the caller has checked. Internal.
+#[doc(hidden)]
+pub async fn hand_over(store: &Store, checked: &Owners, previous: u32, token: Uuid) -> Result<u32> {
+    let mut used = vec![previous];
+    used.extend(CheckpointId::list(store).await?.iter().map(|(id, _)| id.owner));
+    used.extend(OffsetsId::list(store).await?.iter().map(|id| id.owner));
+    used.extend(SchemasId::list(store).await?.iter().map(|(id, _)| id.owner));
+    let number =
+        checked.next_number(used).ok_or_else(|| Error::Invalid(format!("{} has no successor", key(u32::MAX))))?;
+    if list(store).await? != *checked {
+        return Err(Error::AlreadyExists { key: key(number) });
+    }
+    store.create(&key(number), seal(MAGIC, token.as_bytes())).await?;
+    Ok(number)
+}
+
+/// Whether the store rejects a second creation of this owner's object. That has the same bytes, so it is harmless. Internal.
+#[doc(hidden)]
+pub async fn has_conditional_writes(store: &Store, own: Claim) -> Result<bool> {
+    store.rejects_creation(&key(own.number), seal(MAGIC, own.token.as_bytes())).await
 }
 
 /// Checks that the bucket belongs to the owner with this number and token.

@@ -5,7 +5,7 @@ use bytes::Buf;
 use uuid::Uuid;
 
 use crate::layout::envelope::decode;
-use crate::{Error, Result, Store, seal};
+use crate::{Error, Listed, Result, Store, seal};
 
 const MAGIC: [u8; 4] = *b"JDSP";
 /// More than one, so that stamps whose deletion failed are deleted later.
@@ -26,6 +26,11 @@ impl<'a> Stamps<'a> {
     /// The highest sequence number.
     pub async fn latest(&self) -> Result<Option<u64>> {
         Ok(self.list().await?.into_iter().max())
+    }
+
+    /// The object of the highest sequence number.
+    pub async fn latest_object(&self) -> Result<Option<Listed>> {
+        Ok(self.store.list(&self.dir).await?.pop())
     }
 
     /// The random number in a stamp.

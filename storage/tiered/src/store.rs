@@ -169,6 +169,14 @@ impl Store {
         }
     }
 
+    /// Whether a conditional write fails because the object exists.
+    pub(crate) async fn rejects_creation(&self, key: &str, bytes: Bytes) -> Result<bool> {
+        match self.put_with(key, bytes, PutMode::Create).await {
+            Err(Error::AlreadyExists { .. }) => Ok(true),
+            result => result.map(|()| false),
+        }
+    }
+
     async fn put_with(&self, key: &str, bytes: Bytes, mode: PutMode) -> Result<()> {
         let (path, len) = (self.path(key)?, bytes.len());
         let (request, client) = if len > BULK_BYTES {

@@ -2,7 +2,9 @@
 
 mod backups;
 mod copies;
+mod drills;
 mod format;
+mod handovers;
 mod ownership;
 mod reads;
 mod replicas;
@@ -13,3 +15,4 @@ mod seaweedfs;
 pub(crate) mod support;
 mod sweeper;
 mod uploads;
+mod verify_backup;

@@ -35,6 +35,7 @@ const PURE: &[&str] = &[
     "broker/src/replication/session.rs",
     "storage/src/producers/",
     "storage/src/epochs.rs",
+    "storage/tiered/src/ownership.rs",
     "protocol/src/",
     "security/src/",
     "broker/balancer/src/",

@@ -22,6 +22,7 @@ const LAYERS: &[&[&str]] = &[
         "tiering/catch_up",
         "tiering/reads",
         "tiering/replica",
+        "tiering/reader",
         "tiering/state",
         "topics",
     ],

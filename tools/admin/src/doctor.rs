@@ -48,6 +48,9 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
 ];
 
 fn object_store(facts: &Facts) -> Vec<Finding> {
+    if facts.status.drill {
+        return backups::downloads(facts).into_iter().collect();
+    }
     let diskless = [diskless::fallback(facts), diskless::defaults(facts), diskless::deletion(facts)];
     let backups = [backups::downloads(facts), backups::defaults(facts)];
     tiering::findings(facts).into_iter().chain(backups.into_iter().chain(diskless).flatten()).collect()
@@ -73,6 +76,7 @@ fn examine(facts: &Facts) -> Diagnosis {
         diagnosis.checks.push(finding::Check { name, outcome, unknown });
     }
     diagnosis.findings.sort_by_key(|finding| finding.severity);
+    diagnosis.advice.extend([safeguards::drill(facts), safeguards::conditional_writes(facts)].into_iter().flatten());
     diagnosis.advice.extend(savings::advice(facts));
     let topics = facts.topics.values().filter(|topic| !topic.internal || facts.tiering.has_backup_target(&topic.name));
     diagnosis.restore = topics.filter_map(|topic| Some((topic.name.clone(), facts.tiering.loss(topic)?))).collect();

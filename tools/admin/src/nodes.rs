@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use jackdaw_client::ClientError;
 use jackdaw_protocol::extensions::{
-    ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, POSSIBLE_LOSSES_TAG, ROLLED_BACK_TAG,
-    UNENFORCED_ACLS_TAG, read_longs,
+    ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, DRILL_TAG, IGNORED_CONDITIONS_TAG, POSSIBLE_LOSSES_TAG,
+    ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, read_longs,
 };
 use jackdaw_protocol::messages::describe_node_response::{self, ApiStatistics, ListenerCertificate, TopicTraffic};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
@@ -49,6 +49,12 @@ pub struct NodeStats {
     /// The end of a hold on deletions that is in effect; negative if the controller has not set it yet.
     #[serde(skip)]
     pub(crate) deletion_hold_until_ms: Option<i64>,
+    /// Whether its cluster is a restore drill.
+    #[serde(skip)]
+    pub(crate) is_drill: bool,
+    /// Whether its object store has accepted a conditional write to an existing object.
+    #[serde(skip)]
+    pub(crate) store_ignores_conditions: bool,
     /// The number of the cluster's ACLs, if it has any and this broker has no authorizer.
     #[serde(skip)]
     pub(crate) unenforced_acls: Option<i64>,
@@ -170,6 +176,8 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         unconfirmed_discards: response.unconfirmed_discards.iter().map(incident).collect(),
         strays: response.strays.iter().filter(|it| it.partitions > 0).cloned().collect(),
         deletion_hold_until_ms: tagged(DELETION_HOLD_TAG),
+        is_drill: tagged(DRILL_TAG).is_some(),
+        store_ignores_conditions: tagged(IGNORED_CONDITIONS_TAG).is_some(),
         unenforced_acls: tagged(UNENFORCED_ACLS_TAG),
         rolled_back_to_ms: tagged(ROLLED_BACK_TAG),
         possible_losses: tagged(POSSIBLE_LOSSES_TAG),

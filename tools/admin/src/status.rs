@@ -20,6 +20,8 @@ pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Status {
     pub cluster_id: String,
+    /// Whether `jackdaw cluster restore --drill` has created it.
+    pub drill: bool,
     /// -1 if there is none.
     pub controller: i32,
     /// `None` without an active controller, without the permission to describe it, or with ZooKeeper.
@@ -165,6 +167,7 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
         it.min_in_sync = configs.get(&it.topic).and_then(|values| usize::try_from(values.number(MIN_ISR)?).ok());
         it.adding = adding.remove(&(it.topic.clone(), it.partition)).unwrap_or_default();
     }
+    status.drill = stats.values().any(|it| it.is_drill);
     status.nodes = nodes(&members, status.quorum.as_ref(), &topics);
     for node in &mut status.nodes {
         node.silent = silent.get(&node.id).map(ToString::to_string);

@@ -1,9 +1,10 @@
 //! Tiered storage: the local and remote sizes of partitions, their upload lag, and the state of the object store.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
-use jackdaw_client::{Client, ClientError, Topic, pattern, topic_name};
+use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, Topic, pattern, topic_name};
 use jackdaw_protocol::extensions::STORE_REPORT_TAG;
 use jackdaw_protocol::messages::describe_tiering_response::DescribedTieredPartition;
 use jackdaw_protocol::messages::{Decodable, DescribeTieringRequest, DescribeTieringResponse};
@@ -11,6 +12,7 @@ use jackdaw_protocol::store_report::StoreReport;
 use serde::Serialize;
 
 use crate::coverage::{Coverage, Loss};
+use crate::offsets;
 use crate::survey::{Cause, Survey, Unknown};
 
 /// What the brokers report.
@@ -26,7 +28,7 @@ pub struct Tiering {
     /// The brokers that have no store.
     pub(crate) without_store: Vec<i32>,
     /// The time since the checkpoint was last current. A controller without the broker role does not report it.
-    pub(crate) checkpoint_age_seconds: Option<f64>,
+    pub checkpoint_age_seconds: Option<f64>,
     /// Why a checkpoint, an upload of group offsets or a sweep fails.
     pub checkpoint_error: Option<String>,
     pub topics: BTreeMap<String, TieredTopic>,
@@ -207,6 +209,15 @@ impl Tiering {
 /// The state of these topics, or of all if there are none, from these brokers.
 pub async fn describe(client: &Client, brokers: &[i32], topics: &[&str]) -> Tiering {
     gather(&Survey::new(client), brokers, topics).await
+}
+
+/// The log start and end offsets of the partitions whose leaders respond.
+pub async fn log_ranges(client: &Client, topics: &BTreeMap<String, Topic>) -> BTreeMap<(String, i32), Range<i64>> {
+    let lookups = offsets::everywhere(topics, &[EARLIEST, LATEST]);
+    let listed = offsets::list(&Survey::new(client), topics, &lookups).await;
+    let starts = listed.offsets(EARLIEST);
+    let ends = listed.offsets(LATEST).into_iter();
+    ends.filter_map(|(key, end)| starts.get(&key).map(|start| (key, *start..end))).collect()
 }
 
 /// [`describe`] as part of a survey.

@@ -3,25 +3,17 @@
 //! That fences the previous owner, so the command first checks that the cluster runs and can use the bucket.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::Args;
-use jackdaw_client::{human, pattern};
+use jackdaw_client::pattern;
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
-use jackdaw_tiered::checkpoint::CheckpointId;
-use jackdaw_tiered::{Remote, Store, owner, probe};
+use jackdaw_tiered::{Remote, Store, owner};
 use serde::Serialize;
 use serde_json::json;
 use uuid::Uuid;
 
+use super::handover::{self, BucketArgs, CACHE_BYTES};
 use super::restore::source::{self, failed};
-use super::restore::{load_config, open_store};
-
-/// A fenced controller checks the bucket each second.
-const ACCEPT_TIMEOUT: Duration = Duration::from_secs(30);
-const CACHE_BYTES: usize = 16 << 20;
-const POLL: Duration = Duration::from_millis(200);
 
 /// Abandon the data in the bucket of tiered storage, and give the bucket to a fenced cluster
 ///
@@ -29,21 +21,11 @@ const POLL: Duration = Duration::from_millis(200);
 /// objects that its own metadata does not list. The previous owner is fenced.
 #[derive(Debug, Args)]
 pub(super) struct AbandonBucketArgs {
-    /// The remote.log.storage.url of the cluster
-    #[arg(long, value_name = "URL")]
-    url: String,
-    /// The cluster id, if the bucket has several
-    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
-    cluster_id: Option<String>,
+    #[command(flatten)]
+    bucket: BucketArgs,
     /// The token of the fenced cluster
     #[arg(long, value_name = "TOKEN")]
     new_owner: Uuid,
-    /// A node's server.properties, for the endpoint, region and credentials of the object store
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
-    /// Override one setting of that file; may be repeated
-    #[arg(long = "override", alias = "set", value_name = "KEY=VALUE", value_parser = human::setting)]
-    overrides: Vec<(String, String)>,
     #[command(flatten)]
     confirmation: Confirmation,
 }
@@ -60,15 +42,10 @@ struct Topic {
 }
 
 pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<(), CliError> {
-    let bucket = open_store(&load_config(&args.url, args.config.clone(), args.overrides.clone())?)?;
-    let (cluster_id, store) = match &args.cluster_id {
-        Some(id) => (id.clone(), bucket.within(id)),
-        None => source::open_cluster(&bucket, None).await?,
-    };
-    let unclaimed =
-        || failed(format!("{} has no owner of cluster {cluster_id}: check --url and --cluster-id", args.url));
-    let mut number = owner::latest(&store).await.map_err(failed)?.ok_or_else(unclaimed)?;
-    let is_repeated = owner::token(&store, number).await == Ok(args.new_owner);
+    let (cluster_id, store) = args.bucket.open().await?;
+    let owners = owner::list(&store).await.map_err(failed)?;
+    let mut number = owner::latest(&store).await.map_err(failed)?.ok_or_else(|| args.bucket.unclaimed(&cluster_id))?;
+    let is_repeated = owners.current().is_some_and(|current| current.token == args.new_owner);
     let mut topics = if is_repeated { Ok(Vec::new()) } else { tiered_topics(&store).await };
     if !output.is_json() && !is_repeated {
         show(&topics)?;
@@ -90,16 +67,9 @@ pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<
                 // The prompt may have been open for long.
                 check_new_owner(&store, args.new_owner).await?;
             }
-            number = owner::take_over(&store, number, args.new_owner).await.map_err(failed)?;
+            number = handover::give(&store, &owners, number, args.new_owner).await?;
         }
-        tokio::time::timeout(ACCEPT_TIMEOUT, first_checkpoint(&store, number)).await.map_err(|_| {
-            failed(format!(
-                "the bucket has passed to the cluster with the token {}, which has not uploaded a checkpoint yet: check the log \
-                 of its active controller, and repeat this command. To undo this, stop that cluster and delete \
-                 {cluster_id}/owners/{number:010}",
-                args.new_owner
-            ))
-        })??;
+        handover::await_acceptance(&store, number).await?;
         ("abandoned", "the cluster owns the bucket, and has uploaded a checkpoint")
     };
     if output.is_json() {
@@ -113,13 +83,12 @@ pub(super) async fn run(args: &AbandonBucketArgs, output: OutputArgs) -> Result<
 /// Fails unless a fenced cluster with this token can write the bucket, and the bucket has the objects that it lists.
 /// Returns the number of their offsets by topic.
 async fn check_new_owner(store: &Store, token: Uuid) -> Result<BTreeMap<Uuid, i64>, CliError> {
-    let metadata = probe::request(store, token, ACCEPT_TIMEOUT).await.map_err(failed)?.ok_or_else(|| {
-        failed(format!(
-            "no fenced cluster with the token {token} has responded, so nothing was changed: check that it runs and can write \
-             this bucket, and take the token from `jackdaw doctor`"
-        ))
-    })?;
-    let topics = source::swept_topics(&Remote::new(store.clone(), CACHE_BYTES), &metadata).await?;
+    check_objects(store, &handover::metadata_of(store, token).await?).await
+}
+
+/// The second part of [`check_new_owner`], for a cluster that has sent this metadata.
+pub(super) async fn check_objects(store: &Store, metadata: &[u8]) -> Result<BTreeMap<Uuid, i64>, CliError> {
+    let topics = source::swept_topics(&Remote::new(store.clone(), CACHE_BYTES), metadata).await?;
     let names = |topics: &BTreeSet<String>| pattern::some(&topics.iter().map(String::as_str).collect::<Vec<_>>());
     if topics.lost.is_empty() {
         if !topics.unlisted.is_empty() {
@@ -181,11 +150,4 @@ fn show_kept(topics: &[Topic]) -> Result<(), CliError> {
         "loss: the new owner deletes all objects of {}; to keep their records, use `jackdaw cluster restore` instead",
         pattern::some(&deleted)
     )))
-}
-
-async fn first_checkpoint(store: &Store, owner: u32) -> Result<(), CliError> {
-    while CheckpointId::list(store).await.map_err(failed)?.iter().all(|(id, _)| id.owner != owner) {
-        tokio::time::sleep(POLL).await;
-    }
-    Ok(())
 }

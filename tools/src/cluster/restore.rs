@@ -3,15 +3,21 @@
 //! `source` and `schemas` read the bucket, `objects` checks the tiered records, and `contents` combines them.
 //! `rewind` lowers the group offsets to the restore point.
 //! `target` writes the directory, and `summary` is what the command prints. `confirm` is the last step.
+//! `history` shows whether the bucket may be taken over, and `verify` compares the contents with a running cluster.
+//! `undo` and `claim_bucket` give a bucket to a running cluster instead.
 
+pub(super) mod claim_bucket;
 pub(super) mod confirm;
 mod contents;
+mod history;
 mod objects;
 mod rewind;
 mod schemas;
 pub(crate) mod source;
 mod summary;
 mod target;
+pub(super) mod undo;
+pub(super) mod verify;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -24,25 +30,32 @@ use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_client::{escape, human};
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
 use jackdaw_tiered::checkpoint::CheckpointId;
-use jackdaw_tiered::{Error, Remote, Store, owner};
+use jackdaw_tiered::{Remote, Store};
 use uuid::Uuid;
 
-use contents::Contents;
+use super::handover;
+use contents::{Contents, Selection};
 use source::{Checkpoint, failed};
 use summary::Summary;
 
 /// The cache holds only manifests.
 const CACHE_BYTES: usize = 32 << 20;
+const CLIENTS_NOTE: &str = "stop all clients before the nodes start: a consumer that keeps running commits its old position, and \
+                            skips the records that it has to repeat";
+const DRILL_NOTE: &str = "a drill has production's cluster id: give its nodes their own listeners, advertised.listeners and \
+                          controller.quorum.voters, or its clients and nodes reach production";
 
 /// Restore a cluster from the bucket of tiered storage, after all of its disks are lost
 ///
 /// Restores topics with their ids, configs, tiered records and backups, ACLs, SCRAM users, quotas, schemas and group offsets. The
 /// brokers download the backups. Records that had not been uploaded are lost, and topics without tiering or a backup are empty.
 ///
-/// 1. Stop the nodes of the old cluster, if any still run. The restore fences them: they stop uploading.
+/// 1. Stop all clients, and the nodes of the old cluster. The restore fences those: they stop uploading.
 /// 2. Run this command on one node that is both a broker and a controller, with an empty data directory.
 /// 3. Start that node, and the other nodes with empty directories, all with the same remote.log.storage.url.
 /// 4. Check the topics, and run `jackdaw cluster confirm-restore`. Until then, or for a day, no record expires.
+///
+/// To rehearse this, or to bring back one topic, pass --drill. The old cluster and its clients then keep running.
 #[derive(Debug, Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct RestoreArgs {
@@ -55,7 +68,7 @@ pub(super) struct RestoreArgs {
     /// node.id of the node that will start on the directory [default: that of --config, or 1]
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
     node_id: Option<i32>,
-    /// Place the replicas on these brokers [default: the brokers that had them]
+    /// Place the replicas on these brokers [default: the brokers that had them; in a drill, this node]
     #[arg(long, value_name = "ID,...", value_delimiter = ',', value_parser = clap::value_parser!(i32).range(0..))]
     brokers: Vec<i32>,
     /// The cluster to restore, if the bucket has several
@@ -64,6 +77,12 @@ pub(super) struct RestoreArgs {
     /// Restore this checkpoint instead of the newest
     #[arg(long, value_name = "OWNER-VERSION")]
     checkpoint: Option<CheckpointId>,
+    /// Create a cluster that only reads the bucket; it needs no permission to write, and fences no cluster
+    #[arg(long)]
+    drill: bool,
+    /// Take the bucket over without checking that its owner has stopped
+    #[arg(long, conflicts_with = "drill")]
+    fence_running_cluster: bool,
     /// Restore even if objects are missing or corrupt; each partition ends at its last intact object
     #[arg(long)]
     accept_data_loss: bool,
@@ -83,77 +102,154 @@ pub(super) struct RestoreArgs {
     confirmation: Confirmation,
 }
 
+impl RestoreArgs {
+    fn selection(&self) -> Selection {
+        Selection { wanted: self.checkpoint, keeps_latest_offsets: self.latest_group_offsets, is_drill: self.drill }
+    }
+}
+
+/// What the steps of a restore share.
+struct Job<'a> {
+    args: &'a RestoreArgs,
+    output: OutputArgs,
+    config: Config,
+    node: i32,
+    cluster_id: String,
+    remote: Remote,
+}
+
+impl Job<'_> {
+    fn plan<'a>(&'a self, checkpoint: &'a Checkpoint) -> Restore<'a> {
+        let is_alone = self.args.drill && self.args.brokers.is_empty();
+        let brokers = if is_alone { std::slice::from_ref(&self.node) } else { &self.args.brokers[..] };
+        Restore { image: &checkpoint.image, node: self.node, brokers }
+    }
+
+    fn show_startup(&self) -> Result<(), CliError> {
+        let (node, directory) = (self.node, escape::path_argument(&self.args.data_dir));
+        output::line(&format!(
+            "start node {node} on {directory}, and any other nodes on empty directories, with the same remote.log.storage.url"
+        ))
+    }
+}
+
 pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), CliError> {
     let config = load_config(&args.from, args.config.clone(), args.overrides.clone())?;
     let node = args.node_id.unwrap_or(config.node_id);
     check_brokers(&args.brokers, node)?;
-    let is_dry_run = args.confirmation.dry_run;
+    let (is_dry_run, other_url) = (args.confirmation.dry_run, other_url(args));
     if !is_dry_run {
+        other_url.clone().map_or(Ok(()), |reason| Err(CliError::Usage(reason)))?;
         check_roles(&config, node)?;
         target::check_empty(&args.data_dir)?;
     }
-    let bucket = open_store(&config)?;
-    let (cluster_id, store) = source::open_cluster(&bucket, args.cluster_id.as_deref()).await?;
-    let remote = Remote::new(store.clone(), CACHE_BYTES);
-    let mut preview = Contents::read(&remote, args.checkpoint, args.latest_group_offsets, &config, None).await?;
-    let rejected = objection(&preview, args, &config);
-    preview.notes.extend(rejected.clone().filter(|_| is_dry_run));
-    preview.notes.extend(note_other_voters(&config, &args.brokers));
-    let latest = owner::latest(&store).await.map_err(failed)?;
-    if let Some(latest) = latest.filter(|latest| *latest > preview.checkpoint.id.owner) {
-        preview
-            .notes
-            .push(format!("the bucket has a later owner, {latest}: whatever that cluster has uploaded is lost"));
-    }
-    let summary = Summary::new(&cluster_id, &plan(&preview.checkpoint, args, node), &preview);
+    let (cluster_id, store) = source::open_cluster(&open_store(&config)?, args.cluster_id.as_deref()).await?;
+    let job = Job { args, output, config, node, cluster_id, remote: Remote::new(store.clone(), CACHE_BYTES) };
+
+    let mut preview = Contents::read(&job.remote, args.selection(), &job.config, None).await?;
+    let choice = if args.checkpoint.is_none() { history::choice(&store, &preview.checkpoint).await? } else { None };
+    let rejected = Vec::from_iter(choice.into_iter().chain(objection(&preview, args, &job.config)).chain(other_url));
+    preview.notes.extend(rejected.iter().filter(|_| is_dry_run).cloned());
+    preview.notes.extend(note_other_voters(&job.config, &args.brokers));
+    let notes = if args.drill { vec![DRILL_NOTE.to_owned()] } else { note_takeover(&preview.checkpoint) };
+    preview.notes.extend(notes);
+    let summary = Summary::new(&job.cluster_id, &job.plan(&preview.checkpoint), &preview);
     if !output.is_json() {
         summary.show()?;
     }
     if is_dry_run {
         return if output.is_json() { output::json(&summary) } else { output::line("nothing was changed (--dry-run)") };
     }
-    if let Some(reason) = rejected {
+    if let Some(reason) = rejected.first() {
         return Err(failed(reason));
     }
+    if args.drill {
+        return write_drill(&job, preview);
+    }
     args.confirmation.require("Restore this cluster, and fence the old one?")?;
-    target::create(&args.data_dir)?;
+    check_stopped(&job, &preview.checkpoint).await?;
+    take_over(&job, &preview).await
+}
 
+/// The objection to a configuration with which the node would use another bucket than the restored one.
+fn other_url(args: &RestoreArgs) -> Option<String> {
+    let (file, overrides, env) = (args.config.clone(), args.overrides.clone(), ConfigSources::process_env());
+    // It has loaded with --from, so an error means that it has no usable URL.
+    let loaded = Config::load(&ConfigSources { file, env, overrides, ..ConfigSources::default() }).ok()?;
+    let url = loaded.config.remote.url.as_deref()?;
+    (url.trim_end_matches('/') != args.from.trim().trim_end_matches('/')).then(|| {
+        format!(
+            "the node's configuration has remote.log.storage.url={url}, but --from is {}: name the same bucket in both",
+            args.from
+        )
+    })
+}
+
+fn note_takeover(checkpoint: &Checkpoint) -> Vec<String> {
+    let later = checkpoint.owners.current().map(|it| it.number).filter(|number| *number > checkpoint.id.owner);
+    let later =
+        later.map(|it| format!("the bucket has a later owner, {it}: whatever that cluster has uploaded is lost"));
+    later.into_iter().chain([CLIENTS_NOTE.to_owned()]).collect()
+}
+
+async fn check_stopped(job: &Job<'_>, checkpoint: &Checkpoint) -> Result<(), CliError> {
+    let Some(current) = checkpoint.owners.current().filter(|_| !job.args.fence_running_cluster) else { return Ok(()) };
+    let store = job.remote.store();
+    let owners = history::History::read(store, &checkpoint.owners).await?;
+    if owners.is_running(store, current, job.config.remote.task_interval_ms).await? {
+        return Err(failed(
+            "the cluster that owns the bucket is running, so nothing was changed: stop its nodes, pass --drill to rehearse, or \
+             pass --fence-running-cluster to end its uploads",
+        ));
+    }
+    Ok(())
+}
+
+fn write_drill(job: &Job<'_>, mut contents: Contents) -> Result<(), CliError> {
+    contents.finish_drill(job.args.without_authorizer)?;
+    // No store has this token, and the controller changes no head of a fenced cluster.
+    let owner = Owner { number: 0, token: Uuid::new_v4(), fenced: true };
+    let restore = job.plan(&contents.checkpoint);
+    target::create(&job.args.data_dir)?;
+    target::write(&job.args.data_dir, &job.cluster_id, &restore, owner, &contents, human::now_ms())?;
+    if job.output.is_json() {
+        return output::json(&Summary::new(&job.cluster_id, &restore, &contents).drilled());
+    }
+    output::line(&format!("restored checkpoint {} as a drill; the bucket is unchanged", contents.checkpoint.id))?;
+    job.show_startup()
+}
+
+async fn take_over(job: &Job<'_>, preview: &Contents) -> Result<(), CliError> {
+    let Job { args, output, config, cluster_id, remote, .. } = job;
+    target::create(&args.data_dir)?;
     let token = Uuid::new_v4();
-    let number = owner::take_over(&store, preview.checkpoint.id.owner, token).await.map_err(|error| match error {
-        Error::AlreadyExists { .. } => CliError::Failed("another restore of this cluster is running".to_owned()),
-        other => failed(other),
-    })?;
+    let number = handover::give(remote.store(), &preview.checkpoint.owners, preview.checkpoint.id.owner, token).await?;
     // Until the takeover, the old cluster may have replaced the checkpoint and deleted its objects.
     let after_takeover = |error: CliError| {
         failed(format!(
-            "{error}. The old cluster is already fenced: restore again, or delete {cluster_id}/owners/{number:010}"
+            "{error}. The old cluster is already fenced: restore again, or run `jackdaw cluster undo-restore`"
         ))
     };
-    let mut contents = Contents::read(&remote, args.checkpoint, args.latest_group_offsets, &config, Some(&preview))
-        .await
-        .map_err(after_takeover)?;
+    let mut contents = Contents::read(remote, args.selection(), config, Some(preview)).await.map_err(after_takeover)?;
     let announced = preview.missing_offsets_partitions();
     let has_other_losses = (contents.losses().next().is_some() && !contents.losses().eq(preview.losses()))
         || (contents.schema_loss().is_some() && preview.schema_loss().is_none())
         || contents.missing_offsets_partitions().iter().any(|partition| !announced.contains(partition));
     let unannounced = has_other_losses.then(|| "a newer checkpoint lacks other objects than those listed".to_owned());
-    if let Some(reason) = objection(&contents, args, &config).or(unannounced) {
+    if let Some(reason) = objection(&contents, args, config).or(unannounced) {
         return Err(after_takeover(failed(reason)));
     }
-    contents.notes.extend(note_other_voters(&config, &args.brokers));
+    contents.notes.extend(note_other_voters(config, &args.brokers).into_iter().chain([CLIENTS_NOTE.to_owned()]));
     let owner = Owner { number, token, fenced: false };
-    contents.finish(&remote, owner, args.without_authorizer).await.map_err(after_takeover)?;
-    let restore = plan(&contents.checkpoint, args, node);
-    target::write(&args.data_dir, &cluster_id, &restore, owner, &contents, human::now_ms()).map_err(after_takeover)?;
+    contents.finish(remote, owner, args.without_authorizer).await.map_err(after_takeover)?;
+    let restore = job.plan(&contents.checkpoint);
+    target::write(&args.data_dir, cluster_id, &restore, owner, &contents, human::now_ms()).map_err(after_takeover)?;
 
     if output.is_json() {
-        return output::json(&Summary::new(&cluster_id, &restore, &contents).restored(number));
+        return output::json(&Summary::new(cluster_id, &restore, &contents).restored(number));
     }
     output::line(&format!("restored checkpoint {}; the old cluster is fenced", contents.checkpoint.id))?;
-    let directory = escape::path_argument(&args.data_dir);
-    output::line(&format!(
-        "start node {node} on {directory}, and any other nodes on empty directories, with the same remote.log.storage.url"
-    ))?;
+    job.show_startup()?;
     output::line(
         "then check the topics, and run `jackdaw cluster confirm-restore`; deletions wait for that, or for a day",
     )
@@ -161,30 +257,31 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
 
 /// Why the restore would lose or expose records without the operator's consent.
 fn objection(contents: &Contents, args: &RestoreArgs, config: &Config) -> Option<String> {
-    if let Some(first) = contents.losses().next().filter(|_| !args.accept_data_loss) {
+    let is_open = contents.needs_authorizer && authorization::asked_for(config).is_none();
+    let loss = missing_objects(contents).filter(|_| !args.accept_data_loss);
+    loss.map(|loss| format!("{loss}: wait if the bucket is still being replicated, or pass --accept-data-loss")).or_else(|| {
+        (is_open && !args.without_authorizer).then(|| {
+            "the cluster had ACLs or an authorizer, but this configuration would allow all requests: pass --config with \
+             authorizer.class.name, or --without-authorizer"
+                .to_owned()
+        })
+    })
+}
+
+fn missing_objects(contents: &Contents) -> Option<String> {
+    if let Some(first) = contents.losses().next() {
         let offsets: i64 = contents.losses().map(|loss| loss.end_offset - loss.start_offset).sum();
         return Some(format!(
-            "the bucket lacks {offsets} offsets that the checkpoint lists, first of {}-{} ({}): wait if the bucket is still \
-             being replicated, or pass --accept-data-loss",
+            "the bucket lacks {offsets} offsets that the checkpoint lists, first of {}-{} ({})",
             first.topic, first.partition, first.reason
         ));
     }
-    let missing = contents.missing_offsets_partitions().len();
-    if missing > 0 && !args.accept_data_loss {
-        return Some(format!(
-            "the bucket lacks the group offsets in {missing} of the partitions of __consumer_offsets: wait if the bucket is \
-             still being replicated, or pass --accept-data-loss"
-        ));
+    match contents.missing_offsets_partitions().len() {
+        0 => contents.schema_loss().map(str::to_owned),
+        missing => {
+            Some(format!("the bucket lacks the group offsets in {missing} of the partitions of __consumer_offsets"))
+        }
     }
-    if let Some(loss) = contents.schema_loss().filter(|_| !args.accept_data_loss) {
-        return Some(format!("{loss}: wait if the bucket is still being replicated, or pass --accept-data-loss"));
-    }
-    let is_open = contents.needs_authorizer && authorization::asked_for(config).is_none();
-    (is_open && !args.without_authorizer).then(|| {
-        "the cluster had ACLs or an authorizer, but this configuration would allow all requests: pass --config with \
-         authorizer.class.name, or --without-authorizer"
-            .to_owned()
-    })
 }
 
 /// The object store of a configuration from [`load_config`].
@@ -242,8 +339,4 @@ fn check_brokers(brokers: &[i32], node: i32) -> Result<(), CliError> {
         )));
     }
     Ok(())
-}
-
-fn plan<'a>(checkpoint: &'a Checkpoint, args: &'a RestoreArgs, node: i32) -> Restore<'a> {
-    Restore { image: &checkpoint.image, node, brokers: &args.brokers }
 }

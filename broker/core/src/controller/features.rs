@@ -87,7 +87,8 @@ pub fn check_generation(image: &Image, generation: u16) -> Result<(), Unsupporte
 /// The first level that is too high.
 pub fn check_this_build(image: &Image) -> Result<(), UnsupportedLevel> {
     for (name, &level) in image.features.iter().filter(|(name, _)| *name != features::METADATA_VERSION.name) {
-        let supported = features::find(name).map_or(0, |feature| feature.max);
+        let known = features::ALL.iter().chain([&features::DRILL]).find(|feature| feature.name == name.as_str());
+        let supported = known.map_or(0, |feature| feature.max);
         if level > supported {
             return Err(UnsupportedLevel { name: name.clone(), level, supported });
         }

@@ -39,6 +39,17 @@ const KRAFT_VERSION: Feature = Feature { name: "kraft.version", min: 0, max: 1, 
 pub(crate) const ELECTION_VERSION: Feature =
     Feature { name: "jackdaw.election.version", min: 0, max: 1, may_fall: true };
 
+/// At level 1, the cluster only reads its bucket. Only `jackdaw cluster restore --drill` sets it. It is not in [`ALL`], so no request
+/// can change it, and earlier releases refuse to start with it. Internal to Jackdaw.
+#[doc(hidden)]
+pub const DRILL: Feature = Feature { name: "jackdaw.restore.drill", min: 0, max: 1, may_fall: true };
+
+/// Whether the cluster has the feature [`DRILL`]. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn is_drill(image: &Image) -> bool {
+    image.features.contains_key(DRILL.name)
+}
+
 /// The stored level that returns a feature to its `max`: see [`Feature::stored`].
 const STORED_DEFAULT: i16 = -1;
 

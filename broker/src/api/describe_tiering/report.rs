@@ -23,7 +23,7 @@ pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit:
         .with_backup_default(flag("log.remote.backup.enable"))
         .with_uptime_ms(broker.clients.now_ms().cast_signed())
         .with_upload_interval_ms(interval_ms);
-    if let Some(tiering) = &broker.tiering {
+    if let Some(tiering) = broker.tiering.as_ref() {
         let stats = &tiering.diskless.stats;
         report.uploaded_objects = stats.uploaded_objects.load(Ordering::Relaxed).cast_signed();
         report.fallback_bytes = stats.fallback_bytes.load(Ordering::Relaxed).cast_signed();
@@ -32,7 +32,7 @@ pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit:
         report.diskless_default = flag("log.diskless.enable");
         report.sweep_error = stats.sweep_error.lock().as_deref().map(wire);
     }
-    if broker.tiering.is_some() || broker.clients.rack.is_some() {
+    if broker.bucket_reader.is_some() || broker.clients.rack.is_some() {
         let registry = broker.topics.registry();
         let topics = registry.topics().filter(|topic| is_wanted(topic)).map(|topic| describe(broker, topic));
         match limit

@@ -175,7 +175,8 @@ impl<M: Machine> Cell<M> {
 
     /// Reads the partition without holding the lock: nothing else touches a machine that is loading.
     fn load(self: &Arc<Cell<M>>, shards: &Shards<M>) {
-        if shards.has_predecessor(self) {
+        // The bucket's copy may replace the log until this broker takes the leadership (`tiering/tasks/steps.rs`).
+        if shards.has_predecessor(self) || self.partition.tier().defers_leadership() {
             return;
         }
         {

@@ -7,12 +7,13 @@ use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_broker_core::mirroring::progress::Copied;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AbortedTxn, ReadError};
-use jackdaw_tiered::{Remote, View};
+use jackdaw_tiered::View;
 use tokio::runtime::Handle;
 
 use crate::mirror::led::Led;
 use crate::tiering;
 use crate::tiering::catch_up::{Downloaded, footer_at};
+use crate::tiering::reader::BucketReader;
 
 const SCAN_BYTES: usize = 1 << 20;
 /// Only older records wait for uploads, so that an outage of the store does not stop a mirror that has caught up.
@@ -46,8 +47,9 @@ impl Led {
         Ok((batches, Some(records.aborted)))
     }
 
-    fn objects(&self, head: &Head) -> Result<(&Remote, View), &'static str> {
-        let ((id, index), remote) = (self.key(), self.tiering.as_ref().map(|tiering| &tiering.remote));
+    fn objects(&self, head: &Head) -> Result<(BucketReader, View), &'static str> {
+        let ((id, index), remote) =
+            (self.key(), self.tiering.as_ref().map(|tiering| BucketReader::new(tiering.remote.clone())));
         remote.zip(tiering::view(id, index, head)).ok_or("the tiered records are unavailable")
     }
 
@@ -60,7 +62,7 @@ impl Led {
         }
         let (remote, view) = self.objects(&head)?;
         let footer =
-            Handle::current().block_on(footer_at(remote, view, head.end)).map_err(|error| error.to_string())?;
+            Handle::current().block_on(footer_at(&remote, view, head.end)).map_err(|error| error.to_string())?;
         let Downloaded::Footer { end: boundary, .. } = footer else { return Ok(true) };
         let Some(mut open) = boundary.producers_in_transaction() else { return Ok(true) };
         let mut next = head.end;

@@ -4,7 +4,7 @@
 //! `offsets` uploads the offsets of each group coordinator, and `restore_point` the time from before which a restore takes them.
 //! `sweeper` deletes garbage unless there is a `hold`.
 //!
-//! `jackdaw cluster restore` creates the next *owner* number in the store (`storage/tiered/src/owner.rs`), turns the newest
+//! `jackdaw cluster restore` creates the next *owner* number in the store (`storage/tiered/src/ownership.rs`), turns the newest
 //! checkpoint into records (`broker/core/src/controller/restore.rs`), and writes them as an import does. All restored
 //! replicas are empty, so each leader restarts at its tiered end.
 //!

@@ -10,11 +10,12 @@ use bytes::Bytes;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_protocol::records::{Batch, filler};
 use jackdaw_storage::{AbortedTxn, AppendError, Log};
-use jackdaw_tiered::{PartitionId, Remote, View};
+use jackdaw_tiered::{PartitionId, View};
 
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::tiering::backup::Download;
+use crate::tiering::reader::BucketReader;
 use crate::tiering::view_of;
 
 type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Result<T, E>;
@@ -56,7 +57,7 @@ impl Downloader<'_> {
         if head.is_empty() {
             return self.restart(&head).await;
         }
-        let remote = &self.broker.tiering.as_ref().ok_or("remote.log.storage.url is not set on this broker")?.remote;
+        let remote = self.broker.bucket_reader.as_ref().ok_or("remote.log.storage.url is not set on this broker")?;
         let view = view_of(PartitionId::of_backup(partition.topic_id(), partition.index()), &head);
         let view = view.ok_or("the manifest id in the metadata is not of this release's format")?;
         if end >= head.end {
@@ -90,7 +91,7 @@ impl Downloader<'_> {
     }
 
     /// Whether the log's last batch, which ends at `end`, is in the backup.
-    async fn has_same_history(&self, remote: &Remote, view: View, end: i64) -> Result<bool> {
+    async fn has_same_history(&self, remote: &BucketReader, view: View, end: i64) -> Result<bool> {
         let epoch = self.partition.on_disk_thread(|| self.partition.log().epoch_at(end - 1)).await;
         let batches = read(remote, view, end - 1, 1).await?;
         Ok(batches
@@ -100,7 +101,7 @@ impl Downloader<'_> {
     }
 
     /// The log's records may be the best copy that is left, so they are dropped only for a backup that is known to be intact.
-    async fn restart_if_readable(&self, remote: &Remote, view: View, head: &Head) -> Result<()> {
+    async fn restart_if_readable(&self, remote: &BucketReader, view: View, head: &Head) -> Result<()> {
         if self.partition.on_log(|log| log.log_end_offset() > log.log_start_offset().max(head.log_start)) {
             let objects = remote.segments(view).await?;
             // The footers first, so that the retries for a missing object download no records.
@@ -127,7 +128,7 @@ impl Downloader<'_> {
     }
 
     /// A backup ends below the last stable offset, so its objects have the outcome of each transaction whose marker it lacks.
-    async fn end_transactions(&self, remote: &Remote, view: View, head: &Head) -> Result<()> {
+    async fn end_transactions(&self, remote: &BucketReader, view: View, head: &Head) -> Result<()> {
         let producers = self.partition.on_disk_thread(|| self.partition.log().producers()).await;
         let mut aborted = Vec::new();
         for producer in producers {
@@ -202,7 +203,7 @@ fn filler_before(end: i64, leader_epoch: i32) -> Batch {
     Batch::from_log(Bytes::copy_from_slice(&filler(end - 1, end - 1, leader_epoch))).expect("a filler is a valid batch")
 }
 
-async fn read(remote: &Remote, view: View, offset: i64, max_bytes: usize) -> Result<Vec<Batch>> {
+async fn read(remote: &BucketReader, view: View, offset: i64, max_bytes: usize) -> Result<Vec<Batch>> {
     let records = remote.read(view, offset, max_bytes, true).await?;
     Ok(Batch::split_all(records.bytes).collect::<Result<_, _>>()?)
 }

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_tiered::Error;
@@ -65,12 +66,20 @@ impl Steps {
             }
             tokio::time::sleep(backoff.next_pause(rand::random())).await;
         }
+        if &**partition.topic() == CONSUMER_OFFSETS {
+            // The coordinator has waited for these steps.
+            let groups = self.broker.groups.clone();
+            self.blocking(&partition, move |_| groups.load()).await;
+        }
     }
 
     async fn run_one(&self, partition: &Arc<Partition>, step: TierStep) -> Result<(), String> {
         if let TierStep::DownloadBackup { epoch } = step {
             let _permit = self.downloads.acquire().await;
             return super::download::step(&self.broker, partition, epoch).await;
+        }
+        if let TierStep::Reload { epoch, intact_epoch } = step {
+            return super::reload::step(&self.broker, partition, epoch, intact_epoch).await;
         }
         let needs = match &step {
             TierStep::RestartAtTieredEnd { head, .. } | TierStep::EndTransactions { head, .. } => {
@@ -93,7 +102,7 @@ impl Steps {
     }
 
     async fn download(&self, partition: &Partition, head: &Head, target: i64) -> Result<Downloaded, String> {
-        let remote = &self.broker.tiering.as_ref().ok_or("remote.log.storage.url is not set on this broker")?.remote;
+        let remote = self.broker.bucket_reader.as_ref().ok_or("remote.log.storage.url is not set on this broker")?;
         let view = crate::tiering::view(partition.topic_id(), partition.index(), head);
         let view = view.ok_or("the head has no valid manifest id")?;
         if target < head.end {

@@ -22,6 +22,7 @@
 //! - Local retention never waits for the store. Compacted and internal topics are not tiered.
 
 mod backups;
+mod corruption;
 mod partition;
 
 use std::sync::Arc;

@@ -63,6 +63,7 @@ struct Object {
 
 #[derive(Default)]
 pub(super) struct Bucket {
+    pub(super) ignores_conditions: bool,
     objects: BTreeMap<String, Object>,
     /// The parts of each multipart upload, by number.
     uploads: HashMap<String, BTreeMap<u32, Bytes>>,
@@ -103,7 +104,11 @@ impl Bucket {
         match request.method() {
             "GET" if request.is_listing() => self.list(request),
             "GET" | "HEAD" => self.get(request),
-            "PUT" if request.header("if-none-match") == Some("*") && self.objects.contains_key(&request.key) => {
+            "PUT"
+                if !self.ignores_conditions
+                    && request.header("if-none-match") == Some("*")
+                    && self.objects.contains_key(&request.key) =>
+            {
                 error(StatusCode::PRECONDITION_FAILED, "PreconditionFailed")
             }
             "PUT" => {

@@ -29,15 +29,23 @@ pub(super) fn with_acls(options: Options) -> Options {
     options.set("authorizer.class.name", authorizer).set("super.users", "User:ANONYMOUS")
 }
 
+/// Skips the seconds in which the command checks that the owner has stopped.
 pub(super) fn restore(bucket: &Bucket, dir: &Path, arguments: &[&str]) -> Ended {
+    plain_restore(bucket, dir, &[arguments, &["--fence-running-cluster"]].concat())
+}
+
+pub(super) fn plain_restore(bucket: &Bucket, dir: &Path, arguments: &[&str]) -> Ended {
     let mut command = Command::new(binary());
     command.args(["cluster", "restore", "--from", &bucket.url(), "--data-dir"]).arg(dir).args(arguments);
     commands::run(&mut command, "")
 }
 
 pub(super) fn jackdaw(broker: &Broker, arguments: &[&str]) -> String {
-    let mut command = Command::new(binary());
-    commands::run(command.args(arguments).args(["-b", &broker.address().to_string()]), "").expect(0).out
+    attempt(broker, arguments).expect(0).out
+}
+
+pub(super) fn attempt(broker: &Broker, arguments: &[&str]) -> Ended {
+    commands::run(Command::new(binary()).args(arguments).args(["-b", &broker.address().to_string()]), "")
 }
 
 /// Waits until a dry run prints a summary that satisfies `condition`.
@@ -54,10 +62,15 @@ pub(super) fn end_offset(summary: &Value, topic: &str) -> Option<i64> {
     found["partitions"][0]["end_offset"].as_i64()
 }
 
-/// Restores into a new directory, starts a broker on it, and waits until that serves `topic`.
+/// Restores into a new directory, starts a broker on it, and waits until that serves `topic`. It continues an unconfirmed restore.
 pub(super) fn restored(bucket: &Bucket, options: Options, topic: &str) -> (Broker, TempDir) {
     let dir = TempDir::new().unwrap();
-    restore(bucket, dir.path(), &["--yes", "--override", AUTHORIZER]).expect(0);
+    let mut ended = restore(bucket, dir.path(), &["--yes", "--override", AUTHORIZER]);
+    if let Some((_, offered)) = ended.err.split_once("requires a choice: pass --checkpoint ") {
+        let newest = offered.split(' ').next().unwrap();
+        ended = restore(bucket, dir.path(), &["--yes", "--override", AUTHORIZER, "--checkpoint", newest]);
+    }
+    ended.expect(0);
     let broker = options.data_dir(dir.path()).start();
     wait_served(&mut broker.client(), topic);
     (broker, dir)

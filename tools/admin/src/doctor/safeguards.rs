@@ -7,7 +7,7 @@ use super::finding::{Finding, Severity};
 
 pub(super) fn deletion_hold(facts: &Facts) -> Vec<Finding> {
     let holds = facts.status.nodes.iter().filter_map(|node| node.stats.as_ref()?.deletion_hold_until_ms);
-    let Some(until_ms) = holds.max() else { return Vec::new() };
+    let Some(until_ms) = holds.max().filter(|_| !facts.status.drill) else { return Vec::new() };
     let end = if until_ms < 0 { "a day after the first checkpoint".to_owned() } else { human::time_text(until_ms) };
     let finding = Finding::new(Severity::Warning, "deletions-held", "a restore or a recovery awaits confirmation")
         .with_evidence(format!("log.deletion.hold.until.ms pauses deletions until {end}"))
@@ -35,4 +35,26 @@ pub(super) fn acl_enforcement(facts: &Facts) -> Vec<Finding> {
         )
     };
     open.map(finding).collect()
+}
+
+/// Only advice, so that the exit code shows whether the drill has succeeded.
+pub(super) fn drill(facts: &Facts) -> Option<Finding> {
+    let finding = Finding::new(Severity::Advice, "restore-drill", "this cluster is a restore drill")
+        .with_evidence("`jackdaw cluster restore --drill` has created it")
+        .with_consequence(
+            "It only reads the bucket, and backs up nothing. Tiered records become unreadable when the bucket's owner \
+             deletes their objects.",
+        )
+        .with_fix("Keep production's clients away from it. Afterwards, stop its nodes and delete their directories.");
+    facts.status.drill.then_some(finding)
+}
+
+pub(super) fn conditional_writes(facts: &Facts) -> Option<Finding> {
+    let node = facts.status.nodes.iter().find(|it| it.stats.as_ref().is_some_and(|it| it.store_ignores_conditions))?;
+    let finding =
+        Finding::new(Severity::Advice, "store-ignores-conditions", "the object store ignores conditional writes")
+            .with_evidence(format!("broker {} has replaced an object despite If-None-Match", node.id))
+            .with_consequence("Two clusters that claim the bucket at the same time can both write it for a while.")
+            .with_fix("Never start two restores, or two copies of this cluster, at once; or use another store.");
+    Some(finding)
 }

@@ -27,6 +27,9 @@ fn print(status: &Status) -> Result<(), CliError> {
         _ => format!(", fenced (no heartbeat): {}", id_list(&status.fenced_brokers)),
     };
     output::line(&format!("cluster     {}", status.cluster_id))?;
+    if status.drill {
+        output::line("mode        restore drill: it only reads the bucket, and backs up nothing")?;
+    }
     output::line(&format!("controller  {}", controller(status)))?;
     output::line(&format!("brokers     {}{fenced}", status.brokers))?;
     output::line(&format!("topics      {} with {} partitions", status.topics, status.partitions))?;

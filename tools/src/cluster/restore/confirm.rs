@@ -1,7 +1,7 @@
 //! `jackdaw cluster confirm-restore`: ends the hold on deletions that a restore or a recovery has placed.
 
 use clap::Args;
-use jackdaw_admin::tiering;
+use jackdaw_admin::{status, tiering};
 use jackdaw_broker_core::config::remote::DELETION_HOLD;
 use jackdaw_client::{Client, RESOURCE_BROKER, pattern};
 use jackdaw_terminal::output::{self, CliError, Confirmation, ConnectArgs};
@@ -23,6 +23,11 @@ pub(crate) async fn run(args: &ConfirmRestoreArgs, connect: &ConnectArgs, report
     let configs = client.configs(RESOURCE_BROKER, "", None).await?;
     if configs.iter().all(|config| config.name.as_str() != DELETION_HOLD) {
         return report.done("no restore awaits confirmation", json!({ "result": "unchanged" }));
+    }
+    if status::status(&client).await?.drill {
+        let reason =
+            "this cluster is a restore drill, which never owns the bucket: for production, restore without --drill";
+        return Err(CliError::Failed(reason.to_owned()));
     }
     check_complete(&client).await?;
     report

@@ -1,6 +1,6 @@
 //! What a restore takes from the bucket, and how it changes the checkpoint's metadata.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_broker_core::config::remote::{DELETION_HOLD, HOLD_NOT_STARTED};
 use jackdaw_broker_core::config::saved::{self, Difference, SavedSettings};
@@ -12,7 +12,7 @@ use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::tiered::Owner;
-use jackdaw_broker_core::metadata::{backups, tiered};
+use jackdaw_broker_core::metadata::{backups, features, tiered};
 use jackdaw_client::{human, pattern};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::Remote;
@@ -24,10 +24,21 @@ use super::rewind::rewind;
 use super::schemas::Schemas;
 use super::source::{self, ATTEMPTS, Checkpoint, GroupOffsets, failed};
 
+/// The options that change what is restored.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Selection {
+    /// None for the newest checkpoint.
+    pub(super) wanted: Option<CheckpointId>,
+    pub(super) keeps_latest_offsets: bool,
+    pub(super) is_drill: bool,
+}
+
 /// A checkpoint as it will be restored.
 pub(super) struct Contents {
     pub(super) checkpoint: Checkpoint,
     pub(super) offsets: GroupOffsets,
+    /// The offsets of `__consumer_offsets` up to which the copies reach, by partition.
+    pub(super) copied_ends: BTreeMap<i32, i64>,
     /// In milliseconds since the epoch; none without backups, or before their first uploads are complete.
     pub(super) restore_point_ms: Option<i64>,
     pub(super) schemas: Option<Schemas>,
@@ -43,19 +54,22 @@ impl Contents {
     /// Reads the `wanted` checkpoint, or the newest. The objects of the one in `checked` are not checked again.
     pub(super) async fn read(
         remote: &Remote,
-        wanted: Option<CheckpointId>,
-        keeps_latest_offsets: bool,
+        Selection { wanted, keeps_latest_offsets, is_drill }: Selection,
         config: &Config,
         checked: Option<&Contents>,
     ) -> Result<Contents, CliError> {
         let store = remote.store();
-        let (checkpoint, incomplete) = checked_checkpoint(remote, wanted, checked).await?;
+        let (checkpoint, mut incomplete) = checked_checkpoint(remote, wanted, checked).await?;
+        if is_drill {
+            incomplete.iter_mut().for_each(Objects::omit_from_drill);
+        }
         let brokers = source::settings(store, &checkpoint).await?;
         let point_ms = checkpoint.restore_points(store).at(checkpoint.id.version).await.map_err(failed)?;
         let copies = source::group_offsets(store, &checkpoint, wanted.is_some()).await?;
         let mut contents = Contents {
             restore_point_ms: point_ms.filter(|_| backups::exist_in_cluster(&checkpoint.image.tiered)),
             offsets: copies.iter().map(|(id, copy)| (id.partition, copy.records().collect())).collect(),
+            copied_ends: copies.iter().map(|(id, _)| (id.partition, id.end_offset)).collect(),
             schemas: Schemas::read(store, &checkpoint).await?,
             settings: saved::differences(&brokers, config),
             needs_authorizer: !checkpoint.image.access.acls.is_empty()
@@ -104,9 +118,8 @@ impl Contents {
         (0..).take(partitions).filter(|partition| !self.offsets.contains_key(partition)).collect()
     }
 
-    /// Completes the metadata after the takeover: the manifests of incomplete partitions, the hold on deletions, and whether
-    /// nodes may start without an authorizer.
-    pub(super) async fn finish(&mut self, remote: &Remote, owner: Owner, may_be_open: bool) -> Result<(), CliError> {
+    /// The record with the hold on deletions, and with whether nodes may start without an authorizer.
+    fn safeguards(&self, may_be_open: bool) -> Record {
         let mut configs = Configs::clone(&self.checkpoint.image.cluster_configs);
         configs.insert(DELETION_HOLD.to_owned(), HOLD_NOT_STARTED.to_string());
         if may_be_open {
@@ -114,7 +127,19 @@ impl Contents {
         } else if self.needs_authorizer {
             configs.insert(authorization::REQUIRED.to_owned(), true.to_string());
         }
-        let mut records = vec![Record::BrokerConfigsChanged { broker: None, configs }];
+        Record::BrokerConfigsChanged { broker: None, configs }
+    }
+
+    /// Completes the metadata of a drill. Its hold never ends.
+    pub(super) fn finish_drill(&mut self, may_be_open: bool) -> Result<(), CliError> {
+        let drill = Record::FeatureLevelChanged { name: features::DRILL.name.to_owned(), level: features::DRILL.max };
+        let records = [self.safeguards(may_be_open), drill];
+        self.apply(&records)
+    }
+
+    /// Completes the metadata after the takeover, and uploads the manifests of incomplete partitions, the schemas and the offsets.
+    pub(super) async fn finish(&mut self, remote: &Remote, owner: Owner, may_be_open: bool) -> Result<(), CliError> {
+        let mut records = vec![self.safeguards(may_be_open)];
         for objects in &self.incomplete {
             records.push(objects.publish(remote, owner.number).await?);
         }
@@ -201,7 +226,16 @@ impl Contents {
 
     fn note_unknown(&mut self, known_brokers: usize) {
         let image = &self.checkpoint.image;
-        if self.checkpoint.is_abandoned {
+        let Checkpoint { id, owners, available, .. } = &self.checkpoint;
+        let lacks_owner =
+            |later: &CheckpointId| later.owner > id.owner && owners.claims().all(|it| it.number != later.owner);
+        if let Some((later, _)) = available.last().filter(|(later, _)| lacks_owner(later)) {
+            self.notes.push(format!(
+                "checkpoint {later} lacks its owner object, so it counts as that of an undone restore: if that is wrong, select it \
+                 with --checkpoint"
+            ));
+        }
+        if !owners.counts(self.checkpoint.writer()) {
             self.notes.push("this checkpoint is of a cluster whose data was abandoned".to_owned());
         }
         if image.brokers.len() > 1 && backups::exist_in_cluster(&image.tiered) {

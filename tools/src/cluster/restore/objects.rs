@@ -165,6 +165,19 @@ impl Objects {
         Ok(())
     }
 
+    /// Gives up the kept objects, because they would need a new manifest.
+    pub(super) fn omit_from_drill(&mut self) {
+        let kept = std::mem::take(&mut self.kept);
+        if let Some((first, last)) = kept.first().zip(kept.last()) {
+            let offsets = first.base_offset..last.end_offset;
+            self.losses.retain(|loss| !offsets.contains(&loss.start_offset));
+            self.lose(
+                offsets,
+                "only in a drill, which cannot write the manifest of an incomplete partition".to_owned(),
+            );
+        }
+    }
+
     fn keep_largest_run(&mut self) {
         let intact = std::mem::take(&mut self.kept);
         let mut runs: Vec<_> = intact.chunk_by(|one, next| one.end_offset == next.base_offset).collect();

@@ -14,12 +14,14 @@ use super::source::{Checkpoint, failed};
 pub(super) struct Schemas {
     pub(super) topic_id: Uuid,
     pub(super) registry: Registry,
+    /// The offset of `_schemas` up to which the copy reaches.
+    pub(super) end_offset: i64,
     /// Why this is not the newest copy, if it is not.
     pub(super) loss: Option<String>,
 }
 
 impl Schemas {
-    /// The newest copy, even for an older checkpoint. `None` if the cluster had no built-in registry.
+    /// The newest copy of the checkpoint's cluster, even for an older checkpoint. `None` if the cluster had no built-in registry.
     pub(super) async fn read(store: &Store, checkpoint: &Checkpoint) -> Result<Option<Schemas>, CliError> {
         let mut copies = SchemasId::list(store).await.map_err(failed)?;
         copies.sort_unstable();
@@ -31,12 +33,15 @@ impl Schemas {
         let Some(topic_id) = topic.filter(|it| is_managed(&it.configs)).map(|it| it.id).or(later) else {
             return Ok(None);
         };
-        let (mut registry, mut loss) = (None, None);
-        for (id, _) in copies.iter().rev().filter(|(id, _)| id.topic_id == topic_id) {
+        let (mut registry, mut loss, mut end_offset) = (None, None, 0);
+        let of_topic = copies.iter().rev().map(|(id, _)| *id).filter(|id| id.topic_id == topic_id);
+        let (own, others): (Vec<_>, Vec<_>) = of_topic.partition(|id| checkpoint.shares_cluster_with(id.owner));
+        for id in own {
             match id.get(store).await {
                 Ok(copy) => {
                     registry =
                         Some(Registry::from_backup(&copy).map_err(|error| failed(format!("{}: {error}", id.key())))?);
+                    end_offset = id.end_offset;
                     break;
                 }
                 Err(error @ Error::Corrupt { .. }) => {
@@ -48,8 +53,16 @@ impl Schemas {
         let loss =
             loss.or_else(|| registry.is_none().then(|| "the bucket lacks the Schema Registry's schemas".to_owned()));
         let mut registry = registry.unwrap_or_default();
+        // Clients may know the ids that an earlier attempt has assigned.
+        for id in others {
+            match id.get(store).await {
+                Ok(copy) => registry.skip_ids_of(&Registry::from_backup(&copy).unwrap_or_default()),
+                Err(Error::NotFound { .. } | Error::Corrupt { .. }) => {}
+                Err(error) => return Err(failed(error)),
+            }
+        }
         registry.skip_ids(Uuid::new_v4().as_u128() as u32);
-        Ok(Some(Schemas { topic_id, registry, loss }))
+        Ok(Some(Schemas { topic_id, registry, end_offset, loss }))
     }
 
     /// The changes that give `image` the topic. It begins with one replica, and the controller adds the others.

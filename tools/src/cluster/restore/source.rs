@@ -13,6 +13,7 @@ use jackdaw_broker_core::metadata::{backups, snapshot};
 use jackdaw_client::human;
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
+use jackdaw_tiered::ownership::{Claim, Owners};
 use jackdaw_tiered::restore_point::RestorePoints;
 use jackdaw_tiered::{Error, Listed, Remote, Store, owner};
 
@@ -25,13 +26,22 @@ pub(crate) struct Checkpoint {
     /// When it was uploaded, in milliseconds since the epoch.
     pub(crate) time_ms: i64,
     pub(crate) image: Image,
-    /// Whether another cluster has claimed its owner number since.
-    pub(super) is_abandoned: bool,
+    /// The owners of the bucket when it was selected.
+    pub(super) owners: Owners,
     /// All checkpoints in the bucket with their times, oldest first.
     pub(super) available: Vec<(CheckpointId, i64)>,
 }
 
 impl Checkpoint {
+    pub(super) fn writer(&self) -> Claim {
+        Claim { number: self.id.owner, token: self.image.tiered.owner.token }
+    }
+
+    /// Whether the objects with this owner number are of the cluster that wrote it.
+    pub(super) fn shares_cluster_with(&self, number: u32) -> bool {
+        self.owners.is_written_by(number, self.writer())
+    }
+
     /// The restore points of the cluster that wrote it.
     pub(super) fn restore_points<'a>(&self, store: &'a Store) -> RestorePoints<'a> {
         RestorePoints::of(store, self.id.owner, self.image.tiered.owner.token)
@@ -89,6 +99,8 @@ pub(crate) async fn checkpoint(store: &Store, wanted: Option<CheckpointId>) -> R
     let (mut attempt, mut abandoned) = (1, Vec::new());
     loop {
         let available = CheckpointId::list(store).await.map_err(failed)?;
+        // After the checkpoints, because an owner object precedes them.
+        let owners = owner::list(store).await.map_err(failed)?;
         let is_wanted = |id: &CheckpointId| wanted.map_or(!abandoned.contains(id), |wanted| wanted == *id);
         let Some(&(id, time_ms)) = available.iter().rev().find(|(id, _)| is_wanted(id)) else {
             let problem = if abandoned.is_empty() {
@@ -100,12 +112,9 @@ pub(crate) async fn checkpoint(store: &Store, wanted: Option<CheckpointId>) -> R
         };
         match image(store, id).await {
             Ok(image) => {
-                let is_abandoned = match owner::token(store, id.owner).await {
-                    Err(Error::NotFound { .. }) => false,
-                    token => !owner::is_of_same_cluster(token.map_err(failed)?, image.tiered.owner.token),
-                };
-                if !is_abandoned || wanted.is_some() {
-                    return Ok(Checkpoint { id, time_ms, image, is_abandoned, available });
+                let found = Checkpoint { id, time_ms, image, owners, available };
+                if wanted.is_some() || found.owners.counts(found.writer()) {
+                    return Ok(found);
                 }
                 abandoned.push(id);
             }
@@ -192,14 +201,16 @@ pub(super) async fn group_offsets(
     selected: bool,
 ) -> Result<Vec<(OffsetsId, OffsetsCopy)>, CliError> {
     let Some(topic) = checkpoint.image.topic(CONSUMER_OFFSETS) else { return Ok(Vec::new()) };
-    let is_earlier = selected && checkpoint.available.last().is_some_and(|(newest, _)| *newest != checkpoint.id);
+    let is_earlier = selected
+        && checkpoint.available.iter().any(|(id, _)| *id > checkpoint.id && checkpoint.shares_cluster_with(id.owner));
     let as_of_ms = if is_earlier { checkpoint.time_ms } else { i64::MAX };
     let mut attempt = 1;
     loop {
         let mut copies = OffsetsId::list_with_times(store).await.map_err(failed)?;
         let has_partition =
             |id: &OffsetsId| usize::try_from(id.partition).is_ok_and(|index| index < topic.partitions.len());
-        copies.retain(|(id, _)| id.topic_id == topic.id && id.owner <= checkpoint.id.owner && has_partition(id));
+        copies
+            .retain(|(id, _)| id.topic_id == topic.id && checkpoint.shares_cluster_with(id.owner) && has_partition(id));
         copies.sort_unstable();
         let partitions = copies.chunk_by(|one, other| one.0.partition == other.0.partition);
         match try_join_all(partitions.map(|copies| partition_offsets(store, copies, as_of_ms))).await {

@@ -150,6 +150,11 @@ impl Summary {
         Summary { owner, result: "restored", ..self }
     }
 
+    /// The summary of a completed drill, which has no owner number of its own.
+    pub(super) fn drilled(self) -> Summary {
+        Summary { result: "restored as a drill", ..self }
+    }
+
     pub(super) fn show(&self) -> Result<(), CliError> {
         let time = jiff::Timestamp::from_millisecond(self.checkpoint_time_ms).unwrap_or_default();
         output::line(&output::visible(&format!("cluster     {}", self.cluster_id)))?;

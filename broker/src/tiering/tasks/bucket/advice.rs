@@ -1,10 +1,11 @@
 //! What a fenced cluster reports. It advises `abandon-bucket` only if the bucket still has the objects that it lists.
 
 use jackdaw_broker_core::metadata::tiered::Owner;
-use jackdaw_tiered::owner::Fenced;
+use jackdaw_tiered::owner::{self, Fenced};
+use jackdaw_tiered::ownership::Standing;
 use jackdaw_tiered::{Error, PartitionId, Remote};
 
-use super::checkpoint_interval;
+use super::{checkpoint_interval, claim};
 use crate::broker::Broker;
 use crate::tiering::{Tiering, head_of, heads_in_store, view_of};
 
@@ -23,23 +24,44 @@ pub(super) async fn missing_records(
     remote.swept(views, may_rebuild).await
 }
 
+/// Whether some records may exist only in the store.
+pub(super) fn has_tiered_records(broker: &Broker) -> bool {
+    broker.topics.image().tiered.heads().any(|(.., head)| !head.is_empty())
+}
+
 /// Why the cluster is fenced, and how it can get the bucket.
 pub(super) async fn explain(broker: &Broker, tiering: &Tiering, owner: Owner, reason: Fenced) -> String {
-    if matches!(reason, Fenced::Missing(_)) {
-        return reason.to_string();
-    }
+    let store = tiering.remote.store();
+    let (bucket, token) = (format!("--url {} --cluster-id {}", store.url(), broker.cluster_id()), owner.token);
+    let reason = match reason {
+        Fenced::Missing(_) => {
+            let Ok(owners) = owner::list(store).await else { return reason.to_string() };
+            match owners.standing(claim::claim_of(owner)) {
+                Standing::Fenced(other) => other,
+                _ if owners.is_empty() && !has_tiered_records(broker) => {
+                    return format!(
+                        "{reason}. If the bucket is new or was emptied, upload the backups again with `jackdaw cluster \
+                         claim-bucket {bucket} --new-owner {token}`"
+                    );
+                }
+                _ => return reason.to_string(),
+            }
+        }
+        other => other,
+    };
     if let Some(topic) = outdated_topic(broker, tiering).await {
         return format!(
             "{reason}. This cluster cannot take over the bucket, which no longer has objects that it lists for topic {topic}, \
              unless you delete that topic or disable its tiering or backup"
         );
     }
-    format!(
-        "{reason}, or abandon its data with `jackdaw cluster abandon-bucket --url {} --cluster-id {} --new-owner {}`",
-        tiering.remote.store().url(),
-        broker.cluster_id(),
-        owner.token
-    )
+    let undo = match reason {
+        Fenced::Restored(_) => {
+            format!(". To keep this cluster, undo a restore with `jackdaw cluster undo-restore {bucket}`")
+        }
+        _ => String::new(),
+    };
+    format!("{reason}{undo}, or abandon its data with `jackdaw cluster abandon-bucket {bucket} --new-owner {token}`")
 }
 
 pub(super) fn log_fenced(tiering: &Tiering, reason: &str) {

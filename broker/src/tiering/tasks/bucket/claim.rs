@@ -7,6 +7,7 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_broker_core::metadata::{lineage, snapshot};
 use jackdaw_tiered::checkpoint::{CheckpointId, SettingsId};
+use jackdaw_tiered::ownership::Claim;
 use jackdaw_tiered::{Error, Store, owner};
 
 use super::{advice, renewal};
@@ -55,9 +56,43 @@ pub(crate) async fn confirm(broker: &Broker, tiering: &Tiering) -> Result<(), St
         check(broker, tiering, owner).await?;
         *saved = None;
         save_settings(broker, tiering, owner, &mut saved).await?;
+        test_conditional_writes(tiering, owner).await;
+        recheck_backups(broker);
         status.set_confirmed(owner);
     }
     Ok(())
+}
+
+pub(super) fn claim_of(owner: Owner) -> Claim {
+    Claim { number: owner.number, token: owner.token }
+}
+
+/// A store without them stays usable, because only simultaneous claims depend on them.
+/// The store reports a failed request itself.
+async fn test_conditional_writes(tiering: &Tiering, owner: Owner) {
+    let (known, store) = (&tiering.checkpoints.has_conditional_writes, tiering.remote.store());
+    if known.get().is_none()
+        && let Ok(result) = owner::has_conditional_writes(store, claim_of(owner)).await
+        && !*known.get_or_init(|| result)
+    {
+        tracing::warn!(
+            url = store.url(),
+            "the object store ignores conditional writes (If-None-Match): never start two restores, or two copies of this \
+             cluster, at the same time"
+        );
+    }
+}
+
+/// Since the last confirmation, the bucket may have been emptied, or swept by another owner.
+fn recheck_backups(broker: &Broker) {
+    let registry = broker.topics.registry();
+    for partition in registry.topics().flat_map(|topic| topic.partitions()).filter(|it| it.tier().has_backup()) {
+        partition.tier().with_backup(|state| {
+            if state.checked.take().is_some() {
+                state.started_ms = None;
+            }
+        });
+    }
 }
 
 async fn check(broker: &Broker, tiering: &Tiering, owner: Owner) -> Result<(), String> {

@@ -1,13 +1,14 @@
 //! Uploads the committed offsets of the groups that this broker coordinates: one object for each partition of
-//! `__consumer_offsets` that has changed.
+//! `__consumer_offsets` that has changed, or whose copy is missing.
 //!
 //! Each copy continues the preceding one with the commits in between (`scan`). It depends only on the bucket and the log, so a new
 //! coordinator can do so too. For that, the cleaner of every replica waits for the copies.
 
 mod scan;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use jackdaw_broker_core::metadata::backups;
 use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
@@ -26,7 +27,14 @@ use scan::Snapshot;
 type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Result<T, E>;
 
 pub(super) async fn run(broker: &Arc<Broker>, tiering: &Tiering) {
-    let mut uploader = Uploader { broker, tiering, uploaded: HashMap::new(), deferred: HashSet::new(), listed: None };
+    let mut uploader = Uploader {
+        broker,
+        tiering,
+        uploaded: HashMap::new(),
+        deferred: HashSet::new(),
+        listed: None,
+        checked_at: broker.clock.monotonic(),
+    };
     loop {
         tokio::time::sleep(checkpoint_interval(broker)).await;
         let result = uploader.round().await;
@@ -44,6 +52,8 @@ struct Uploader<'a> {
     deferred: HashSet<i32>,
     /// The copies in the bucket, once this round has listed them.
     listed: Option<Vec<OffsetsId>>,
+    /// The monotonic time at which `uploaded` was last compared with the bucket.
+    checked_at: Duration,
 }
 
 impl Uploader<'_> {
@@ -53,13 +63,35 @@ impl Uploader<'_> {
         let Some(topic) = image.topic(CONSUMER_OFFSETS).filter(|_| tiering.checkpoints.is_confirmed(owner)) else {
             return Ok(());
         };
-        let result = self.upload(&image, topic).await;
+        let checked = self.forget_missing().await;
+        let result = self.upload(&image, topic).await.and(checked);
         if broker.cleaner.copied_offsets.take_request() {
             let latest = OffsetsId::latest(self.list().await?, topic.id, owner.number).into_values();
             let ends = latest.filter(|id| id.owner == owner.number).map(|id| (id.partition, id.end_offset));
             broker.cleaner.copied_offsets.set_ends(ends.collect());
         }
         result
+    }
+
+    /// Once in each period of the sweeper, forgets the uploads that the bucket lacks, so that they are repeated.
+    async fn forget_missing(&mut self) -> Result<()> {
+        let (broker, now) = (self.broker, self.broker.clock.monotonic());
+        if self.uploaded.is_empty()
+            || now < self.checked_at + Duration::from_millis(broker.config().remote.sweep_grace_ms)
+        {
+            return Ok(());
+        }
+        let listed: BTreeSet<OffsetsId> = self.list().await?.iter().copied().collect();
+        self.checked_at = now;
+        for (_, id) in self.uploaded.extract_if(|_, id| !listed.contains(id)) {
+            // The sweeper deletes the copies that a later coordinator has superseded.
+            let hosted = broker.topics.partition_by_id(id.topic_id, id.partition);
+            if let Some(led) = hosted.filter(|partition| partition.leads_in(id.leader_epoch)) {
+                tracing::warn!(key = id.key(), "the bucket lacks a copy of the group offsets: uploading it again");
+                self.tiering.timelines.set_copied(&led, id.leader_epoch, 0);
+            }
+        }
+        Ok(())
     }
 
     async fn upload(&mut self, image: &Image, topic: &TopicImage) -> Result<()> {

@@ -8,6 +8,7 @@ use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_broker_core::metadata::{checkpoint, lineage};
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::owner::{self, Fenced, is_of_same_cluster};
+use jackdaw_tiered::ownership::{Claim, Standing};
 use jackdaw_tiered::{Error, probe};
 use uuid::Uuid;
 
@@ -46,7 +47,12 @@ impl<'a> Ownership<'a> {
         let was_fenced = owner.fenced;
         for _ in 0..MAX_STEPS {
             let step = match self.compare_claim(owner).await.map_err(|error| error.to_string())? {
-                Step::Owned => self.compare_history(owner, uploaded).await?,
+                Step::Owned => match self.compare_history(owner, uploaded).await? {
+                    Step::Owned if owner.fenced || uploaded.is_none() => {
+                        self.supersede_undone(owner).await.map_err(|error| error.to_string())?
+                    }
+                    step => step,
+                },
                 step => step,
             };
             match step {
@@ -78,19 +84,24 @@ impl<'a> Ownership<'a> {
         if owner.token.is_nil() {
             return Ok(Step::Become(Owner { token: *self.unused_token.insert(Uuid::new_v4()), ..owner }));
         }
-        let Err(reason) = owner::check(store, owner.number, owner.token).await? else {
+        if owner::check(store, owner.number, owner.token).await?.is_ok() {
             self.unused_token = None;
             return Ok(Step::Owned);
+        }
+        let owners = owner::list(store).await?;
+        let offered = match owners.standing(claim::claim_of(owner)) {
+            Standing::Owner => return Ok(Step::Become(owner)),
+            Standing::Fenced(reason) => return Ok(Step::Fenced(reason)),
+            Standing::Offered(Claim { number, token }) => Some(Owner { number, token, ..owner }),
+            Standing::Unclaimed => None,
         };
-        let offered = match reason {
-            Fenced::Missing(_) => None,
-            Fenced::Restored(number) | Fenced::OtherCluster(number) => match owner::token(store, number).await {
-                Ok(token) if is_of_same_cluster(token, owner.token) => Some(Owner { number, token, ..owner }),
-                _ => return Ok(Step::Fenced(reason)),
-            },
-        };
+        // `claim-bucket` has offered an empty store, to which the leaders upload their backups again.
+        let is_move = offered.is_some_and(|it| it.number > owner.number && it.token != owner.token)
+            && !advice::has_tiered_records(self.broker)
+            && CheckpointId::list(store).await?.is_empty();
         // A directory that is not mounted, or a wrong URL, also looks like a new bucket.
-        if !advice::missing_records(self.broker, &self.tiering.remote, offered.is_some()).await?.is_empty() {
+        if !is_move && !advice::missing_records(self.broker, &self.tiering.remote, offered.is_some()).await?.is_empty()
+        {
             return Ok(Step::Fenced(Fenced::Missing(owner.number)));
         }
         if let Some(offered) = offered {
@@ -101,6 +112,11 @@ impl<'a> Ownership<'a> {
         if self.unused_token != Some(owner.token) {
             let token = owner::token_for_another_store(owner.token);
             return Ok(Step::Become(Owner { token: *self.unused_token.insert(token), ..owner }));
+        }
+        if !owners.is_empty() {
+            // The cluster returns to an earlier store, in which an undone restore may have used its number.
+            owner::hand_over(store, &owners, owner.number, owner.token).await?;
+            return Ok(Step::Become(owner));
         }
         Ok(owner::claim(store, owner.number, owner.token).await?.map_or_else(Step::Fenced, |()| Step::Become(owner)))
     }
@@ -137,12 +153,26 @@ impl<'a> Ownership<'a> {
         Ok(Step::Become(Owner { token: Uuid::new_v4(), fenced: true, ..owner }))
     }
 
+    /// Takes a number above the checkpoints of a restore whose owner object was deleted by hand. The sweeper and the reports of
+    /// coverage expect the last checkpoint to be the owner's.
+    async fn supersede_undone(&self, owner: Owner) -> Result<Step, Error> {
+        let store = self.tiering.remote.store();
+        if CheckpointId::list(store).await?.last().is_none_or(|(id, _)| id.owner <= owner.number) {
+            return Ok(Step::Owned);
+        }
+        let owners = owner::list(store).await?;
+        if owners.standing(claim::claim_of(owner)) == Standing::Owner {
+            owner::hand_over(store, &owners, owner.number, owner.token).await?;
+        }
+        Ok(Step::Become(owner))
+    }
+
     async fn create_successor(&self, owner: Owner, token: Uuid) -> Result<(), String> {
         let claimed = owner::claim(self.tiering.remote.store(), owner.number.saturating_add(1), token).await;
         claimed.map(drop).map_err(|error| error.to_string())
     }
 
-    /// Sends the metadata to `abandon-bucket`, which checks it before it fences the bucket's owner.
+    /// Sends the metadata to a command that checks it before it hands the bucket over.
     async fn respond_to_probe(&self, owner: Owner) -> Result<(), String> {
         let store = self.tiering.remote.store();
         let Some(id) = probe::pending(store, owner.token).await.map_err(|error| error.to_string())? else {

@@ -33,7 +33,7 @@ use crate::tiering::checkpoints::Renewal;
 
 const JOB: &str = "write a stamp that renews the claim to the bucket";
 const MIN_INTERVAL_MS: u64 = 500;
-const MAX_INTERVAL_MS: u64 = 30_000;
+const MAX_INTERVAL_MS: u64 = jackdaw_tiered::ownership::MAX_RENEWAL_MS;
 
 fn interval_ms(broker: &Broker) -> u64 {
     broker.config().remote.task_interval_ms.clamp(MIN_INTERVAL_MS, MAX_INTERVAL_MS)

@@ -11,11 +11,12 @@ use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection, Upload};
 use jackdaw_broker_core::metadata::tiered::{Head, Owner};
 use jackdaw_protocol::backoff::Backoff;
-use jackdaw_storage::{ReadError, StorageError};
+use jackdaw_storage::ReadError;
 use jackdaw_tiered::{EndState, Error, Kind, NewSegment, ObjectId, PartitionId, SegmentRef};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use uuid::Uuid;
 
+use super::corruption::{Corrupt, verify};
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
@@ -79,11 +80,8 @@ enum Failure {
     Gap { end: i64, local_start: i64 },
     #[error("the manifest id '{0}' in the metadata is not of this release's format")]
     ManifestId(Arc<str>),
-    #[error(
-        "the leader's local log is corrupt: {0}. Another replica takes over if min.insync.replicas others are in the ISR; \
-         otherwise see damage-report.txt in the log directory"
-    )]
-    Corrupt(StorageError),
+    #[error(transparent)]
+    Corrupt(#[from] Corrupt),
     #[error("cannot read the local log: {0}")]
     Log(#[from] ReadError),
     #[error(transparent)]
@@ -244,14 +242,14 @@ impl PartitionUploader {
     /// Sends no part of a segment that is known to be corrupt.
     async fn upload_if_intact(&self, base: &Base, from: i64, is_oldest: bool) -> Result<Option<SegmentRef>, Failure> {
         if base.partition.tier().blocks_uploads() {
-            verify(&base.partition, from).await?;
+            verify(&base.partition, from..=from).await?;
         }
         let uploaded = self.upload_segment(base, from, is_oldest).await;
         let is_suspect =
             matches!(uploaded, Err(Failure::Store(Error::Invalid(_)) | Failure::Log(ReadError::Storage(_))));
         // The segments before it are committed first.
         if is_suspect && is_oldest {
-            verify(&base.partition, from).await?;
+            verify(&base.partition, from..=from).await?;
         }
         uploaded
     }
@@ -419,15 +417,4 @@ impl PartitionUploader {
     fn set_error(&self, error: Option<String>) {
         self.shared.tiering.progress.update(self.id.topic_id, self.id.partition, |progress| progress.error = error);
     }
-}
-
-/// Fails if the local segment with offset `from` is corrupt. The leader then steps down as it does for a full disk: only for a
-/// replica in the ISR, and never so that writes stop.
-async fn verify(partition: &Arc<Partition>, from: i64) -> Result<(), Failure> {
-    let verified = partition.on_disk_thread(|| partition.log().verify_upload(from)).await;
-    let corruption = verified.err().filter(|error| matches!(error, StorageError::Corrupt { .. }));
-    partition.tier().get_or_init().lock().blocks_uploads = corruption.is_some();
-    let Some(error) = corruption else { return Ok(()) };
-    partition.tell_full();
-    Err(Failure::Corrupt(error))
 }

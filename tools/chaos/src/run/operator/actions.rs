@@ -3,6 +3,7 @@
 mod bucket;
 mod mirrors;
 mod nodes;
+mod rehearsals;
 mod store_features;
 mod topics;
 mod traffic;
@@ -113,6 +114,8 @@ fn perform(trial: &mut Trial, step: &Step) -> Outcome {
         A::StoreOutage => store_features::outage(trial)?,
         A::Restore => bucket::restore(trial, step)?,
         A::ConfirmRestore => bucket::confirm_restore(trial, step)?,
+        A::RestoreDrill => rehearsals::drill(trial)?,
+        A::UndoRestore => rehearsals::restore_and_undo(trial)?,
         A::RecreateCluster => bucket::recreate_cluster(trial, step)?,
         A::WrongPrefix => bucket::wrong_prefix(trial, step)?,
         A::DenyList => bucket::deny_list(trial),

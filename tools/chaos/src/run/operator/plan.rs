@@ -24,7 +24,7 @@ const BACKUP: &str = "remote-backup-on compact transact+compacted await-backup t
     transact+compacted consume confirm-restore";
 /// Both, with diskless topics.
 const FULL_RESTORE: &str = "tier-on remote-backup-on diskless-on+busy compact transact store-outage consume \
-    diskless-off+busy diskless-on+busy await-upload await-backup produce restore produce consume confirm-restore";
+    diskless-off+busy diskless-on+busy await-upload await-backup restore-drill produce restore produce consume confirm-restore";
 /// docs/diskless.md
 const DISKLESS: &str = "diskless-on produce transact consume diskless-off produce diskless-on transact+compacted";
 /// docs/tiered-storage.md
@@ -44,10 +44,10 @@ const WITH_MIRRORS: &str = "pause produce+standby consume+standby restart+standb
     produce-unsynced,consume+share+standby,power-loss,produce,follow-advice produce+standby,trim+standby";
 const WITH_STORE: &str = "wrong-prefix deny-list recreate-cluster recreate-cluster,follow-advice \
     add-broker,reassign reassign replace-node wait backup,produce,start-backup backup,start-backup recover \
-    produce,await-upload";
+    produce,await-upload await-upload,restore-drill restore-drill undo-restore";
 const WITH_REPLICAS: &str = "add-broker,reassign add-broker,reassign replace-node reassign elect-each stop-node";
 const WITH_BACKUPS: &str = "store-outage store-outage remote-backup-off remote-backup-off,transact+compacted,wait,remote-backup-on \
-    transact+compacted,wait diskless-on tier-on tier-on,await-upload,tier-off replace-node stop-node trim";
+    transact+compacted,wait diskless-on tier-on tier-on,await-upload,tier-off replace-node stop-node trim restore-drill undo-restore";
 const WITH_DISKLESS: &str = "store-outage store-outage wrong-prefix deny-list remote-backup-on tier-on elect-each \
     add-broker,reassign replace-node stop-node isolate,produce mirror,await-mirror,promote";
 /// What a recreated cluster needs before the checker can demand records from its bucket.
@@ -154,7 +154,13 @@ fn vary(mut step: Step, random: &mut StdRng) -> Step {
     use {Action as A, Modifier as M};
     let variants: &[(Modifier, f64)] = match step.action {
         A::Mirror | A::Failback => &[(M::Throttled, 0.3), (M::OneAddress, 0.3), (M::NoGroups, 0.25)],
-        A::Restore => &[(M::DefaultSettings, 0.4), (M::MissingObject, 0.2), (M::Earlier, 0.15), (M::OldRunning, 0.2)],
+        A::Restore => &[
+            (M::DefaultSettings, 0.4),
+            (M::MissingObject, 0.2),
+            (M::Earlier, 0.15),
+            (M::OldRunning, 0.2),
+            (M::SecondAttempt, 0.3),
+        ],
         A::RecreateCluster | A::Backup => &[(M::OldRunning, 0.5)],
         A::TierOn => &[(M::KeepTail, 0.6), (M::Busy, 0.2)],
         A::DisklessOn | A::DisklessOff | A::RemoteBackupOn | A::RemoteBackupOff => &[(M::Busy, 0.7)],

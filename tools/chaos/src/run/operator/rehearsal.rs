@@ -22,7 +22,9 @@ pub(crate) fn restore(
     topic: &'static str,
 ) -> Outcome<(i64, Records)> {
     let (shell, store) = (Rc::new(Shell::create(program, directory)?), MockS3::start()?);
-    objects.into_iter().for_each(|(key, bytes)| store.set_object(&key, Some(bytes)));
+    // The stamps would seem new in the copy, so the restore would wait to see that their writer has stopped.
+    let objects = objects.into_iter().filter(|(key, _)| !key.contains("/stamps/"));
+    objects.for_each(|(key, bytes)| store.set_object(&key, Some(bytes)));
     let mut settings = Settings { store: store_settings::lines(&store.config()), ..Settings::default() };
     // The cleaner could remove a tombstone between two fetches.
     settings.store.push("log.cleaner.enable=false".to_owned());

@@ -83,6 +83,10 @@ pub(super) enum Action {
     /// All disks are lost, and the cluster is restored from its bucket.
     Restore,
     ConfirmRestore,
+    /// A drill reads the bucket of the running cluster, and then deletes its own topics.
+    RestoreDrill,
+    /// A restore fences the running cluster by mistake, and is undone.
+    UndoRestore,
     /// All disks are lost, and an empty cluster starts with the same id.
     RecreateCluster,
     /// One broker is restarted with a typo in the URL of the store.
@@ -147,6 +151,8 @@ pub(super) enum Modifier {
     MissingObject,
     /// The oldest checkpoint is restored.
     Earlier,
+    /// A first attempt has restored the oldest checkpoint, and was started but not confirmed.
+    SecondAttempt,
     /// The nodes of the replaced cluster keep running. A `backup` is a snapshot of a running node.
     OldRunning,
 }

@@ -23,7 +23,7 @@ pub(super) const HOUR_MS: i64 = 3_600_000;
 /// How long records may be invisible after an election, or behind a transaction that has yet to time out.
 const VISIBILITY: Duration = Duration::from_secs(12);
 /// The flags with which the operator repeats a command whose error names them.
-const ADVISED_FLAGS: [&str; 3] = ["--accept-data-loss", "--without-authorizer", "--unclean"];
+const ADVISED_FLAGS: [&str; 4] = ["--accept-data-loss", "--fence-running-cluster", "--without-authorizer", "--unclean"];
 
 /// Which checkpoints in the bucket describe the current log of `orders`, and not one that it has replaced.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -4,6 +4,7 @@
 //! copies that the sweeper must keep until the next commit.
 
 use std::collections::HashSet;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -22,6 +23,7 @@ use crate::partition::Partition;
 use crate::tiering::coverage::Cover;
 use crate::tiering::heads::NotCommitted;
 use crate::tiering::tasks::bucket::claim;
+use crate::tiering::tasks::upload::corruption::{Corrupt, verify};
 use crate::tiering::tasks::upload::partition::{FIRST_BACKOFF, MAX_BACKOFF, QUOTA_POLL, Shared};
 use crate::tiering::{head_of, series_of, view_of};
 
@@ -45,6 +47,8 @@ enum Failure {
     EarlierController,
     #[error(transparent)]
     Upgrade(#[from] Unread),
+    #[error(transparent)]
+    Corrupt(#[from] Corrupt),
     #[error("cannot read the local log: {0}")]
     Log(#[from] ReadError),
     #[error(transparent)]
@@ -91,6 +95,7 @@ pub(super) struct Updater {
 
 impl Drop for Updater {
     fn drop(&mut self) {
+        self.partition.tier().get_or_init().lock().blocks_uploads = false;
         self.partition.tier().with_backup(|it| (it.has_task, it.copying_from, it.error) = (false, None, None));
     }
 }
@@ -148,7 +153,9 @@ impl Updater {
             return Err(Unread { node: *node }.into());
         }
         claim::confirm(broker, tiering).await.map_err(Failure::Claim)?;
-        let mut draft = Draft { start, kept: self.kept(head, start, target).await?, added: Vec::new(), target };
+        let kept = self.kept(head, start, target).await;
+        let mut draft =
+            Draft { start, kept: self.or_corrupt(kept, head.end..=target).await?, added: Vec::new(), target };
         if draft.kept.is_some_and(|(_, until)| until == target) && start == head.log_start {
             return Ok(true);
         }
@@ -185,7 +192,7 @@ impl Updater {
                 topic,
                 partition,
                 backup_end = head.end,
-                "replacing the backup, which ends in another leader epoch than the log, as after an unclean leader election"
+                "replacing the backup, which is incomplete, or diverges from the log after an unclean leader election"
             );
             return Ok(None);
         }
@@ -197,6 +204,7 @@ impl Updater {
         let manifest = match read.await {
             Err(error @ (Error::NotFound { .. } | Error::Corrupt { .. })) => {
                 tracing::warn!(topic, partition, %error, "replacing an incomplete backup");
+                self.partition.tier().with_backup(|state| state.diverged_generation = Some(head.generation));
                 return Ok(None);
             }
             result => result?,
@@ -249,7 +257,7 @@ impl Updater {
             if draft.end() > base.head.end && draft.added_bytes() >= COMMIT_BYTES && !self.may_be_compacted() {
                 break;
             }
-            match self.add_object(base, draft).await {
+            match self.add_if_intact(base, draft).await {
                 Ok(()) => self.partition.tier().with_backup(|state| state.error = None),
                 Err(failure) if draft.added.is_empty() => return Err(failure),
                 Err(failure) => self.back_off(base, failure, &mut failures).await?,
@@ -261,6 +269,24 @@ impl Updater {
     fn may_be_compacted(&self) -> bool {
         let log = self.partition.log();
         log.config().compact || log.cleaned_offset().is_some() || log.removal_offset() > 0
+    }
+
+    /// Sends nothing while the log is known to be corrupt.
+    async fn add_if_intact(&self, base: &Base, draft: &mut Draft) -> Result<(), Failure> {
+        let offsets = draft.end()..=draft.target;
+        if self.partition.tier().blocks_uploads() {
+            verify(&self.partition, offsets.clone()).await?;
+        }
+        let added = self.add_object(base, draft).await;
+        self.or_corrupt(added, offsets).await
+    }
+
+    /// Replaces a failure with its cause, if that is a corrupt batch among these offsets.
+    async fn or_corrupt<T>(&self, result: Result<T, Failure>, offsets: RangeInclusive<i64>) -> Result<T, Failure> {
+        if matches!(result, Err(Failure::Store(Error::Invalid(_)) | Failure::Log(ReadError::Storage(_)))) {
+            verify(&self.partition, offsets).await?;
+        }
+        result
     }
 
     async fn add_object(&self, base: &Base, draft: &mut Draft) -> Result<(), Failure> {

@@ -5,6 +5,7 @@ use jackdaw_protocol::messages::ResponseError;
 use jackdaw_tiered::mock::{Fault, Op};
 use serde_json::Value;
 
+use super::rehearsals;
 use crate::run::operator::clients::{ORDERS, SECRET};
 use crate::run::operator::cluster::{Cluster, Role};
 use crate::run::operator::ledger::{Kind, Record, Violation};
@@ -116,6 +117,7 @@ pub(super) fn restore(trial: &mut Trial, step: &Step) -> Outcome {
     let (site, id) = (trial.active, lose_disks(trial, step)?);
     trial.store.heal();
     trial.has_store_fault = false;
+    let original = if step.has(Modifier::SecondAttempt) { rehearsals::first_attempt(trial, &id)? } else { None };
     let cluster = &mut trial.clusters[site];
     let was_dedicated = std::mem::replace(&mut cluster.nodes[0].role, Role::Combined) == Role::Controller;
     if step.has(Modifier::DefaultSettings) {
@@ -136,6 +138,8 @@ pub(super) fn restore(trial: &mut Trial, step: &Step) -> Outcome {
     let preview = trial.shell.run(&format!("{line} --dry-run"))?.json();
     if let Some(oldest) = preview["checkpoints"][0]["checkpoint"].as_str().filter(|_| step.has(Modifier::Earlier)) {
         line += &format!(" --checkpoint {oldest}");
+    } else if let Some(chosen) = rehearsals::choose(&preview, original) {
+        line += &format!(" --checkpoint {chosen}");
     }
     line += " --yes";
     let mut output = trial.perform_offline(step, &mut line)?;

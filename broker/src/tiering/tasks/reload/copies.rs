@@ -1,0 +1,119 @@
+//! Finds the copy that is to replace a log of `__consumer_offsets` or `_schemas`, and converts it to records.
+
+use jackdaw_broker_core::controller::restore::Restore;
+use jackdaw_broker_core::group::records::Record;
+use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::{backups, losses, tiered};
+use jackdaw_schemas::registry::Registry;
+use jackdaw_tiered::checkpoint::OffsetsId;
+use jackdaw_tiered::schemas::SchemasId;
+use jackdaw_tiered::{Error, Store};
+
+use crate::broker::Broker;
+use crate::partition::Partition;
+
+pub(super) type KeyAndValue = (Vec<u8>, Option<Vec<u8>>);
+
+/// The end offset of a log with the epoch of its last batch, or that of a copy with the epoch of its uploader.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct LogEnd {
+    pub(super) leader_epoch: i32,
+    pub(super) offset: i64,
+}
+
+#[derive(Clone, Copy)]
+enum CopyId {
+    Offsets(OffsetsId),
+    Schemas(SchemasId),
+}
+
+/// The key and the records of the newest intact copy that has more than a log with this `end`.
+pub(super) async fn newer_than(
+    broker: &Broker,
+    store: &Store,
+    partition: &Partition,
+    end: Option<LogEnd>,
+) -> Result<Option<(String, Vec<KeyAndValue>)>, Error> {
+    let mut copies = CopyId::list(store, partition, broker.topics.image().tiered.owner.number).await?;
+    copies.sort_unstable_by_key(|copy| copy.end());
+    // Each leader uploads a copy, even if it has appended nothing.
+    let is_newer = |copy: &mut CopyId| end.is_none_or(|end| end < copy.end() && end.offset != copy.end().offset);
+    while let Some(copy) = copies.pop_if(is_newer) {
+        match copy.records(broker, store).await {
+            Ok(records) => return Ok(Some((copy.key(), records))),
+            Err(error @ Error::Corrupt { .. }) => tracing::error!(
+                topic = %partition.topic(), partition = partition.index(), %error,
+                "skipping a corrupt copy in the bucket: the group offsets or schemas that only it has are lost"
+            ),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(None)
+}
+
+impl CopyId {
+    /// A restore uploads copies for its cluster, so those of earlier owners are not needed.
+    async fn list(store: &Store, partition: &Partition, owner: u32) -> Result<Vec<CopyId>, Error> {
+        let wanted = (partition.topic_id(), partition.index(), owner);
+        Ok(if &**partition.topic() == CONSUMER_OFFSETS {
+            let all = OffsetsId::list(store).await?.into_iter();
+            all.filter(|id| (id.topic_id, id.partition, id.owner) == wanted).map(CopyId::Offsets).collect()
+        } else {
+            let all = SchemasId::list(store).await?.into_iter().map(|(id, _)| id);
+            all.filter(|id| (id.topic_id, 0, id.owner) == wanted).map(CopyId::Schemas).collect()
+        })
+    }
+
+    fn key(self) -> String {
+        match self {
+            CopyId::Offsets(id) => id.key(),
+            CopyId::Schemas(id) => id.key(),
+        }
+    }
+
+    fn end(self) -> LogEnd {
+        let (CopyId::Offsets(OffsetsId { leader_epoch, end_offset, .. })
+        | CopyId::Schemas(SchemasId { leader_epoch, end_offset, .. })) = self;
+        LogEnd { leader_epoch, offset: end_offset }
+    }
+
+    async fn records(self, broker: &Broker, store: &Store) -> Result<Vec<KeyAndValue>, Error> {
+        let parsed = match self {
+            CopyId::Offsets(id) => {
+                let bytes = id.get(store).await?;
+                broker.blocking(|| offset_records(&bytes, &broker.topics.image(), broker.clock.now_ms()))
+            }
+            CopyId::Schemas(id) => {
+                let bytes = id.get(store).await?;
+                broker.blocking(|| schema_records(&bytes))
+            }
+        };
+        parsed.map_err(|error| Error::Invalid(format!("cannot parse {}: {error}", self.key())))
+    }
+}
+
+fn schema_records(copy: &[u8]) -> Result<Vec<KeyAndValue>, String> {
+    Ok(Registry::from_backup(copy)?.snapshot().map(|record| (record.key, record.value)).collect())
+}
+
+fn offset_records(copy: &[u8], image: &Image, now_ms: i64) -> Result<Vec<KeyAndValue>, String> {
+    let copy = OffsetsCopy::decode(copy).map_err(|error| error.to_string())?;
+    Ok(copy.records().filter_map(|record| reloaded(record, image, now_ms)).map(|it| (it.key(), it.value())).collect())
+}
+
+/// The offset as committed at `now_ms`, so that it does not expire before its group returns. If its partition may come back from
+/// the bucket too, it is lowered to the end of the records there, or the group would skip new ones. `None` for a deleted topic.
+fn reloaded(mut record: Record, image: &Image, now_ms: i64) -> Option<Record> {
+    let Record::Offset { topic, partition, value: Some(value), .. } = &mut record else { return None };
+    let topic = image.topic(topic).filter(|topic| !value.is_of_another(Some(topic.id)))?;
+    let is_offline = topic.partitions.get(usize::try_from(*partition).ok()?)?.leader == PartitionImage::NO_LEADER;
+    let election = losses::last_uncertain_election(image, topic.id, *partition);
+    let is_in_bucket = tiered::is_enabled(&topic.configs) || backups::exist(&image.tiered, topic.id);
+    if is_in_bucket && (is_offline || election >= Some(value.leader_epoch)) {
+        return Restore { image, node: 0, brokers: &[] }.group_offset(record, now_ms);
+    }
+    value.commit_timestamp_ms = now_ms;
+    Some(record)
+}
