@@ -1,0 +1,166 @@
+//! The steps for each kind of state. A step continues with what the earlier ones have left.
+
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::{requests, transactions};
+
+use crate::Growth::{Flat, Linear, Quadratic};
+use crate::nodes::{Nodes, TOPIC};
+use crate::{Step, compare};
+
+const PARTITIONS: &[Step] = &[
+    ("creating partitions", Linear, |it| it.create(TOPIC, it.size)),
+    ("rolling", Linear, |it| (0..2).for_each(|segment| it.produce(it.size, segment))),
+    ("replicating to one partition", Flat, |it| it.produce(1, 1)),
+    ("a scrape", Linear, |it| drop(it.scrape())),
+    ("doctor", Linear, |it| it.doctor()),
+    ("describing", Linear, |it| it.run("topic describe TOPIC")),
+    ("listing replicas", Linear, |it| it.run("log-dir replicas")),
+    ("a broker setting", Linear, |it| it.run("config set --all-brokers message.max.bytes=2000000")),
+    ("compaction", Linear, |it| it.compact(it.size)),
+    ("deleting records", Linear, |it| it.run("topic trim TOPIC --offset 2 --yes")),
+    ("retention", Linear, |it| it.expire(it.size)),
+    ("producing", Linear, |it| it.produce(it.size, 2)),
+    ("a clean restart", Linear, |it| it.restart_follower(it.size, false)),
+    ("replacing a disk", Linear, |it| it.restart_follower(it.size, true)),
+    ("moving a replica between disks", Linear, move_first_partition),
+    ("reordering replicas", Linear, |it| it.run("topic reassign TOPIC --replicas 2,1 --at-once 1000 --yes")),
+    ("electing leaders", Linear, |it| it.run("topic elect TOPIC --yes")),
+    ("removing replicas", Linear, |it| it.run("topic reassign TOPIC --replicas 1 --at-once 1000 --yes")),
+    ("adding replicas", Linear, |it| it.run("topic reassign TOPIC --replicas 1,2 --at-once 1000 --yes")),
+    ("resetting a group", Linear, |it| it.run("group reset readers TOPIC --offset beginning --yes")),
+    ("adding a partition", Linear, |it| it.run(&format!("topic alter TOPIC --partitions {}", it.size + 1))),
+    ("recovery", Linear, Nodes::crash),
+    ("deleting the topic", Linear, |it| it.run("topic delete TOPIC --yes")),
+];
+
+const SEGMENTS: &[Step] = &[
+    ("creating a topic", Linear, |it| it.create(TOPIC, 1)),
+    // Each roll rewrites the segment list, which has 12 bytes for a segment.
+    ("rolling", Quadratic, |it| (0..it.size).for_each(|segment| it.produce(1, segment))),
+    ("appending", Flat, |it| it.produce(1, it.size)),
+    ("a lookup by time", Flat, |it| {
+        let time = it.timestamp(it.size - 1);
+        assert_eq!(requests::list_offset(&mut it.client, TOPIC, 0, time), 2 * i64::from(it.size - 1));
+    }),
+    ("the largest timestamp", Flat, |it| assert!(requests::list_offset(&mut it.client, TOPIC, 0, -3) > 0)),
+    ("a read_committed fetch", Flat, fetch_committed),
+    ("a scrape", Flat, |it| drop(it.scrape())),
+    ("deleting records", Linear, |it| it.run("topic trim TOPIC --offset 2 --yes")),
+    ("a clean restart", Linear, |it| it.restart_follower(1, false)),
+    ("replacing a disk", Linear, |it| it.restart_follower(1, true)),
+    ("moving a replica between disks", Linear, move_first_partition),
+    ("compaction", Linear, |it| it.compact(1)),
+    ("ending compaction", Flat, |it| requests::alter_topic(&mut it.client, TOPIC, &[("cleanup.policy", "delete")])),
+    ("rolling again", Quadratic, |it| (it.size..2 * it.size).for_each(|segment| it.produce(1, segment))),
+    ("recovery", Linear, Nodes::crash),
+    ("retention", Linear, |it| it.expire(1)),
+];
+
+const GROUPS: &[Step] = &[
+    ("creating a topic", Linear, |it| it.create(TOPIC, 1)),
+    ("creating groups", Linear, |it| commit(it, it.size)),
+    ("one commit", Flat, |it| commit(it, 1)),
+    ("producing", Flat, |it| it.produce(1, 0)),
+    ("listing", Linear, |it| it.run("group list")),
+    ("describing one", Flat, |it| it.run("group describe group-00000")),
+    ("resetting one", Flat, |it| it.run("group reset group-00000 --offset beginning --yes")),
+    ("a scrape", Linear, |it| drop(it.scrape())),
+    ("doctor", Linear, |it| it.doctor()),
+    ("retention", Linear, |it| it.expire(1)),
+    ("deleting one", Linear, |it| it.run("group delete group-00001 --yes")),
+    ("recovery", Linear, Nodes::crash),
+    ("deleting their topic", Linear, |it| it.run("topic delete TOPIC --yes")),
+];
+
+const PRODUCERS: &[Step] = &[
+    ("creating a topic", Linear, |it| it.create(TOPIC, 1)),
+    ("aborting transactions", Linear, abort_transactions),
+    ("one more producer", Flat, |it| {
+        let (id, epoch) = requests::producer_id(&mut it.client);
+        requests::produce(&mut it.client, TOPIC, 0, &Batch::of(["value"]).key("key").producer(id, epoch, 0));
+    }),
+    ("a read_committed fetch", Flat, fetch_committed),
+    ("describing", Linear, |it| it.run("txn producers TOPIC")),
+    ("a scrape", Flat, |it| drop(it.scrape())),
+    ("a clean restart", Linear, |it| it.restart_follower(1, false)),
+    ("replacing a disk", Linear, |it| it.restart_follower(1, true)),
+    ("recovery", Linear, Nodes::crash),
+    ("retention", Linear, |it| it.expire(1)),
+];
+
+const PAST_TOPICS: &[Step] = &[
+    ("creating a topic", Linear, |it| it.create(TOPIC, 1)),
+    ("creating and deleting", Linear, |it| (0..it.size).for_each(|n| it.use_short_lived_topic(&format!("past-{n}")))),
+    ("one more topic", Flat, |it| it.use_short_lived_topic("next")),
+    ("replicating", Flat, |it| it.produce(1, 0)),
+    ("a scrape", Flat, scrape_fetch_sessions),
+    ("the status", Flat, |it| it.run("cluster status")),
+    ("a clean restart", Linear, |it| it.restart_follower(1, false)),
+    ("recovery", Linear, Nodes::crash),
+];
+
+#[test]
+fn work_is_bounded_by_the_partitions() {
+    compare(25, PARTITIONS);
+}
+
+#[test]
+fn work_is_bounded_by_the_segments() {
+    compare(20, SEGMENTS);
+}
+
+#[test]
+fn work_is_bounded_by_the_groups() {
+    compare(100, GROUPS);
+}
+
+#[test]
+fn work_is_bounded_by_the_producers() {
+    compare(40, PRODUCERS);
+}
+
+#[test]
+fn deleted_topics_leave_no_work() {
+    compare(10, PAST_TOPICS);
+}
+
+fn scrape_fetch_sessions(nodes: &mut Nodes) {
+    // The follower has a session once it has replicated a record.
+    nodes.produce(1, 0);
+    let scrape = nodes.scrape();
+    let metric = |name| scrape.get(&format!("kafka_server_fetchsessioncache_{name}")).unwrap();
+    let sessions = metric("numincrementalfetchsessions");
+    assert!((1.0..10.0).contains(&sessions), "one follower has {sessions} sessions");
+    assert!(metric("numincrementalfetchpartitionscached") >= 1.0);
+    assert_eq!(metric("incrementalfetchsessionevictions_total"), 0.0);
+}
+
+fn move_first_partition(nodes: &mut Nodes) {
+    let dirs = ["1/a", "1/b"].map(|name| nodes.log_dir(name));
+    let other = dirs.iter().find(|dir| !dir.join(format!("{TOPIC}-0")).exists()).unwrap();
+    nodes.run(&format!("log-dir move TOPIC -p 0 --broker 1 --to {} --yes", other.display()));
+}
+
+fn fetch_committed(nodes: &mut Nodes) {
+    let data = transactions::fetch(&mut nodes.client, requests::FETCH, TOPIC, transactions::COMMITTED, 0, 1);
+    assert!(!data.records.unwrap().is_empty());
+}
+
+/// Commits an offset for each of the first `groups`, at whichever node coordinates it.
+fn commit(nodes: &mut Nodes, groups: i32) {
+    nodes.run("group reset first TOPIC --offset beginning --yes");
+    let mut clients = [1, 2].map(|id| nodes.cluster.client(id));
+    for group in (0..groups).map(|n| format!("group-{n:05}")) {
+        nodes.cluster.wait_for("a coordinator", |_| {
+            clients.iter_mut().any(|client| requests::commit(client, &group, TOPIC, 0, "") == 0).then_some(())
+        });
+    }
+}
+
+fn abort_transactions(nodes: &mut Nodes) {
+    requests::alter_topic(&mut nodes.client, TOPIC, &[("segment.ms", "3600000")]);
+    for producer in (0..nodes.size).map(|n| 1_000_000 + i64::from(n)) {
+        assert_eq!(transactions::write(&mut nodes.client, TOPIC, producer, 0, "value"), 0);
+        assert_eq!(transactions::end(&mut nodes.client, TOPIC, producer, false), 0);
+    }
+}
