@@ -4,7 +4,6 @@
 use std::collections::HashSet;
 
 use futures_util::{StreamExt, stream};
-use jackdaw_broker::tiering::heads_in_store;
 use jackdaw_log_tools::bucket::{Audit, Depth, RemotePartition};
 use jackdaw_log_tools::verify::remote::RemoteArgs;
 use jackdaw_terminal::output::CliError;
@@ -66,7 +65,7 @@ async fn check(
     is_wanted: impl Fn(PartitionId) -> bool,
 ) -> Vec<RemotePartition> {
     let mut checks = Vec::new();
-    for (id, head) in heads_in_store(&checkpoint.image.tiered) {
+    for (id, head) in checkpoint.heads() {
         let is_deleted_backup = id.is_backup() && head.end == 0;
         let Some(topic) = checkpoint.image.topic_by_id(id.topic_id).filter(|_| is_wanted(id) && !is_deleted_backup)
         else {

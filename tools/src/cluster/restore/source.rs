@@ -9,13 +9,14 @@ use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::checkpoint::offsets::{Header, OffsetsCopy};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_broker_core::metadata::{backups, snapshot};
 use jackdaw_client::human;
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::checkpoint::{CheckpointId, OffsetsId, SettingsId};
 use jackdaw_tiered::ownership::{Claim, Owners};
 use jackdaw_tiered::restore_point::RestorePoints;
-use jackdaw_tiered::{Error, Listed, Remote, Store, owner};
+use jackdaw_tiered::{Error, Listed, PartitionId, Remote, Store, owner};
 
 /// How often a read starts over because the sweeper of a running cluster has deleted a listed object.
 pub(super) const ATTEMPTS: usize = 5;
@@ -33,6 +34,11 @@ pub(crate) struct Checkpoint {
 }
 
 impl Checkpoint {
+    /// The heads of its tiered records and backups.
+    pub(crate) fn heads(&self) -> impl Iterator<Item = (PartitionId, &Head)> {
+        heads_in_store(&self.image.tiered)
+    }
+
     pub(super) fn writer(&self) -> Claim {
         Claim { number: self.id.owner, token: self.image.tiered.owner.token }
     }
