@@ -5,6 +5,7 @@ mod format;
 mod leaders;
 mod mistakes;
 mod model;
+mod reloads;
 mod resets;
 mod restore_points;
 mod restores;

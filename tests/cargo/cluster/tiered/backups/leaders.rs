@@ -1,11 +1,14 @@
 //! Backups of replicated partitions: clean and unclean elections, and a restore of three nodes.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS};
 
 use super::*;
 use crate::tiered::restore::restore;
-use crate::tiered::support::{fill, read, wait_tiered, wait_unfenced};
+use crate::tiered::support::{assert_history, fill, read, wait_tiered, wait_unfenced};
 
 pub(super) fn start(options: ClusterOptions) -> Cluster {
     let options = options.set("offsets.topic.num.partitions", 1);
@@ -63,6 +66,26 @@ pub(super) fn two_replicas(bucket: &Bucket, configs: &[(&str, &str)]) -> (Cluste
     assert_eq!(cluster.client(1).call(5, &request).topics[0].error_code, 0);
     let (_, client) = leader_other_than(&cluster, 3);
     (cluster, client)
+}
+
+#[test]
+fn a_leader_with_a_corrupt_batch_in_a_later_segment_steps_down_and_an_intact_replica_continues_the_backup() {
+    let bucket = Bucket::new();
+    let (mut cluster, mut client) =
+        two_replicas(&bucket, &[("internal.segment.bytes", "1024"), ("retention.ms", "-1")]);
+    fill(&mut client, TABLE, 0, 0..12);
+    cluster.wait_isr(TABLE, 0, &[2, 3]);
+    let segment = cluster.data_dir(2).join(format!("{TABLE}-0/{:020}.log", 5));
+    File::options().write(true).open(segment).unwrap().write_all_at(b"?", 100).unwrap();
+    cluster.jackdaw(&["config", "set", "--topic", TABLE, "remote.backup.enable=true"]);
+
+    wait_backed_up(&bucket, &mut leader_other_than(&cluster, 2).1, TABLE);
+    cluster.kill_all(&[1, 2, 3]);
+    let dir = tempfile::TempDir::new().unwrap();
+    restore(&bucket, dir.path(), &["--yes", "--brokers", "1"]).expect(0);
+    let broker = options(&bucket).data_dir(dir.path()).start();
+    wait_served(&mut broker.client(), TABLE);
+    assert_history(&mut broker.client(), TABLE, 0, 0..12);
 }
 
 #[test]
