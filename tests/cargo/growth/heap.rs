@@ -23,7 +23,5 @@ fn memory_returns_after_a_burst() {
     let most = (0..1_000).filter(|n| n % 50 != 49).map(|n| requests::text(&format!("group-{n}")).into());
     let deleted = client.call(2, &DeleteGroupsRequest::default().with_groups_names(most.collect()));
     assert!(deleted.results.iter().all(|group| group.error_code == 0));
-    // The coordinator frees what a write has replaced at a later write.
-    assert_eq!(requests::commit(&mut client, "group", "t", 0, ""), 0);
     broker.wait_for("half of the memory to return", || anonymous_kib() - before < burst / 2);
 }
