@@ -41,7 +41,7 @@ fn it_fails_for_old_records_uncovered_topics_missing_objects_and_a_fence() {
     assert_eq!(part(&wait_passed(&live, &bucket), SAVED)["missing_offsets"], 3);
     assert!(verify(&live, &bucket, &["--max-age", "1ms"]).expect(1).err.contains("orders, saved"));
 
-    requests::create_topic(client, "scratch", 1);
+    requests::create_topic_with(client, "scratch", 1, &[("retention.ms", "-1")]);
     fill(client, "scratch", 0, 0..1);
     assert!(verify(&live, &bucket, &[]).expect(1).err.contains("of scratch"));
     verify(&live, &bucket, &["--exclude", "scr*"]).expect(0);
