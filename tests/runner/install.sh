@@ -21,6 +21,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl openssl) ;;
   esac
   [[ $1 != extended && $1 != model ]] || wanted+=(spin)
+  [[ $1 != scenarios ]] || wanted+=(curl openssl)
   [[ $1 != suites ]] || wanted+=(ip unshare)
   [[ $1 != extended && $1 != scenarios ]] || wanted+=(chromium)
   [[ $1 != extended && $1 != packages ]] || wanted+=(busybox nc.openbsd)
@@ -96,6 +97,7 @@ scenario_installers() { # NAME
   case $1 in
     cross-read) installers clients "${old_clients[@]}" java-4.3.1 ;;
     console) echo 'tests/scenarios/console install' ;;
+    restore-from-*) echo "tests/clients/${1#restore-from-}" ;;
     kerberos) echo 'tests/scenarios/kerberos install' ;;
     schema-registry) echo 'tests/scenarios/schema-registry install' ;;
     avro-verdicts) echo 'tests/clients/avro/verdicts install' ;;
