@@ -23,5 +23,8 @@ fn memory_returns_after_a_burst() {
     let most = (0..1_000).filter(|n| n % 50 != 49).map(|n| requests::text(&format!("group-{n}")).into());
     let deleted = client.call(2, &DeleteGroupsRequest::default().with_groups_names(most.collect()));
     assert!(deleted.results.iter().all(|group| group.error_code == 0));
-    broker.wait_for("half of the memory to return", || anonymous_kib() - before < burst / 2);
+    broker.wait_for("half of the memory to return", || {
+        // The coordinator keeps deleted offsets until a later write finds their deletion acknowledged.
+        requests::commit(&mut client, "group", "t", 0, "") == 0 && anonymous_kib() - before < burst / 2
+    });
 }
