@@ -15,15 +15,14 @@ mod copies;
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::metadata::features::is_drill;
 use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use jackdaw_storage::Log;
 
-use super::bucket::claim;
 use crate::broker::Broker;
 use crate::coordinator::batches::{self, BATCH_OVERHEAD};
 use crate::coordinator::load::{self, Entry};
 use crate::partition::Partition;
-use crate::tiering::Tiering;
 use crate::tiering::backup::Download;
 use copies::{KeyAndValue, LogEnd};
 
@@ -43,8 +42,9 @@ pub(super) async fn step(
 ) -> Result<(), String> {
     let result = Reloader { broker, partition, epoch }.run(intact_epoch).await.map_err(|error| {
         format!(
-            "the partition is offline until it is compared with its copy in the bucket: {error}. As a last resort, restart this \
-             broker without remote.log.storage.url, which loses the group offsets and schemas that only the bucket has"
+            "the partition is offline until it is compared with its copy in the bucket: {error}. As a last resort, disable \
+             all backups and tiering, and restart this broker without remote.log.storage.url: that loses all that only the \
+             bucket has"
         )
     });
     let is_current = partition.follows_in(epoch);
@@ -70,24 +70,23 @@ impl Reloader<'_> {
         if end.is_some_and(|end| end.leader_epoch > intact_epoch) {
             return Ok(());
         }
-        // The copies that a fenced cluster finds may be another cluster's.
-        let Some(tiering) = broker.tiering.as_deref().filter(|_| !broker.topics.image().tiered.owner.fenced) else {
+        let (image, tiering) = (broker.topics.image(), broker.tiering.as_deref());
+        let (is_fenced, has_uploads) =
+            (image.tiered.owner.fenced, image.tiered.all_heads().any(|(.., head)| !head.is_empty()));
+        let has_left_bucket = (is_fenced || tiering.is_none()) && !has_uploads;
+        // The copies that a fenced cluster finds may be those of its clone, so they replace only an empty log.
+        if is_drill(&image) || has_left_bucket || (is_fenced && end.is_some()) {
             tracing::warn!(
                 topic = %partition.topic(), partition = partition.index(),
-                "the new leader may lack records, but cannot use the bucket's copy: the cluster is fenced, or this broker \
-                 lacks remote.log.storage.url"
+                "the new leader may lack records, but ignores the bucket's copy: the cluster is fenced or a drill, or this \
+                 broker lacks remote.log.storage.url"
             );
             return Ok(());
-        };
+        }
         partition.tier().with_backup(|state| state.download = Some((epoch, Download::Unchecked)));
-        self.compare(tiering, end).await
-    }
-
-    async fn compare(&self, tiering: &Tiering, end: Option<LogEnd>) -> Result<()> {
-        // A wrong URL would show no copy.
-        claim::confirm(self.broker, tiering).await?;
-        let copy = copies::newer_than(self.broker, tiering.remote.store(), self.partition, end).await?;
-        self.partition.on_disk_thread(|| self.write(copy)).await
+        let store = tiering.ok_or("remote.log.storage.url is not set on this broker")?.remote.store();
+        let copy = copies::newer_than(broker, store, partition, end).await?;
+        partition.on_disk_thread(|| self.write(copy)).await
     }
 
     /// Replaces the log with the copy, if there is one, and appends the control batch. Does nothing if the role has changed.

@@ -8,8 +8,9 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::{backups, losses, tiered};
 use jackdaw_schemas::registry::Registry;
 use jackdaw_tiered::checkpoint::OffsetsId;
+use jackdaw_tiered::ownership::{Claim, Owners};
 use jackdaw_tiered::schemas::SchemasId;
-use jackdaw_tiered::{Error, Store};
+use jackdaw_tiered::{Error, Store, owner};
 
 use crate::broker::Broker;
 use crate::partition::Partition;
@@ -36,7 +37,8 @@ pub(super) async fn newer_than(
     partition: &Partition,
     end: Option<LogEnd>,
 ) -> Result<Option<(String, Vec<KeyAndValue>)>, Error> {
-    let mut copies = CopyId::list(store, partition, broker.topics.image().tiered.owner.number).await?;
+    let tiered::Owner { number, token, .. } = broker.topics.image().tiered.owner;
+    let mut copies = CopyId::list(store, partition, Claim { number, token }).await?;
     copies.sort_unstable_by_key(|copy| copy.end());
     // Each leader uploads a copy, even if it has appended nothing.
     let is_newer = |copy: &mut CopyId| end.is_none_or(|end| end < copy.end() && end.offset != copy.end().offset);
@@ -54,15 +56,26 @@ pub(super) async fn newer_than(
 }
 
 impl CopyId {
-    /// A restore uploads copies for its cluster, so those of earlier owners are not needed.
-    async fn list(store: &Store, partition: &Partition, owner: u32) -> Result<Vec<CopyId>, Error> {
-        let wanted = (partition.topic_id(), partition.index(), owner);
+    /// The copies that this cluster has uploaded, under any of its owner numbers.
+    async fn list(store: &Store, partition: &Partition, cluster: Claim) -> Result<Vec<CopyId>, Error> {
+        let owners = owner::list(store).await?;
+        if owners == Owners::default() {
+            return Err(Error::Invalid(format!(
+                "{} lacks this cluster: check the URL, or mount the directory",
+                store.url()
+            )));
+        }
+        let wanted = (partition.topic_id(), partition.index());
         Ok(if &**partition.topic() == CONSUMER_OFFSETS {
             let all = OffsetsId::list(store).await?.into_iter();
-            all.filter(|id| (id.topic_id, id.partition, id.owner) == wanted).map(CopyId::Offsets).collect()
+            all.filter(|id| (id.topic_id, id.partition) == wanted && owners.is_written_by(id.owner, cluster))
+                .map(CopyId::Offsets)
+                .collect()
         } else {
             let all = SchemasId::list(store).await?.into_iter().map(|(id, _)| id);
-            all.filter(|id| (id.topic_id, 0, id.owner) == wanted).map(CopyId::Schemas).collect()
+            all.filter(|id| (id.topic_id, 0) == wanted && owners.is_written_by(id.owner, cluster))
+                .map(CopyId::Schemas)
+                .collect()
         })
     }
 
@@ -103,15 +116,17 @@ fn offset_records(copy: &[u8], image: &Image, now_ms: i64) -> Result<Vec<KeyAndV
     Ok(copy.records().filter_map(|record| reloaded(record, image, now_ms)).map(|it| (it.key(), it.value())).collect())
 }
 
-/// The offset as committed at `now_ms`, so that it does not expire before its group returns. If its partition may come back from
-/// the bucket too, it is lowered to the end of the records there, or the group would skip new ones. `None` for a deleted topic.
+/// The offset as committed at `now_ms`, so that it does not expire before its group returns. If its partition may have lost
+/// records too, it is lowered to the end of those in the bucket, or the group would skip new ones. `None` for a deleted topic.
 fn reloaded(mut record: Record, image: &Image, now_ms: i64) -> Option<Record> {
     let Record::Offset { topic, partition, value: Some(value), .. } = &mut record else { return None };
     let topic = image.topic(topic).filter(|topic| !value.is_of_another(Some(topic.id)))?;
-    let is_offline = topic.partitions.get(usize::try_from(*partition).ok()?)?.leader == PartitionImage::NO_LEADER;
+    let state = topic.partitions.get(usize::try_from(*partition).ok()?)?;
     let election = losses::last_uncertain_election(image, topic.id, *partition);
     let is_in_bucket = tiered::is_enabled(&topic.configs) || backups::exist(&image.tiered, topic.id);
-    if is_in_bucket && (is_offline || election >= Some(value.leader_epoch)) {
+    // Without records in the bucket the offset becomes 0, which is wrong while an eligible replica may return.
+    let may_lose_records = state.leader == PartitionImage::NO_LEADER && (is_in_bucket || state.elr().is_empty());
+    if may_lose_records || election >= Some(value.leader_epoch) {
         return Restore { image, node: 0, brokers: &[] }.group_offset(record, now_ms);
     }
     value.commit_timestamp_ms = now_ms;

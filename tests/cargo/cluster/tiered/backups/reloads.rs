@@ -1,9 +1,12 @@
 //! Group offsets and schemas come back from the bucket when brokers lose their disks and the controller survives.
 
+use std::process::Command;
+
 use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::messages::ProduceRequest;
 use jackdaw_test_support::registry::{LISTENER, Registry, avro};
-use jackdaw_test_support::{Cluster, DATA_LOSS, wire};
+use jackdaw_test_support::{Cluster, DATA_LOSS, commands, wire};
 use serde_json::Value;
 
 use super::*;
@@ -125,6 +128,51 @@ fn an_only_replica_waits_for_the_bucket_and_skips_a_corrupt_copy() {
     start_all(&mut cluster, &[2]);
     assert_offset(&cluster, "billing", 4);
     assert!(cluster.said(2).contains("skipping a corrupt copy"));
+    assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")), "{DATA_LOSS}");
+}
+
+#[test]
+fn a_group_restarts_at_0_in_a_lost_topic_without_a_backup() {
+    let bucket = Bucket::new();
+    let mut cluster = start(&bucket, &[2]);
+    cluster.create_topic("plain", 1, 1, &[("retention.ms", "-1")]);
+    fill(&mut leader(&cluster, "plain"), "plain", 0, 0..5);
+    assert_eq!(requests::commit(&mut leader(&cluster, OFFSETS), "of-plain", "plain", 5, ""), 0);
+    wait_restorable(&bucket, "both groups", |it| it["groups"][1].is_object());
+    lose_disks(&mut cluster, &[2]);
+    start_and_elect(&mut cluster, &[2]);
+    assert_offset(&cluster, "of-plain", 0);
+}
+
+#[test]
+fn a_replacement_without_the_url_waits_for_it() {
+    let bucket = Bucket::new();
+    let mut cluster = start(&bucket, &[2]);
+    lose_disks(&mut cluster, &[2]);
+    let properties = std::fs::read_to_string(cluster.config(2)).unwrap();
+    std::fs::write(cluster.config(2), properties.replace("remote.log.storage.url", "#")).unwrap();
+    start_and_elect(&mut cluster, &[2]);
+    let error = "its copy in the bucket: remote.log.storage.url is not set";
+    until("both errors", || (cluster.said(2).matches(error).count() >= 2).then_some(()));
+
+    cluster.kill(2);
+    std::fs::write(cluster.config(2), properties).unwrap();
+    start_all(&mut cluster, &[2]);
+    assert_offset(&cluster, "billing", 4);
+    assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")), "{DATA_LOSS}");
+}
+
+#[test]
+fn the_copies_from_before_an_undone_restore_are_reloaded() {
+    let (bucket, dir) = (Bucket::new(), tempfile::TempDir::new().unwrap());
+    let mut cluster = start(&bucket, &[2]);
+    lose_disks(&mut cluster, &[2]);
+    restore::restore(&bucket, dir.path(), &["--yes"]).expect(0);
+    until("the fence", || cluster.said(1).contains("this cluster is fenced").then_some(()));
+    commands::run(Command::new(binary()).args(["cluster", "undo-restore", "--url", &bucket.url(), "--yes"]), "")
+        .expect(0);
+    start_and_elect(&mut cluster, &[2]);
+    assert_offset(&cluster, "billing", 4);
     assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")), "{DATA_LOSS}");
 }
 
