@@ -51,6 +51,11 @@ def bind(source, target, read_only):
         run("mount", "-o", "remount,bind,ro", target)
 
 
+def terminate(container):
+    for child in Path(f"/proc/{container.pid}/task/{container.pid}/children").read_text().split():
+        os.kill(int(child), signal.SIGTERM)
+
+
 def replace_file(path, content):
     temporary = path.with_name(f".{path.name}.new")
     temporary.write_bytes(content)
@@ -100,7 +105,7 @@ class Pod:
         self.root, self.log = self.directory / "root", self.directory / "pod.log"
         self.log.touch()
         self.deleted = threading.Event()
-        self.is_ready = False
+        self.is_ready, self.init_failures = False, 0
         self.exit_codes, self.stop_hook = [], None
 
     def run(self):
@@ -204,7 +209,15 @@ class Pod:
 
     def run_init_container(self, container):
         """Repeats it until it succeeds. It gets the variables and mounts of the main container, as in the chart."""
-        while not self.deleted.is_set() and self.spawn(container).wait() != 0:
+        while not self.deleted.is_set():
+            process = self.spawn(container)
+            while process.poll() is None:
+                if self.deleted.wait(0.2):
+                    terminate(process)
+                    break
+            if process.wait(self.spec["terminationGracePeriodSeconds"]) == 0:
+                return
+            self.init_failures += 1
             self.deleted.wait(3)
 
     def run_container(self):
@@ -229,8 +242,7 @@ class Pod:
                 self.stop_hook = self.exec(*hook["exec"]["command"])
             self.nodes.before_stop(self)
             self.set_ready(False)
-            for child in Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split():
-                os.kill(int(child), signal.SIGTERM)
+            terminate(process)
         self.exit_codes.append(process.wait(self.spec["terminationGracePeriodSeconds"]))
         self.set_ready(False)
 

@@ -16,5 +16,12 @@ fi
 if jackdaw cluster status &>/dev/null; then
   skip "Nothing is restored, because the release has a running cluster. Set restore.enabled=false."
 fi
-jackdaw cluster restore --config "$config" --data-dir "$data" --yes "$@"
-[[ -e $data/meta.properties ]] || fail "The volume is still empty, so the node does not start. Remove --dry-run from restore.args."
+if jackdaw cluster restore --config "$config" --data-dir "$data" --yes "$@" && [[ -e $data/meta.properties ]]; then exit 0; fi
+
+# Kubernetes would retry after an exit, and would eventually fence a running owner of the bucket during a short outage.
+trap 'exit 1' TERM
+echo "Nothing was restored, so the node does not start. Delete this pod to retry, or uninstall the release." >&2
+while true; do
+  sleep 3600 &
+  wait
+done
