@@ -626,7 +626,7 @@ def check_restored(release):
 def restore():
     release = lose_backed_up_release("restore", {"stopWaitSeconds": 0})
     succeeded(release.helm("install", restore={"enabled": True, "args": ["--checkpoint=9-9"]}))
-    wait_for("the rejection", lambda: "9-9" in release.pod().log.read_text())
+    wait_for("the rejection", lambda: "the checkpoint does not exist" in release.pod().log.read_text())
     time.sleep(2)
     check("a rejected restore is not retried", release.pod().init_failures == 0)
     release.uninstall()
