@@ -148,7 +148,9 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
 
     let mut preview = Contents::read(&job.remote, args.selection(), &job.config, None).await?;
     let choice = if args.checkpoint.is_none() { history::choice(&store, &preview.checkpoint).await? } else { None };
-    let rejected = Vec::from_iter(choice.into_iter().chain(objection(&preview, args, &job.config)).chain(other_url));
+    let route = if args.drill { route_to_production(&job, &preview.checkpoint) } else { None };
+    let rejected =
+        Vec::from_iter([route, choice, objection(&preview, args, &job.config), other_url].into_iter().flatten());
     preview.notes.extend(rejected.iter().filter(|_| is_dry_run).cloned());
     preview.notes.extend(note_other_voters(&job.config, &args.brokers));
     let notes = if args.drill { vec![DRILL_NOTE.to_owned()] } else { note_takeover(&preview.checkpoint) };
@@ -182,6 +184,30 @@ fn other_url(args: &RestoreArgs) -> Option<String> {
             "the node's configuration has remote.log.storage.url={url}, but --from is {}: name the same bucket in both",
             args.from
         )
+    })
+}
+
+/// The objection to a configuration with which the clients or the node of a drill would reach production.
+fn route_to_production(job: &Job<'_>, checkpoint: &Checkpoint) -> Option<String> {
+    for listener in job.config.listeners.iter() {
+        let Some(host) = listener.advertised_host.as_deref() else { continue };
+        let port = listener.advertised_port.unwrap_or(listener.port);
+        // An address that the node binds cannot lead elsewhere.
+        let is_own = port == listener.port && [listener.host.as_str(), "localhost", "127.0.0.1"].contains(&host);
+        let mut registered = checkpoint.image.brokers.values().flat_map(|broker| &broker.registration.listeners);
+        if !is_own && registered.any(|it| it.port == port && it.host.eq_ignore_ascii_case(host)) {
+            return Some(format!(
+                "the drill would advertise production's address {host}:{port}, so its clients would change production: \
+                 correct advertised.listeners"
+            ));
+        }
+    }
+    let has_peers = job.config.controller_quorum_voters.iter().any(|voter| voter.id != job.node)
+        || !job.config.controller_quorum_bootstrap_servers.is_empty();
+    (has_peers && job.args.brokers.is_empty()).then(|| {
+        "the drill has one node, but its configuration names other controllers, which may be production's: remove \
+         controller.quorum.voters and controller.quorum.bootstrap.servers, or pass --brokers for a drill with its own quorum"
+            .to_owned()
     })
 }
 

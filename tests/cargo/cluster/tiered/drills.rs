@@ -11,7 +11,9 @@ use tempfile::TempDir;
 
 use super::handovers::{SAVED, extend, is_complete, options, populate, production};
 use super::ownership::copy_dir;
-use super::restore::{attempt, committed, end_offset, jackdaw, plain_restore, wait_restorable, wait_served};
+use super::restore::{
+    AUTHORIZER, attempt, committed, end_offset, jackdaw, plain_restore, wait_restorable, wait_served, with_acls,
+};
 use super::support::{Bucket, assert_history, fill, tiered_topic, until, with_store};
 
 #[test]
@@ -136,4 +138,33 @@ fn a_stored_drill_stays_a_drill() {
         wait_served(&mut drill.client(), SAVED);
         assert_history(&mut drill.client(), SAVED, 0, 0..10);
     }
+}
+
+#[test]
+fn a_drill_with_the_address_or_the_voters_of_production_is_rejected() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    let live = production(&bucket);
+    let advertised = format!("--override=advertised.listeners=PLAINTEXT://{}", live.address());
+    let arguments = ["--drill", "--override=listeners=PLAINTEXT://127.0.0.1:0", &advertised];
+    assert!(plain_restore(&bucket, dir.path(), &arguments).expect(1).err.contains("production's address"));
+    let voters = format!("--override=controller.quorum.voters=1@127.0.0.1:19093,2@{}", live.address());
+    let listeners = "--override=listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:19093";
+    let arguments =
+        ["--drill", "--override=controller.listener.names=CONTROLLER", "--override=node.id=1", listeners, &voters];
+    assert!(plain_restore(&bucket, dir.path(), &arguments).expect(1).err.contains("other controllers"));
+}
+
+#[test]
+fn the_super_users_of_the_manual_can_read_a_drill_that_has_acls() {
+    let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
+    let live = populate(with_acls(options(&bucket)));
+    jackdaw(&live, &["acl", "add", "--allow-principal", "User:alice", "--operation", "read", "--topic", SAVED]);
+    wait_restorable(&bucket, "the ACL", |it| is_complete(it) && it["acls"] == 1);
+    plain_restore(&bucket, dir.path(), &["--drill", "--override", AUTHORIZER]).expect(0);
+    let page = std::fs::read_to_string(repository().join("docs/restore.md")).unwrap();
+    let users = page.lines().find_map(|line| line.strip_prefix("super.users=")).unwrap();
+    let (key, value) = AUTHORIZER.split_once('=').unwrap();
+    let drill = options(&bucket).set(key, value).set("super.users", users).data_dir(dir.path()).start();
+    wait_served(&mut drill.client(), SAVED);
+    assert_history(&mut drill.client(), SAVED, 0, 0..10);
 }

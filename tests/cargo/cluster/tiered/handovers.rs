@@ -273,3 +273,21 @@ fn a_store_that_ignores_conditional_writes_is_reported_and_stays_usable() {
         assert_eq!(broker.said().contains("ignores conditional writes"), ignores);
     }
 }
+
+#[test]
+fn a_claim_can_be_repeated_but_not_for_an_earlier_bucket() {
+    let (old, bucket) = (Bucket::new(), Bucket::new());
+    let mut live = production(&old);
+    assert!(live.stop().success());
+    live.start_again_with(options(&bucket));
+    follow_advice(&live, "claim-bucket", "--yes").expect(0);
+    wait_restorable(&bucket, "everything", is_complete);
+    let log = live.said();
+    let line = log.split('`').find(|part| part.starts_with("jackdaw cluster claim-bucket ")).unwrap();
+    let claim = |line: &str| commands::run(Command::new(binary()).args(line.split(' ').skip(1)).arg("--yes"), "");
+    assert!(claim(line).expect(0).out.contains("already owns"));
+    assert!(live.stop().success());
+    live.start_again_with(options(&old));
+    live.wait_for_log("an earlier bucket of this cluster");
+    assert!(claim(&line.replace(&bucket.url(), &old.url())).expect(1).err.contains("an earlier bucket"));
+}

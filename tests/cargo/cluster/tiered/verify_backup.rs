@@ -69,3 +69,14 @@ fn it_fails_for_an_outdated_replica_although_the_brokers_report_no_loss() {
     assert!(failed.err.contains("_schemas, saved"), "{}", failed.err);
     assert!(verify(&live, &Bucket::new(), &[]).expect(1).err.contains("no checkpoint"));
 }
+
+#[test]
+fn pending_records_of_a_tiered_topic_pass_after_a_restart() {
+    let bucket = Bucket::new();
+    let mut live = options(&bucket).start();
+    tiered_topic(&mut live.client(), "orders", 35);
+    wait_passed(&live, &bucket);
+    assert!(live.stop().success());
+    live.start_again();
+    assert!(part(&wait_passed(&live, &bucket), "orders")["missing_offsets"].as_i64() > Some(0));
+}

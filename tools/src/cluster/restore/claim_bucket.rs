@@ -10,8 +10,10 @@ use jackdaw_client::pattern;
 use jackdaw_terminal::output::{CliError, Confirmation, OutputArgs};
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::owner;
+use jackdaw_tiered::ownership::MAX_RENEWAL_MS;
 use uuid::Uuid;
 
+use super::history::History;
 use super::source::failed;
 use crate::cluster::handover::{self, BucketArgs};
 
@@ -36,7 +38,14 @@ pub(crate) async fn run(args: &ClaimBucketArgs, output: OutputArgs) -> Result<()
     let owners = owner::list(&store).await.map_err(failed)?;
     if let Some(own) = owners.current().filter(|it| owner::is_of_same_cluster(it.token, args.new_owner)) {
         handover::await_acceptance(&store, own.number).await?;
-        return report(own.number, "unchanged", "the bucket already has a claim and a checkpoint of this cluster");
+        let history = History::read(&store, &owners).await?;
+        if !history.is_running(&store, own, MAX_RENEWAL_MS).await? {
+            return Err(failed(format!(
+                "{} is an earlier bucket of this cluster, which does not renew its claim there: use an empty bucket or prefix",
+                args.bucket.url
+            )));
+        }
+        return report(own.number, "unchanged", "the cluster already owns this bucket");
     }
     if !owners.is_empty() || !CheckpointId::list(&store).await.map_err(failed)?.is_empty() {
         return Err(failed(format!(

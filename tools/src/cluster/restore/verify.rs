@@ -94,6 +94,15 @@ impl Comparison {
         Part { part: "metadata", name: format!("checkpoint {}", checkpoint.id), missing_offsets: None, age_ms }
     }
 
+    /// Estimates up to when a partition is tiered, because a new leader does not know that before its first upload.
+    fn tiered_until_ms(&self, topic: &Topic, index: i32) -> Option<i64> {
+        let reported = self.reported.topics.get(&topic.name)?;
+        let backlog_ms = (reported.partitions.get(&index)?.upload_lag_seconds? * 1000.0) as i64;
+        let uploaded_ms = self.contents.checkpoint.image.tiered.head(topic.id, index)?.uploaded_ms;
+        let point_ms = self.contents.restore_point_ms.filter(|_| !reported.copy_disabled).unwrap_or(0);
+        Some(uploaded_ms.min(self.now_ms - backlog_ms).max(point_ms)).filter(|ms| *ms > 0)
+    }
+
     fn topic(&self, topic: &Topic) -> Part {
         let Contents { checkpoint, schemas, copied_ends, restore_point_ms, .. } = &self.contents;
         let image = &checkpoint.image;
@@ -117,10 +126,14 @@ impl Comparison {
         };
         let backup_ms = topic.partitions.keys().filter(|it| missing(it) != Some(0)).map(complete_ms).min().flatten();
         let age_ms = match (missing_offsets, self.reported.loss(topic)) {
-            (None, _) | (_, None | Some(Loss::Unknown)) if backup_ms.is_none() => None,
             (Some(0), _) if !is_offsets => Some(0),
             (Some(0), Some(Loss::Nothing)) => Some(0),
             _ if backup_ms.is_some() => backup_ms.map(|ms| self.age_of(ms)),
+            (None, _) => None,
+            (_, Some(Loss::Unknown)) => {
+                let behind = topic.partitions.keys().filter(|it| missing(it) != Some(0));
+                behind.map(|index| self.tiered_until_ms(topic, *index)).min().flatten().map(|ms| self.age_of(ms))
+            }
             (_, Some(Loss::Recent { seconds })) => {
                 Some(seconds.cast_signed().saturating_mul(1000).saturating_add(self.lag_ms))
             }

@@ -44,6 +44,11 @@ pub(super) async fn explain(broker: &Broker, tiering: &Tiering, owner: Owner, re
                          claim-bucket {bucket} --new-owner {token}`"
                     );
                 }
+                Standing::Unclaimed if !owners.is_empty() => {
+                    return format!(
+                        "{reason}. This is an earlier bucket of this cluster: set its latest URL, or an empty prefix"
+                    );
+                }
                 _ => return reason.to_string(),
             }
         }
