@@ -112,23 +112,24 @@ impl Nodes {
         }
     }
 
-    /// Changes the configs of [`TOPIC`], and waits until both nodes have logged `event` so many more times.
-    pub(crate) fn alter_until(&mut self, configs: &[(&str, &str)], event: &str, times: i32) {
-        let count = |cluster: &Cluster, id| cluster.said(id).matches(event).count();
+    /// Changes the configs of [`TOPIC`], and waits until both nodes have logged one of `events` so many more times.
+    pub(crate) fn alter_until(&mut self, configs: &[(&str, &str)], events: &[&str], times: i32) {
+        let count = |cluster: &Cluster, id| events.iter().map(|it| cluster.said(id).matches(it).count()).sum::<usize>();
         let wanted = [1, 2].map(|id| (id, count(&self.cluster, id) + times as usize));
         requests::alter_topic(&mut self.client, TOPIC, configs);
-        self.cluster.wait_for(event, |it| wanted.iter().all(|(id, wanted)| count(it, *id) >= *wanted).then_some(()));
+        self.cluster
+            .wait_for(events[0], |it| wanted.iter().all(|(id, wanted)| count(it, *id) >= *wanted).then_some(()));
     }
 
     pub(crate) fn compact(&mut self, partitions: i32) {
-        self.alter_until(&[("cleanup.policy", "compact,delete")], "log compacted", partitions);
+        self.alter_until(&[("cleanup.policy", "compact,delete")], &["log compacted"], partitions);
     }
 
-    /// Lets retention delete all records.
+    /// Lets retention delete all records. A follower may start over instead, if a new leader has deleted them first.
     pub(crate) fn expire(&mut self, partitions: i32) {
         self.alter_until(
             &[("cleanup.policy", "delete"), ("retention.ms", "1")],
-            "retention deleted segments",
+            &["retention deleted segments", "truncating the whole log"],
             partitions,
         );
         requests::alter_topic(&mut self.client, TOPIC, &[("retention.ms", "-1")]);
