@@ -2,6 +2,7 @@
 
 mod cleaned;
 mod closed;
+mod compaction_batch;
 mod corruption;
 mod discarded;
 mod flush;

@@ -15,7 +15,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::LogDir;
 use super::recovery_point::lower_in_place;
 use super::shared::Shared;
 use crate::checkpoint::{CLEANER_OFFSETS, Offsets, REMOVAL_OFFSETS, decode_offsets, encode_offsets};
@@ -47,6 +46,11 @@ impl Cleaned {
     /// Leaves the write to the end of the batch. Returns `false`, and changes nothing, if the offset would fall.
     pub(super) fn raise_in_memory(&self, log: &Log, offset: i64) -> bool {
         self.cleaned.raise_in_memory(log, offset)
+    }
+
+    /// The same for the log's removal offset.
+    pub(super) fn raise_removal_in_memory(&self, log: &Log) {
+        self.removal.raise_in_memory(log, log.removal_offset());
     }
 
     fn files(&self) -> [&OffsetFile; 2] {
@@ -131,30 +135,6 @@ fn read_file(disk: &Disk, name: &str) -> Result<Offsets, StorageError> {
         tracing::warn!(path = %path.display(), reason, "ignoring a corrupt checkpoint file; compaction will recreate it");
         Offsets::new()
     }))
-}
-
-impl LogDir {
-    /// Writes once what [`Log::compact_in_batch`] would otherwise write for each of these logs. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn begin_compactions(&self, logs: &[Arc<Log>], is_replica: &dyn Fn(&Log) -> bool) -> Result<(), StorageError> {
-        for log in logs {
-            if is_replica(log) {
-                self.shared.cleaned.removal.raise_in_memory(log, log.removal_offset());
-            }
-            // The pass retries a failed flush, and reports it.
-            if log.needs_flush() {
-                let _ = log.flush();
-            }
-        }
-        self.shared.settle_cleaned()?;
-        self.shared.checkpoint_if_due()
-    }
-
-    /// Stores the cleaned offsets of a batch. A crash before that repeats its passes. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn end_compactions(&self) -> Result<(), StorageError> {
-        self.shared.settle_cleaned()
-    }
 }
 
 impl Shared {
