@@ -18,8 +18,8 @@ use jackdaw_test_support::messages::offset_commit_response::{
 use jackdaw_test_support::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use jackdaw_test_support::messages::{
     ApiKey, BrokerId, DescribeConfigsRequest, DescribeLogDirsRequest, FetchRequest, FindCoordinatorRequest, GroupId,
-    ListGroupsRequest, ListGroupsResponse, MetadataRequest, OffsetCommitRequest, OffsetCommitResponse, ProduceRequest,
-    ProduceResponse,
+    ListGroupsRequest, ListGroupsResponse, ListOffsetsRequest, MetadataRequest, OffsetCommitRequest,
+    OffsetCommitResponse, ProduceRequest, ProduceResponse,
 };
 use jackdaw_test_support::{Broker, Client, requests};
 use rustix::process::{Pid, Signal, kill_process};
@@ -537,6 +537,25 @@ fn an_end_whose_records_are_gone_is_reached() {
     let outcome = topic.run(&nodes[0], "consume", &["-e"], "");
     assert_eq!((outcome.code, outcome.out.as_str()), (0, ""));
     assert!(started.elapsed() < SOON, "it took {:?}", started.elapsed());
+}
+
+#[test]
+fn tiered_records_are_awaited_while_the_store_is_slow() {
+    let topic = Topic::new("slow-store", 1);
+    topic.write(&[], "a\nb\n");
+    let (real, fetches) = (topic.real(), Arc::new(AtomicU32::new(0)));
+    let slow = move |_, asked: &mut Asked<'_>| match asked.api {
+        ApiKey::Fetch if fetches.fetch_add(1, SeqCst) < 5 => Some(
+            asked.forward_changed::<FetchRequest>(real, |response| response.responses[0].partitions[0].records = None),
+        ),
+        // The local log starts after both records.
+        ApiKey::ListOffsets if fetches.load(SeqCst) > 0 => Some(
+            asked.forward_changed::<ListOffsetsRequest>(real, |response| response.topics[0].partitions[0].offset = 2),
+        ),
+        _ => None,
+    };
+    let outcome = topic.run(&topic.behind(1, |_| 1, slow)[0], "consume", &["-e"], "");
+    assert_eq!((outcome.code, outcome.out.as_str()), (0, "a\nb\n"));
 }
 
 #[test]

@@ -22,8 +22,10 @@ const MAX_WAIT_MS: i32 = 500;
 const MAX_BYTES: i32 = 8 << 20;
 /// After so long without an answer, it is looked whether another broker leads.
 const SILENCE: Duration = Duration::from_secs(2);
-/// After so many answers in a row without any record, there is none up to the end: cleaning took the last ones.
+/// After so many answers in a row without any record, a local log has none up to the end: cleaning took the last ones.
 const EMPTY_ANSWERS: u32 = 3;
+/// The timestamp for which ListOffsets returns the local log start offset.
+const EARLIEST_LOCAL: i64 = -4;
 
 /// Where a partition is read from.
 #[derive(Debug, Clone, Copy)]
@@ -235,8 +237,8 @@ impl Reader {
             let end =
                 if self.scope.isolation == READ_COMMITTED { data.last_stable_offset } else { data.high_watermark };
             let mut fetched = self.checked(partition, from, data)?;
-            if has_no_more {
-                fetched.next = fetched.next.max(end);
+            if has_no_more && from < end && !self.is_remote(&fetched.partition, from).await? {
+                fetched.next = end;
             }
             if fetched.next > from {
                 self.go_on(fetched).await;
@@ -289,6 +291,13 @@ impl Reader {
         }
         // It is there by now: a leader that is new may have had to catch up.
         Err(unknown())
+    }
+
+    /// Whether only the object store has this offset. Responses are empty for as long as that is slow.
+    async fn is_remote(&self, (topic, index): &TopicPartition, offset: i64) -> Result<bool, ClientError> {
+        let (client, mut starts) = (&self.scope.client, BTreeMap::new());
+        client.list_offsets_at(self.leader, topic, &[(*index, EARLIEST_LOCAL)], READ_UNCOMMITTED, &mut starts).await?;
+        Ok(starts.get(index).is_some_and(|start| offset < *start))
     }
 
     fn checked(&self, partition: TopicPartition, from: i64, data: PartitionData) -> Result<Fetched, ClientError> {
