@@ -296,6 +296,8 @@ impl Disk {
     pub(crate) fn open_data(&self, path: &Path, new: bool) -> Result<DataFile, StorageError> {
         let mode = if new { OpenMode::New } else { OpenMode::Existing };
         let file = self.change(Operation::Create, path, || self.system.open(path, mode))?;
+        // Otherwise each read after an append changes the inode. Only the file's owner may set this.
+        let _ = rustix::fs::fcntl_setfl(&file, rustix::fs::OFlags::NOATIME);
         Ok(DataFile::new(file, path, Arc::clone(&self.system), Arc::clone(&self.operations)))
     }
 

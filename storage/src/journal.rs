@@ -8,8 +8,8 @@
 //! That is right only as long as the file of that name is the one that they were copied from. So a log *leaves* the journal
 //! before it is cut or compacted, and before another log takes its name: the files that speak of it are emptied.
 //!
-//! The files are made when they are first missed, grow when they fill up, and go with a clean stop. Where there is no room in
-//! them, logs are synced by themselves.
+//! The files are made when they are first missed, grow just ahead of their frames, and go with a clean stop. Where there is no
+//! room in them, logs are synced by themselves.
 
 mod file;
 mod frame;
@@ -19,10 +19,11 @@ mod policy;
 mod replay;
 mod scan;
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
@@ -33,8 +34,8 @@ use crate::error::StorageError;
 use file::JournalFile;
 use frame::{BLOCK, FRAME_HEAD, encode_head};
 pub(crate) use frame::{Frame, Place};
-use policy::{Load, grown_len};
-pub(crate) use policy::{TailSize, is_worth_journaling};
+use policy::Load;
+pub(crate) use policy::{TailSize, Urgency, is_worth_journaling};
 pub(crate) use replay::replay;
 pub use scan::JournalFlaw;
 pub(crate) use scan::{Scanned, scan};
@@ -49,12 +50,17 @@ pub(crate) const CORRUPT_JOURNALS: [&str; 2] = ["journal-a.corrupt", "journal-b.
 /// The names under which replay keeps a file with a frame that may only be torn by a crash.
 pub(crate) const TORN_JOURNALS: [&str; 2] = ["journal-a.torn", "journal-b.torn"];
 
-/// The size of a new file: most brokers need no more.
-const FIRST_LEN: u64 = 1 << 20;
+/// A file grows by this many zeros. Only the sync of such a step changes the file system's metadata.
+const GROWTH_STEP: u64 = 256 << 10;
 /// A file takes no more than this share of the space that is free.
 const SPACE_SHARE: u64 = 64;
 /// The largest frame.
 const FRAME_MAX: u64 = 4 << 20;
+/// A file takes frames for this many periods of 2 s. Its logs are then flushed before their pages are 30 s old, when Linux
+/// would write them all in one burst.
+const PERIODS_MAX: u32 = 8;
+/// How often a caller that waits for a paced emptying checks whether it is still patient.
+const PATIENCE_CHECK: Duration = Duration::from_millis(10);
 
 /// Topic and partition.
 pub(crate) type Key = (Arc<str>, i32);
@@ -74,11 +80,15 @@ struct Half {
     /// `None` until it is made, and where the disk had no room for it.
     file: Option<Arc<JournalFile>>,
     len: u64,
+    /// The length that it may grow to.
+    limit: u64,
     salt: u64,
     /// Where the next frame begins.
     position: u64,
-    /// Of which it may hold something.
-    logs: HashSet<Key>,
+    /// The logs of which it may hold something, each with the base offset of the first such segment.
+    logs: HashMap<Key, i64>,
+    /// The period of its first frame.
+    first_period: Option<u32>,
     /// It takes no frames before it is emptied.
     is_closed: bool,
 }
@@ -92,18 +102,29 @@ impl Half {
     fn has_traces(&self) -> bool {
         self.file.is_some() || !self.logs.is_empty()
     }
+
+    /// Writes a frame, and returns the number of the last write.
+    fn append(&mut self, disk: &Disk, file: &JournalFile, frame: &[u8]) -> Result<u64, StorageError> {
+        self.first_period.get_or_insert_with(|| disk.period.load(Ordering::Relaxed));
+        let start = self.position;
+        self.position += frame.len() as u64;
+        let mut write = file.write(disk, frame, start)?;
+        if self.position > self.len {
+            let len = self.position.next_multiple_of(GROWTH_STEP).min(self.limit);
+            write = file.write_zeros(disk, self.position..len)?;
+            self.len = len;
+        }
+        Ok(write)
+    }
 }
 
+#[derive(Default)]
 struct State {
     halves: [Half; 2],
     /// Which of them takes frames.
     current: usize,
-    /// What a file grows to when it is emptied.
-    wanted_len: u64,
     /// A frame came since [`Journal::is_idle`] was asked.
     is_used: bool,
-    /// The bytes of all frames so far.
-    total: u64,
 }
 
 pub(crate) struct Journal {
@@ -115,8 +136,9 @@ pub(crate) struct Journal {
     state: Mutex<State>,
     /// Held while files are made, emptied or removed.
     tending: Mutex<()>,
-    /// The threads that wait for that lock.
+    /// The callers that cannot wait for a paced emptying.
     waiting: AtomicUsize,
+    frames: AtomicU64,
     untended: AtomicBool,
     pub(crate) load: Load,
 }
@@ -124,20 +146,13 @@ pub(crate) struct Journal {
 impl Journal {
     /// One without files yet, whose files take at most `max_bytes` together, and speak of at most `max_logs`.
     pub(crate) fn new(max_bytes: u64, max_logs: usize) -> Journal {
-        let max_len = whole_blocks(max_bytes / 2);
-        let state = State {
-            halves: Default::default(),
-            current: 0,
-            wanted_len: FIRST_LEN.min(max_len),
-            is_used: false,
-            total: 0,
-        };
         Journal {
-            max_len,
+            max_len: whole_blocks(max_bytes / 2),
             max_logs: (max_logs / 2).max(1),
-            state: Mutex::new(state),
+            state: Mutex::default(),
             tending: Mutex::new(()),
             waiting: AtomicUsize::new(0),
+            frames: AtomicU64::new(0),
             untended: AtomicBool::new(false),
             load: Load::default(),
         }
@@ -149,21 +164,22 @@ impl Journal {
         if self.max_len > BLOCK as u64 && !state.halves.iter().all(Half::is_open) {
             self.untended.store(true, Ordering::Release);
         }
-        let len = state.halves.iter().filter(|half| half.is_open()).map(|half| half.len).min();
+        let len = state.halves.iter().filter(|half| half.is_open()).map(|half| half.limit).min();
         let bytes = len.map_or(0, |len| (len - BLOCK as u64).min(FRAME_MAX) as usize - FRAME_HEAD);
         Room { bytes, logs: self.max_logs }
     }
 
-    /// Brings a frame with entries of these logs to the disk; `false` if there is no room for it.
-    pub(crate) fn commit(&self, disk: &Disk, frame: Frame, logs: &[Key]) -> Result<bool, StorageError> {
+    /// Brings a frame with entries of these logs and base offsets to the disk; `false` if there is no room for it.
+    pub(crate) fn commit(&self, disk: &Disk, frame: Frame, logs: &[(Key, i64)]) -> Result<bool, StorageError> {
         let mut frame = frame.finish();
         let mut state = self.state.lock();
         let Some(half) = self.half_for(&mut state, frame.len() as u64, logs) else { return Ok(false) };
         let Some(file) = half.file.clone() else { return Ok(false) };
         // Before the write: one that fails may leave the whole frame.
-        half.logs.extend(logs.iter().cloned());
-        let written = file.write(disk, frame.salted(half.salt), half.position);
-        half.position += frame.len() as u64;
+        for (key, base) in logs {
+            half.logs.entry(key.clone()).or_insert(*base);
+        }
+        let written = half.append(disk, &file, frame.salted(half.salt));
         // Replay would report the gap as corruption.
         half.is_closed = written.is_err();
         drop(state);
@@ -176,27 +192,24 @@ impl Journal {
     }
 
     /// The half that takes such a frame. One that does not is closed, and the other one has its turn.
-    fn half_for<'a>(&self, state: &'a mut State, len: u64, logs: &[Key]) -> Option<&'a mut Half> {
+    fn half_for<'a>(&self, state: &'a mut State, len: u64, logs: &[(Key, i64)]) -> Option<&'a mut Half> {
         state.is_used = true;
         for at in [state.current, 1 - state.current] {
             let half = &mut state.halves[at];
             if !half.is_open() {
                 continue;
             }
-            let is_full = half.position + len > half.len;
-            let new_logs = || logs.iter().filter(|key| !half.logs.contains(*key)).count();
+            let is_full = half.position + len > half.limit;
+            let new_logs = || logs.iter().filter(|(key, _)| !half.logs.contains_key(key)).count();
             let is_crowded =
                 half.logs.len() + logs.len() > self.max_logs && half.logs.len() + new_logs() > self.max_logs;
             if !is_full && !is_crowded {
                 state.current = at;
-                state.total += len;
+                self.frames.fetch_add(1, Ordering::Relaxed);
                 return Some(&mut state.halves[at]);
             }
             half.is_closed = true;
             self.untended.store(true, Ordering::Release);
-            if is_full {
-                state.wanted_len = state.wanted_len.max(whole_blocks(grown_len(state.total))).min(self.max_len);
-            }
         }
         None
     }
@@ -212,46 +225,103 @@ impl Journal {
         !std::mem::take(&mut state.is_used) && state.halves.iter().any(|half| !half.logs.is_empty())
     }
 
-    /// Whether a thread waits for the file that is being emptied, or the other file is nearly full.
-    pub(crate) fn is_emptying_awaited(&self) -> bool {
-        let has_space = |half: &Half| half.is_open() && half.position < half.len - half.len / 4;
-        self.waiting.load(Ordering::Relaxed) > 0 || !self.state.lock().halves.iter().any(has_space)
+    /// Whether a file has taken frames for long enough.
+    pub(crate) fn is_old(&self, period: u32) -> bool {
+        let is_old = |first: u32| period.wrapping_sub(first) >= PERIODS_MAX;
+        self.state.lock().halves.iter().any(|half| half.is_open() && half.first_period.is_some_and(is_old))
+    }
+
+    /// The number of frames so far.
+    pub(crate) fn frames(&self) -> u64 {
+        self.frames.load(Ordering::Relaxed)
+    }
+
+    /// Whether it holds no frame.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.state.lock().halves.iter().all(|half| half.logs.is_empty())
+    }
+
+    /// The urgency of emptying a file, of whose `count` logs `done` are flushed.
+    pub(crate) fn urgency(&self, done: usize, count: usize) -> Urgency {
+        // The same logs will crowd the other file at once.
+        let is_crowded = count >= self.max_logs - self.max_logs / 8;
+        match self.state.lock().halves.iter().find(|half| half.is_open()) {
+            Some(other) if !is_crowded && self.waiting.load(Ordering::Relaxed) == 0 => {
+                Urgency::of_emptying(done as f64 / count as f64, other.position as f64 / other.limit as f64)
+            }
+            _ => Urgency::Awaited,
+        }
+    }
+
+    /// No emptying is paced from now on.
+    pub(crate) fn stop_pacing(&self) {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Closes the file that has frames, unless the other one is still being emptied. [`Journal::tend`] then empties it.
+    pub(crate) fn rotate(&self) {
+        let [a, b] = &mut self.state.lock().halves;
+        match (a.logs.is_empty(), b.logs.is_empty()) {
+            (true, true) => return,
+            (false, true) => a.is_closed = true,
+            (true, false) => b.is_closed = true,
+            (false, false) => {}
+        }
+        self.untended.store(true, Ordering::Release);
     }
 
     /// Makes the files that are missing, and empties those that take no more frames.
     pub(crate) fn tend(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
-        self.empty_where(disk, sync_logs, |half| !half.is_open())
+        self.empty_where(disk, sync_logs, &|| false, |half| !half.is_open())
     }
 
     /// Empties the files that hold anything.
     pub(crate) fn empty(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
-        self.empty_where(disk, sync_logs, |half| !half.logs.is_empty())
+        self.empty_where(disk, sync_logs, &|| true, |half| !half.logs.is_empty())
     }
 
-    /// Empties the files that speak of this log. Costs nothing if none does.
-    pub(crate) fn leave(&self, disk: &Disk, sync_logs: SyncLogs<'_>, log: &Key) -> Result<(), StorageError> {
-        self.empty_where(disk, sync_logs, |half| half.logs.contains(log))
+    /// Empties the files that hold a segment of this log that begins below the offset. Costs nothing if none does.
+    pub(crate) fn leave(
+        &self,
+        disk: &Disk,
+        sync_logs: SyncLogs<'_>,
+        (log, below): (&Key, i64),
+        is_awaited: &dyn Fn() -> bool,
+    ) -> Result<(), StorageError> {
+        self.empty_where(disk, sync_logs, is_awaited, |half| half.logs.get(log).is_some_and(|base| *base < below))
     }
 
     /// Syncs what they hold, and removes the files. None is made while the directory is being closed.
     pub(crate) fn close(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
         // A file that is being made is there afterwards.
-        drop(self.tending.lock());
-        self.empty_where(disk, sync_logs, Half::has_traces)
+        drop(self.lock_tending(&|| true));
+        self.empty_where(disk, sync_logs, &|| true, Half::has_traces)
+    }
+
+    /// Waits for an emptying in progress, which keeps its pace until `is_awaited`.
+    fn lock_tending(&self, is_awaited: &dyn Fn() -> bool) -> MutexGuard<'_, ()> {
+        while !is_awaited() {
+            if let Some(tending) = self.tending.try_lock_for(PATIENCE_CHECK) {
+                return tending;
+            }
+        }
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        let tending = self.tending.lock();
+        self.waiting.fetch_sub(1, Ordering::Relaxed);
+        tending
     }
 
     fn empty_where(
         &self,
         disk: &Disk,
         sync_logs: SyncLogs<'_>,
+        is_awaited: &dyn Fn() -> bool,
         is_meant: impl Fn(&Half) -> bool,
     ) -> Result<(), StorageError> {
         if !self.state.lock().halves.iter().any(&is_meant) {
             return Ok(());
         }
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        let _tending = self.tending.lock();
-        self.waiting.fetch_sub(1, Ordering::Relaxed);
+        let _tending = self.lock_tending(is_awaited);
         // The current one last: the other one is ready for its frames by then.
         let current = self.state.lock().current;
         [1 - current, current].into_iter().try_for_each(|at| {
@@ -268,32 +338,32 @@ impl Journal {
         mut state: MutexGuard<'_, State>,
         at: usize,
     ) -> Result<(), StorageError> {
-        let wanted_len = state.wanted_len;
         let half = &mut state.halves[at];
         half.is_closed = true;
-        let (len, logs) = (half.len, Vec::from_iter(half.logs.iter().cloned()));
+        let (len, logs) = (half.len, Vec::from_iter(half.logs.keys().cloned()));
         drop(state);
         sync_logs(&logs)?;
         let (_, usable) = disk.total_and_usable()?;
-        let new_len = wanted_len.min(whole_blocks(usable / SPACE_SHARE)).max(len);
-        let is_wanted = new_len > BLOCK as u64 && !disk.is_full() && disk.check_open().is_ok();
-        if is_wanted && unless_full(self.begin(disk, at, len, new_len))? { Ok(()) } else { self.remove(disk, at) }
+        let limit = self.max_len.min(whole_blocks(usable / SPACE_SHARE)).max(len);
+        let is_wanted = limit > BLOCK as u64 && !disk.is_full() && disk.check_open().is_ok();
+        if is_wanted && unless_full(self.begin(disk, at, len, limit))? { Ok(()) } else { self.remove(disk, at) }
     }
 
-    /// Gives a file of `len` bytes, none if it is new, another salt and its new length, on the disk.
-    fn begin(&self, disk: &Disk, at: usize, len: u64, new_len: u64) -> Result<(), StorageError> {
+    /// Gives a file of `len` bytes, none if it is new, another salt, on the disk.
+    fn begin(&self, disk: &Disk, at: usize, len: u64, limit: u64) -> Result<(), StorageError> {
         let there = self.state.lock().halves[at].file.clone();
         let file = there.map_or_else(|| JournalFile::create(disk, &path(disk, at)).map(Arc::new), Ok)?;
         self.state.lock().halves[at].file = Some(Arc::clone(&file));
         let salt = Uuid::new_v4().as_u64_pair().1;
         file.sync(disk, file.write(disk, &encode_head(salt), 0)?)?;
-        file.grow(disk, len.max(BLOCK as u64), new_len)?;
+        let new_len = if len == 0 { GROWTH_STEP.min(limit) } else { len };
         if len == 0 {
+            file.sync(disk, file.write_zeros(disk, BLOCK as u64..new_len)?)?;
             disk.write_file(&disk.root().join(JOURNAL_MARKS[at]), &[])?;
             disk.sync_dir(disk.root())?;
         }
         self.state.lock().halves[at] =
-            Half { file: Some(file), len: new_len, salt, position: BLOCK as u64, ..Half::default() };
+            Half { file: Some(file), len: new_len, limit, salt, position: BLOCK as u64, ..Half::default() };
         Ok(())
     }
 

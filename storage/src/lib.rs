@@ -36,7 +36,7 @@
 //!   advance; the sealed segment's indexes and producer snapshot are written later, or rebuilt at startup. No append
 //!   waits for either.
 //! - **Journal** (`storage/src/journal`). One sync of a preallocated file covers copies of the new bytes of all waiting
-//!   logs. When one of its two files is full, the logs in it are flushed and it is reused. A log with much to sync
+//!   logs. When one of its two files is full, its logs are flushed at a steady pace, and it is reused. A log with much to sync
 //!   (`journal/policy.rs`), or with more than records, is flushed instead. `broker/src/partition/flusher.rs` has the
 //!   threads.
 //! - **Preallocation** (`storage/src/log/reserve.rs`). In steps of about 30 s of writes, at most 128 MiB. A full disk

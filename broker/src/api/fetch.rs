@@ -7,6 +7,9 @@
 //! A request is merged into the [`FetchSet`] of its session, or of its connection. Each round reads the set's pending
 //! partitions, until [`fetch_wait`] decides to respond. The first partition with records always returns one whole batch,
 //! however small the limits (KIP-74).
+//!
+//! A follower's request without a session and without partitions ends the poll before it on the same connection. The follower
+//! can then add partitions to its session at once.
 
 mod legacy;
 mod replica;
@@ -151,6 +154,9 @@ impl Fetch {
         let registry = broker.topics.glance();
         resolve(&mut set, &client, &registry, ctx);
         if let Some(((id, epoch), arrived)) = replica {
+            if request.session_epoch == FINAL_EPOCH && request.partitions.is_empty() {
+                end_poll(ctx);
+            }
             let session = if let Session::Resumed(id) = session { Some(id) } else { None };
             set.record_fetch((id, epoch, session), arrived, has_progressed);
         }
@@ -197,7 +203,7 @@ impl Fetch {
             ));
         }
         let round = self.read(&mut set);
-        if !round.progress.is_complete(wakeup, self.bounds.min_bytes) {
+        if !round.progress.is_complete(wakeup, self.bounds.min_bytes) && set.ended_request != self.number {
             return ControlFlow::Continue(round.progress);
         }
         set.stop_waiting();
@@ -288,6 +294,15 @@ impl Fetch {
         }
         NO_SESSION
     }
+}
+
+/// Makes the waiting request of the connection's session respond.
+#[cold]
+fn end_poll(ctx: &Context<'_>) {
+    let Some(set): Option<SharedSet> = ctx.broker.fetch_sessions.of_connection(ctx.connection.id) else { return };
+    let mut set = set.lock();
+    set.ended_request = set.request;
+    set.waiter().wake();
 }
 
 /// The set that a request continues, or a new one.

@@ -215,16 +215,19 @@ impl Partition {
     /// Not before: with others in sync an acknowledgement takes their syncs anyway, which begin no earlier. So a leader
     /// under load syncs as often as it is asked for records, and not once for each batch or two.
     pub fn sent_to_follower(self: &Arc<Self>, offset: i64) {
+        if self.note_sent(offset) {
+            self.ask_for_sync();
+        }
+    }
+
+    /// [`Partition::sent_to_follower`] that returns whether the caller must request the sync.
+    pub(super) fn note_sent(&self, offset: i64) -> bool {
         if self.on_disk() >= offset {
-            return;
+            return false;
         }
         let mut waits = self.waits.lock();
         waits.sent = waits.sent.max(offset);
-        let is_waited_for = !waits.list.is_empty();
-        drop(waits);
-        if is_waited_for {
-            self.ask_for_sync();
-        }
+        !waits.list.is_empty()
     }
 
     /// To be called after a change of the replicas in sync: where none is left but this one, no follower asks any more.

@@ -16,6 +16,7 @@ use jackdaw_broker_core::fetch::session::{ReadSummary, TopicKey, Wanted};
 
 use super::cold_reads::{ColdReads, Load};
 use super::fetch_wait::Progress;
+use super::flusher::sync_together;
 use super::invalidations::Invalidations;
 use super::leader::SessionActivity;
 use super::read::{Cache, Limit, Offsets, PartitionRead, ReadFailure, ReadFor};
@@ -148,6 +149,8 @@ pub(crate) struct FetchSet {
     pub(crate) partitions: Partitions<Member>,
     /// Counts the requests, so that one that waits notices a later one.
     pub(crate) request: u64,
+    /// The last request that must respond without waiting any longer.
+    pub(crate) ended_request: u64,
     /// The number of partition reads so far.
     pub(crate) reads: u64,
     waiter: Arc<FetchWaiter>,
@@ -164,6 +167,7 @@ impl Default for FetchSet {
         FetchSet {
             partitions: Partitions::default(),
             request: 0,
+            ended_request: 0,
             reads: 0,
             waiter: FetchWaiter::new(0),
             client: None,
@@ -272,6 +276,7 @@ impl FetchSet {
         let mut loadable = bounds.max_bytes.max(1);
         // The memory that its tiered records and its downloads hold.
         let mut held = 0;
+        let mut unsynced = Vec::new();
         for slot in pending {
             self.reads += 1;
             let reported = if self.lacks_history { i64::MAX } else { self.partitions.entry(slot).high_watermark() };
@@ -326,6 +331,9 @@ impl FetchSet {
                     (Reader::Consumer, consumer.read_committed)
                 }
                 ReadFor::Follower(follower) => {
+                    if !read.records.is_empty() && partition.note_sent(read.bound) {
+                        unsynced.push((partition.clone(), partition.location.load_full()));
+                    }
                     if reported < read.bound {
                         progress.high_watermark_pause = Some(follower.view.high_watermark_pause());
                     }
@@ -345,6 +353,9 @@ impl FetchSet {
                 member.load = Some(Box::new(Load::start(permits, reader, offset, self.waiter.clone(), work)));
             }
             round.visits.push(Visit { slot, result: Ok(read), is_idle });
+        }
+        if !unsynced.is_empty() {
+            sync_together(unsynced);
         }
         round.progress.is_urgent |= self.partitions.is_empty();
         if round.progress.bytes < bounds.min_bytes {

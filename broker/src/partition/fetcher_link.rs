@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use super::{Flusher, NotDurable, Partition};
+use super::flusher::sync_together;
+use super::{NotDurable, Partition};
 
 /// The partitions, by topic id and index, that a fetcher must check before its next request.
 pub(crate) type Rechecks = Mutex<HashSet<(Uuid, i32)>>;
@@ -85,21 +86,14 @@ impl Partition {
 pub(crate) async fn sync_replicas(partitions: &[Arc<Partition>], timeout: Duration) -> SyncErrors {
     let (pending, done) = oneshot::channel();
     let (pending, errors) = (Arc::new(pending), Arc::new(Mutex::new(Vec::new())));
-    let mut by_dir: Vec<(Arc<Flusher>, Vec<_>)> = Vec::new();
-    for partition in partitions {
+    sync_together(partitions.iter().map(|partition| {
         let location = partition.location.load_full();
         let offset = location.log.log_end_offset();
         partition.fetcher_link.lock().sync =
             Some(SyncWait { offset, errors: errors.clone(), _pending: pending.clone() });
-        match by_dir.iter_mut().find(|(flusher, _)| Arc::ptr_eq(flusher, &location.flusher)) {
-            Some((_, logs)) => logs.push((partition.clone(), location)),
-            None => by_dir.push((location.flusher.clone(), vec![(partition.clone(), location)])),
-        }
-    }
+        (partition.clone(), location)
+    }));
     drop(pending);
-    for (flusher, logs) in by_dir {
-        flusher.ask_all(logs);
-    }
     if !timeout.is_zero() {
         let _ = tokio::time::timeout(timeout, done).await;
     }

@@ -7,14 +7,14 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
-use std::thread::JoinHandle;
+use std::thread::{JoinHandle, Thread};
 use std::time::Duration;
 
 use jackdaw_balancer::disks::Space;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
-use parking_lot::{Condvar, Mutex};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::disk_queue::DiskQueue;
 use super::flush_scheduler::{Turn, Turns};
@@ -44,7 +44,10 @@ struct Asked {
     later: BTreeMap<(Duration, u64), (Weak<Partition>, Weak<LogLocation>)>,
     counter: u64,
     threads: Vec<JoinHandle<()>>,
-    idle: usize,
+    /// The parked threads. The last one is woken first, because its caches are warm.
+    idle: Vec<Thread>,
+    /// The threads that were woken and have not run yet.
+    waking: usize,
     stopping: bool,
 }
 
@@ -56,7 +59,6 @@ pub struct Flusher {
     hang: HangWatch,
     space: Mutex<Option<Space>>,
     asked: Mutex<Asked>,
-    wake: Condvar,
     /// How long it took to make logs durable through the journal.
     pub(crate) journal_syncs: Histogram,
     /// How long it took to flush logs.
@@ -100,7 +102,6 @@ impl Flusher {
             hang: HangWatch::default(),
             space: Mutex::default(),
             asked: Mutex::default(),
-            wake: Condvar::new(),
             journal_syncs: Histogram::default(),
             log_syncs: Histogram::default(),
         });
@@ -153,11 +154,11 @@ impl Flusher {
             return; // the thread at work on it sees the flag when it is done
         }
         asked.turns.ask((partition.clone(), location.clone()));
-        self.call_thread(&mut asked);
+        self.call_thread(asked);
     }
 
     /// [`Flusher::ask`] for several logs at once, so that one sync of the journal covers them all.
-    pub(super) fn ask_all(self: &Arc<Self>, logs: Vec<Wanted>) {
+    fn ask_all(self: &Arc<Self>, logs: Vec<Wanted>) {
         let mut asked = self.asked.lock();
         if asked.stopping {
             drop(asked);
@@ -168,16 +169,28 @@ impl Flusher {
                 asked.turns.ask((partition, location));
             }
         }
-        self.call_thread(&mut asked);
+        self.call_thread(asked);
+    }
+
+    /// Has the journal emptied in the background.
+    pub(crate) fn rotate_journal(self: &Arc<Self>) {
+        self.dir.rotate_journal();
+        if self.dir.journal_needs_tending() {
+            let mut asked = self.asked.lock();
+            asked.turns.ask_for_tending();
+            self.call_thread(asked);
+        }
     }
 
     /// Wakes or starts a thread, if there is work for one. It calls the next when it has taken its own.
-    fn call_thread(self: &Arc<Self>, asked: &mut Asked) {
-        // A thread that was woken counts as idle until it runs.
+    fn call_thread(self: &Arc<Self>, mut asked: MutexGuard<'_, Asked>) {
         let ready = asked.turns.ready();
-        if ready > 0 && asked.idle > 0 {
-            self.wake.notify_one();
-        } else if ready > 0 && !asked.stopping && asked.threads.len() < asked.turns.under_way() + ready {
+        if ready == 0 || asked.waking > 0 {
+            return;
+        }
+        if !asked.idle.is_empty() {
+            wake_one(asked);
+        } else if !asked.stopping && asked.threads.len() < asked.turns.under_way() + ready {
             if crate::spawn::is_background() {
                 return; // the thread would inherit the low priority; a running one takes the work
             }
@@ -201,7 +214,7 @@ impl Flusher {
         let key = (due, asked.counter);
         asked.later.insert(key, (Arc::downgrade(partition), Arc::downgrade(location)));
         if asked.later.first_key_value().is_some_and(|(first, _)| *first == key) {
-            self.wake.notify_one();
+            wake_one(asked);
         }
     }
 
@@ -226,12 +239,13 @@ impl Flusher {
 
     /// Ends the threads after the syncs asked for so far, and waits for that.
     pub fn stop(&self) {
+        self.dir.stop_pacing_journal();
         let threads = {
             let mut asked = self.asked.lock();
             asked.stopping = true;
             std::mem::take(&mut asked.threads)
         };
-        self.wake.notify_all();
+        threads.iter().for_each(|thread| thread.thread().unpark());
         for thread in threads {
             // Had it panicked, the panic hook has told.
             let _ = thread.join();
@@ -293,19 +307,47 @@ impl Flusher {
             let until_due = self.queue_due(&mut asked);
             if let Some((turn, wanted)) = asked.turns.take() {
                 wanted.iter().for_each(|(_, location)| location.sync.running.store(true, Ordering::Relaxed));
-                self.call_thread(&mut asked);
+                // Tending takes long, so another thread must wait for what is due next.
+                if turn == Turn::Tend && until_due.is_some() && !asked.idle.is_empty() {
+                    wake_one(asked)
+                } else {
+                    self.call_thread(asked)
+                }
                 return Some((turn, wanted));
             }
             if asked.stopping {
                 return None;
             }
-            asked.idle += 1;
-            match until_due {
-                Some(left) => drop(self.wake.wait_for(&mut asked, left)),
-                None => self.wake.wait(&mut asked),
+            let thread = std::thread::current();
+            asked.idle.push(thread.clone());
+            MutexGuard::unlocked(&mut asked, || until_due.map_or_else(std::thread::park, std::thread::park_timeout));
+            match asked.idle.iter().position(|idle| idle.id() == thread.id()) {
+                Some(at) => drop(asked.idle.remove(at)),
+                None => asked.waking -= 1,
             }
-            asked.idle -= 1;
         }
+    }
+}
+
+/// Wakes a parked thread, after the lock is released: it may preempt the caller, and needs that lock first.
+fn wake_one(mut asked: MutexGuard<'_, Asked>) {
+    let Some(thread) = asked.idle.pop() else { return };
+    asked.waking += 1;
+    drop(asked);
+    thread.unpark();
+}
+
+/// Requests the syncs of these partitions at once, so that one sync of each journal covers them.
+pub(super) fn sync_together(partitions: impl IntoIterator<Item = Wanted>) {
+    let mut by_dir: Vec<Vec<Wanted>> = Vec::new();
+    for wanted in partitions {
+        match by_dir.iter_mut().find(|logs| Arc::ptr_eq(&logs[0].1.flusher, &wanted.1.flusher)) {
+            Some(logs) => logs.push(wanted),
+            None => by_dir.push(vec![wanted]),
+        }
+    }
+    for logs in by_dir {
+        logs[0].1.flusher.clone().ask_all(logs);
     }
 }
 

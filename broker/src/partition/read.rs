@@ -313,7 +313,6 @@ impl Partition {
         }
         if !read.records.is_empty() {
             read.compaction = Compaction { source, ..self.compaction_for(follower, params)? };
-            self.sent_to_follower(read.bound);
             if is_throttled {
                 view.sent.spend(read.records.len());
             }

@@ -12,6 +12,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::fetch::session::{FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION};
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::losses;
 use jackdaw_protocol::extensions::POINTERS_TAG;
@@ -40,6 +41,8 @@ use crate::spawn;
 const VERSION: i16 = 17;
 /// New partitions interrupt a poll after this time.
 const PATIENCE: Duration = Duration::from_millis(5);
+/// A leader that does not end a poll within this time loses the connection, and the session starts over.
+const POLL_END_TIMEOUT: Duration = Duration::from_millis(100);
 /// The request after an interrupted one does not wait at the leader, and is interrupted only after this time. So a stream of
 /// new partitions cannot starve the others if the leader is far away or has much to send.
 const LONG_PATIENCE: Duration = Duration::from_secs(1);
@@ -405,6 +408,18 @@ impl Fetcher {
         let has_others = async {
             self.assigned.urgent_change().await;
             tokio::time::sleep(patience).await;
+            if request.session_epoch != INITIAL_EPOCH {
+                // An empty request ends the poll, whose response arrives first.
+                let empty = Ask {
+                    session_id: NO_SESSION,
+                    session_epoch: FINAL_EPOCH,
+                    partitions: Vec::new(),
+                    forgotten: Vec::new(),
+                };
+                if peer.call(&self.request(empty, Duration::ZERO), VERSION, POLL_END_TIMEOUT).await.is_ok() {
+                    std::future::pending::<()>().await;
+                }
+            }
         };
         let answer = tokio::select! {
             biased;

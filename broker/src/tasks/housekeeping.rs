@@ -17,7 +17,7 @@ use crate::spawn;
 pub(crate) async fn run(broker: Arc<Broker>) {
     let now = broker.clock.monotonic();
     let upkeep = |flusher: &Arc<Flusher>| Upkeep {
-        dir: flusher.dir().clone(),
+        flusher: flusher.clone(),
         busy: Arc::default(),
         purging: Arc::default(),
         checkpointed: now,
@@ -53,7 +53,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// One log directory's. Nobody waits for it: a slow disk holds up neither the clock nor the other directories.
 struct Upkeep {
-    dir: Arc<LogDir>,
+    flusher: Arc<Flusher>,
     busy: Arc<AtomicBool>,
     purging: Arc<AtomicBool>,
     checkpointed: Duration,
@@ -64,12 +64,13 @@ impl Upkeep {
     fn tick(&mut self, broker: &Arc<Broker>) {
         let every = Duration::from_millis(broker.config().replica_high_watermark_checkpoint_interval_ms);
         let now = broker.clock.monotonic();
-        self.dir.set_time(now);
-        let checkpoint = now.saturating_sub(self.checkpointed) >= every || self.dir.holds_too_many_files();
-        let is_full = self.dir.is_full();
-        if self.dir.has_deleted() && !self.purging.swap(true, Ordering::AcqRel) {
+        let dir = self.flusher.dir();
+        dir.set_time(now);
+        let checkpoint = now.saturating_sub(self.checkpointed) >= every || dir.holds_too_many_files();
+        let is_full = dir.is_full();
+        if dir.has_deleted() && !self.purging.swap(true, Ordering::AcqRel) {
             // Most of retention's CPU time is here, where the kernel frees the files' pages and blocks.
-            let (dir, now_ms, purging) = (self.dir.clone(), broker.clock.now_ms(), Busy(self.purging.clone()));
+            let (dir, now_ms, purging) = (dir.clone(), broker.clock.now_ms(), Busy(self.purging.clone()));
             spawn::background(move || {
                 let _purging = purging;
                 dir.purge(now_ms);
@@ -85,10 +86,10 @@ impl Upkeep {
         if sweep {
             self.swept = now;
         }
-        let (dir, busy) = (self.dir.clone(), Busy(self.busy.clone()));
+        let (flusher, busy) = (self.flusher.clone(), Busy(self.busy.clone()));
         // A panic in there is reported by the panic hook; the next round tries again.
         spawn::blocking(move || {
-            let _busy = busy;
+            let (_busy, dir) = (busy, flusher.dir());
             dir.unmap_large_maps();
             dir.check_place();
             if is_full {
@@ -96,11 +97,11 @@ impl Upkeep {
                 dir.probe_space();
             }
             // Its logs hold their descriptors, and their recovery points stand still.
-            if sweep || (checkpoint && dir.is_journal_idle()) {
-                warn_unless_told(&dir, dir.empty_journal(), "cannot empty the journal");
+            if dir.is_journal_old() || (checkpoint && dir.is_journal_idle()) {
+                flusher.rotate_journal();
             }
             if checkpoint {
-                warn_unless_told(&dir, dir.checkpoint(), "cannot write the checkpoint");
+                warn_unless_told(dir, dir.checkpoint(), "cannot write the checkpoint");
             }
             if sweep {
                 dir.let_go_of_idle_files();

@@ -2,10 +2,12 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::startup::in_parallel;
 use crate::disk::Disk;
 use crate::error::StorageError;
+use crate::journal::{Journal, Urgency};
 use crate::log::{EpochFile, FlushJob, Log};
 
 /// Syncs of single files that go to the disk at the same time.
@@ -13,23 +15,42 @@ const SYNCS_AT_ONCE: usize = 8;
 /// From so many dirty logs on, syncing the file system is cheaper than syncing their files.
 pub(super) const SYNC_TOGETHER_MIN: usize = 16;
 
-/// Up to so many logs are flushed one by one if no request waits for them.
-const ONE_BY_ONE_MAX: usize = 512;
+/// Flushes in the background that go to the disk at the same time when they are behind.
+const BACKGROUND_SYNCS: usize = 4;
+/// Between two flushes in the background, producers have the disk to themselves for this long: several syncs, and a few rounds
+/// of replication.
+const PAUSE: Duration = Duration::from_millis(5);
 
-/// Flushes logs one by one, until `is_awaited`. A sync of the file system would fill the disk's queue, and delay the syncs that
-/// producers wait for.
+/// Flushes what these logs have now, as gently as `urgency` allows, which is given the number that are done. A sync of the file
+/// system, or many flushes in a row, would fill the disk's queue and delay the syncs that producers wait for.
 pub(super) fn flush_in_background(
     disk: &Disk,
-    mut logs: &[Arc<Log>],
-    is_awaited: impl Fn() -> bool,
+    journal: &Journal,
+    logs: &[Arc<Log>],
+    urgency: impl Fn(usize) -> Urgency,
 ) -> Result<(), StorageError> {
-    while logs.len() <= ONE_BY_ONE_MAX
-        && !is_awaited()
-        && let Some(log) = logs.split_off_first()
-    {
-        unless_gone(log.flush())?;
+    let (mut done, mut frames) = (0, journal.frames());
+    while let rest @ [next, ..] = &logs[done..] {
+        match urgency(done) {
+            Urgency::OnSchedule => {
+                let has_producers = std::mem::replace(&mut frames, journal.frames()) != frames;
+                if has_producers {
+                    std::thread::sleep(PAUSE);
+                }
+                unless_gone(next.flush())?;
+                done += 1;
+            }
+            Urgency::Behind => {
+                let count = rest.len().min(BACKGROUND_SYNCS);
+                in_parallel(count, count, 1, |at| rest[at.start].flush()).into_iter().try_for_each(unless_gone)?;
+                done += count;
+            }
+            Urgency::Awaited => {
+                return flush_many(disk, rest).into_iter().try_for_each(|(_, result)| unless_gone(result));
+            }
+        }
     }
-    flush_many(disk, logs).into_iter().try_for_each(|(_, result)| unless_gone(result))
+    Ok(())
 }
 
 /// A deleted log needs no flush, and a moved one was flushed in its new directory.

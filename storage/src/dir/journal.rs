@@ -8,7 +8,7 @@ use super::LogDir;
 use super::flush::{flush_in_background, flush_many, unless_gone};
 use super::shared::Shared;
 use crate::error::StorageError;
-use crate::journal::{Frame, Key, is_worth_journaling};
+use crate::journal::{Frame, Key, Urgency, is_worth_journaling};
 use crate::log::{Log, Tail};
 
 /// What [`LogDir::journal`] has come to, by the index of each log.
@@ -50,8 +50,8 @@ impl LogDir {
         if tails.is_empty() {
             return journaled;
         }
-        let keys: Vec<Key> = tails.iter().map(|(at, _)| logs[*at].key()).collect();
-        let committed = journal.commit(disk, frame, &keys);
+        let segments: Vec<_> = tails.iter().map(|(at, tail)| (logs[*at].key(), tail.base())).collect();
+        let committed = journal.commit(disk, frame, &segments);
         for (at, tail) in tails {
             match &committed {
                 Ok(true) => journaled.done.push((at, tail.finish())),
@@ -78,7 +78,7 @@ impl LogDir {
     /// Makes the journal's files, and empties one that is full by a flush of its logs. Blocks for the disk, and holds up
     /// neither appends nor the other file. If it is never called, every log is synced by itself.
     pub fn tend_journal(&self) -> Result<(), StorageError> {
-        self.shared.journal.tend(&self.shared.disk, &|keys| self.shared.flush_named_in_background(keys))
+        self.shared.journal.tend(&self.shared.disk, &|keys| self.shared.flush_named_in_background(keys, &|| false))
     }
 
     /// Whether the journal holds something, and has taken nothing since the last call.
@@ -86,10 +86,27 @@ impl LogDir {
         self.shared.journal.is_idle()
     }
 
-    /// Flushes the logs that the journal holds something of: their recovery points move, and their files may be closed. To be
-    /// called now and then.
+    /// Flushes the logs that the journal holds something of: their recovery points move, and their files may be closed.
     pub fn empty_journal(&self) -> Result<(), StorageError> {
-        self.shared.journal.empty(&self.shared.disk, &|keys| self.shared.flush_named_in_background(keys))
+        self.shared.journal.empty(&self.shared.disk, &|keys| self.shared.flush_named_in_background(keys, &|| false))
+    }
+
+    /// Whether the journal should be emptied for its age. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn is_journal_old(&self) -> bool {
+        self.shared.journal.is_old(self.shared.disk.period.load(Ordering::Relaxed))
+    }
+
+    /// Leaves the work of [`LogDir::empty_journal`] to [`LogDir::tend_journal`]. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn rotate_journal(&self) {
+        self.shared.journal.rotate();
+    }
+
+    /// Before a shutdown: the journal is emptied at full speed from now on. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn stop_pacing_journal(&self) {
+        self.shared.journal.stop_pacing();
     }
 }
 
@@ -99,8 +116,15 @@ impl Shared {
         flush_many(&self.disk, &self.named(keys)).into_iter().try_for_each(|(_, result)| unless_gone(result))
     }
 
-    fn flush_named_in_background(&self, keys: &[Key]) -> Result<(), StorageError> {
-        flush_in_background(&self.disk, &self.named(keys), || self.journal.is_emptying_awaited())
+    /// The same at the journal's pace, until `is_awaited`.
+    pub(super) fn flush_named_in_background(
+        &self,
+        keys: &[Key],
+        is_awaited: &dyn Fn() -> bool,
+    ) -> Result<(), StorageError> {
+        let logs = self.named(keys);
+        let urgency = |done| if is_awaited() { Urgency::Awaited } else { self.journal.urgency(done, logs.len()) };
+        flush_in_background(&self.disk, &self.journal, &logs, urgency)
     }
 
     pub(super) fn named<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> Vec<Arc<Log>> {

@@ -338,7 +338,12 @@ impl Directory for Shared {
     }
 
     fn leave_journal(&self, log: &Key) -> Result<(), StorageError> {
-        self.journal.leave(&self.disk, &|keys| self.flush_named(keys), log)
+        self.journal.leave(&self.disk, &|keys| self.flush_named(keys), (log, i64::MAX), &|| true)
+    }
+
+    fn leave_journal_below(&self, log: &Key, offset: i64, is_awaited: &dyn Fn() -> bool) -> Result<(), StorageError> {
+        let flush = |keys: &[Key]| self.flush_named_in_background(keys, is_awaited);
+        self.journal.leave(&self.disk, &flush, (log, offset), is_awaited)
     }
 
     fn discarded(&self) -> &Store {

@@ -9,7 +9,10 @@ use std::sync::atomic::Ordering;
 use super::LogDir;
 use super::flush::flush_in_background;
 use crate::error::StorageError;
+use crate::journal::Urgency;
 
+/// More logs than this are flushed together, unless producers use the journal.
+const ONE_BY_ONE_MAX: usize = 512;
 /// The checkpoint is written after this many flushed bytes.
 const CHECKPOINT_BYTES: u64 = 128 << 20;
 /// And no earlier than after this many for each log, because it has a line for each.
@@ -37,7 +40,12 @@ impl LogDir {
             let pending = progress.snapshots.entry(log.key()).or_insert_with(|| (Arc::clone(log), Default::default()));
             pending.1.capture(&pending.0);
         }
-        flush_in_background(disk, &logs, || false)?;
+        let urgency = |_| match shared.journal.is_empty() {
+            true if logs.len() > ONE_BY_ONE_MAX => Urgency::Awaited,
+            false if shared.writeback.backlog.lock().is_full() => Urgency::Behind,
+            _ => Urgency::OnSchedule,
+        };
+        flush_in_background(disk, &shared.journal, &logs, urgency)?;
         progress.snapshots.values_mut().for_each(|(log, snapshots)| snapshots.note_commits(log));
         progress.since_checkpoint += due.iter().map(|(_, bytes)| bytes).sum::<u64>();
         let log_count = shared.logs.lock().len() as u64;

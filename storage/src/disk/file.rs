@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use rustix::fs::{AtFlags, StatxFlags};
 use rustix::io::Errno;
 
 use super::{Disk, FileSystem, InFlight, Operation};
@@ -148,6 +149,11 @@ impl DataFile {
     }
 
     fn is_removed(&self) -> bool {
+        // After a query of a file's times, Linux gives its next write a new time, so that each sync would write the inode too.
+        let links = rustix::fs::statx(&self.file, c"", AtFlags::EMPTY_PATH, StatxFlags::NLINK);
+        if links.is_ok_and(|found| found.stx_nlink > 0) {
+            return false;
+        }
         let Ok(opened) = rustix::fs::fstat(&self.file) else { return false };
         // There are file systems that count no names.
         opened.st_nlink == 0

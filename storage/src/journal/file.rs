@@ -1,6 +1,7 @@
 //! One of the two files of a journal, open for frames.
 
 use std::io::IoSlice;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -9,8 +10,8 @@ use parking_lot::Mutex;
 use crate::disk::{DataFile, Disk};
 use crate::error::StorageError;
 
-/// Zeros are written in pieces of this size.
-const PIECE: usize = 1 << 20;
+/// One write of zeros. A larger one creates large pages in the cache, all of whose blocks each later write and sync visits.
+static ZEROS: [u8; 16 << 10] = [0; 16 << 10];
 
 pub(super) struct JournalFile {
     file: DataFile,
@@ -51,15 +52,11 @@ impl JournalFile {
         self.file.check_place_unless(disk, || self.is_retired.load(Ordering::SeqCst))
     }
 
-    /// Writes zeros from `from` to `to`, and syncs them: a later sync of these blocks changes nothing that the file system
-    /// knows of the file, and is one write to the disk.
-    pub(super) fn grow(&self, disk: &Disk, from: u64, to: u64) -> Result<(), StorageError> {
-        let zeros = vec![0; PIECE.min(to.saturating_sub(from) as usize)];
-        for position in (from..to).step_by(PIECE) {
-            // Each piece by itself: frames of the other file do not wait behind all of them.
-            let write = self.write(disk, &zeros[..PIECE.min((to - position) as usize)], position)?;
-            self.sync(disk, write)?;
+    /// [`JournalFile::write`] of zeros. Once they are synced, a sync of these blocks is one write to the disk.
+    pub(super) fn write_zeros(&self, disk: &Disk, range: Range<u64>) -> Result<u64, StorageError> {
+        for position in range.clone().step_by(ZEROS.len()) {
+            self.write(disk, &ZEROS[..ZEROS.len().min((range.end - position) as usize)], position)?;
         }
-        Ok(())
+        Ok(self.written.load(Ordering::Acquire))
     }
 }

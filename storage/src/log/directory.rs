@@ -36,6 +36,8 @@ pub(crate) trait Directory: Send + Sync {
     fn raise_checkpoint(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
     /// Makes sure that the journal holds nothing of the log of this name. May flush any log of the directory.
     fn leave_journal(&self, log: &Key) -> Result<(), StorageError>;
+    /// The same for its segments that begin below `offset`. Yields to producers until `is_awaited`.
+    fn leave_journal_below(&self, log: &Key, offset: i64, is_awaited: &dyn Fn() -> bool) -> Result<(), StorageError>;
     /// Where discarded records are listed.
     fn discarded(&self) -> &Store;
     /// Writes the checkpoint files.

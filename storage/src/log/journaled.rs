@@ -50,6 +50,16 @@ impl Log {
         }
         Ok(journaling)
     }
+
+    /// [`Log::leave_journal`] for the segments that are sealed now, which get no further frame. Yields to producers until
+    /// `is_awaited`.
+    pub(super) fn leave_journal_with_sealed(&self, is_awaited: &dyn Fn() -> bool) -> Result<(), StorageError> {
+        // A frame that is being written may be of a segment that has rolled since.
+        let journaling = self.journal_lock.lock();
+        let active = self.writer.lock().active.base();
+        drop(journaling);
+        self.shared.upgrade().map_or(Ok(()), |shared| shared.leave_journal_below(&self.key(), active, is_awaited))
+    }
 }
 
 impl Tail<'_> {
@@ -62,13 +72,18 @@ impl Tail<'_> {
         self.size
     }
 
+    /// The base offset of its segment.
+    pub(crate) fn base(&self) -> i64 {
+        self.active.base()
+    }
+
     /// What it takes in a frame.
     pub(crate) fn entry_len(&self) -> usize {
         self.place().entry_len(self.len() as usize)
     }
 
     fn place(&self) -> Place<'_> {
-        Place { directory: self.directory, base: self.active.base(), position: self.from, end_offset: self.end.offset }
+        Place { directory: self.directory, base: self.base(), position: self.from, end_offset: self.end.offset }
     }
 
     pub(crate) fn copy_into(&self, frame: &mut Frame) -> Result<(), StorageError> {

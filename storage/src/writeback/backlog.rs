@@ -36,13 +36,17 @@ impl Backlog {
         is_news || passes(entry.bytes - bytes, LOG_BYTES)
     }
 
+    pub(crate) fn is_full(&self) -> bool {
+        self.bytes >= TOTAL_BYTES
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.logs.is_empty()
     }
 
     /// Removes the logs that are due, and returns them with their bytes, the oldest first.
     pub(crate) fn take_due(&mut self, period: u32) -> Vec<(Key, u64)> {
-        let kept_bytes = if self.bytes >= TOTAL_BYTES { TOTAL_BYTES / 2 } else { u64::MAX };
+        let kept_bytes = if self.is_full() { TOTAL_BYTES / 2 } else { u64::MAX };
         let mut entries: Vec<_> = self.logs.iter().collect();
         entries.sort_unstable_by_key(|(_, entry)| entry.order);
         let mut due = Vec::new();

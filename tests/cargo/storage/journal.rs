@@ -142,17 +142,73 @@ fn a_full_file_gives_way_to_the_other_one_and_is_used_again_when_its_logs_are_fl
 }
 
 #[test]
-fn files_begin_small_and_grow_when_they_fill_up() {
+fn files_begin_small_and_grow_just_ahead_of_their_frames() {
     let temp = fast_temp();
     let dir = open_with(temp.path(), &LogConfig::default(), |options| options.journal_bytes = 3 << 20);
     let log = flushed_log(&dir, 0, &LogConfig::default());
     let sizes = || journal_files(temp.path()).iter().map(|path| path.metadata().unwrap().len()).collect::<Vec<_>>();
     assert!(!journal(&dir, &log, "before there is one") && dir.journal_needs_tending());
     dir.tend_journal().unwrap();
-    assert_eq!(sizes(), [1 << 20; 2]);
+    assert_eq!(sizes(), [256 << 10; 2]);
+    assert!((0..6).all(|_| journal(&dir, &log, &"x".repeat(50_000))) && !dir.journal_needs_tending());
+    assert_eq!(sizes(), [512 << 10, 256 << 10]);
     while journal(&dir, &log, &"x".repeat(50_000)) {}
     dir.tend_journal().unwrap();
     assert_eq!(sizes(), [3 << 19; 2]);
+}
+
+#[test]
+fn power_cut_while_a_file_grows_keeps_every_acknowledged_record() {
+    for operations in 0..20 {
+        let machine = Machine::with(LogConfig::default(), |options| options.journal_bytes = 4 << 20);
+        let (log, value) = (machine.log(0), "x".repeat(100_000));
+        assert!((0..2).all(|_| journal(&machine.dir, &log, &value)));
+        append(&log, &keyed(&value)).unwrap();
+        machine.disk.cut_power_after(operations);
+        machine.dir.journal(std::slice::from_ref(&log));
+        assert!(operations < 19 || log.durable_offset() == 4, "the last cut comes after the sync");
+        machine.after_cuts(|left| {
+            assert!(only_log(&open(left, &machine.config)).log_end_offset() >= log.durable_offset());
+            assert_eq!(files_with(left, "corrupt"), [] as [PathBuf; 0]);
+        });
+    }
+}
+
+/// A disk that counts the syncs of its whole file system.
+#[derive(Default)]
+struct FileSystemSyncs(AtomicU64);
+
+impl FileSystem for FileSystemSyncs {
+    fn sync_all(&self, _: &File, _: &Path) -> io::Result<()> {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn sync_all_tells(&self, _: &File) -> bool {
+        true
+    }
+}
+
+#[test]
+fn old_file_with_many_logs_is_emptied_without_syncfs_until_a_shutdown() {
+    let (temp, disk, config) = (fast_temp(), Arc::new(FileSystemSyncs::default()), LogConfig::default());
+    let dir = open_with(temp.path(), &config, |options| {
+        options.faults = Some(disk.clone());
+        options.descriptor_budget = 4_000;
+    });
+    dir.tend_journal().unwrap();
+    let logs: Vec<_> = (0..520).map(|partition| flushed_log(&dir, partition, &config)).collect();
+    for (seconds, syncs) in [(20, 0), (40, 1)] {
+        assert!(logs.iter().all(|log| journal(&dir, log, "small")) && !dir.is_journal_old());
+        dir.set_time(Duration::from_secs(seconds));
+        assert!(dir.is_journal_old());
+        dir.rotate_journal();
+        assert!(dir.journal_needs_tending());
+        dir.tend_journal().unwrap();
+        assert!(logs.iter().all(|log| !log.needs_flush()));
+        assert_eq!(disk.0.load(Ordering::Relaxed), syncs);
+        dir.stop_pacing_journal();
+    }
 }
 
 #[test]
@@ -212,14 +268,31 @@ fn a_log_that_is_set_aside_has_all_of_its_records_in_its_own_files() {
     machine.after_cuts(|left| assert_eq!(segment(left), segment(machine.temp.path())));
 }
 
+struct Free;
+impl CompactionHooks for Free {
+    fn throttle(&mut self, _: u64) -> Pace {
+        Pace::Go
+    }
+}
+
+#[test]
+fn compaction_does_not_empty_a_journal_that_has_only_the_active_segment() {
+    let machine = Machine::new(LogConfig { compact: true, min_cleanable_dirty_ratio: 0.0, ..tiny() });
+    let (log, other) = (machine.log(0), machine.log(1));
+    for value in [&"x".repeat(900), "active"] {
+        append(&log, &keyed(value)).unwrap();
+    }
+    log.flush().unwrap();
+    assert!(journal(&machine.dir, &log, "last") && journal(&machine.dir, &other, "second"));
+    log.set_high_watermark(4);
+    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+    log.compact(&dirty, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Free, NOW).unwrap();
+    assert!(other.needs_flush());
+    machine.after_cuts(|left| assert_eq!(all_values(left), ["active last", "second"]));
+}
+
 #[test]
 fn a_compacted_segment_gets_nothing_of_the_one_before_it_even_where_the_recovery_points_are_lost() {
-    struct Free;
-    impl CompactionHooks for Free {
-        fn throttle(&mut self, _: u64) -> Pace {
-            Pace::Go
-        }
-    }
     let machine = Machine::new(LogConfig { compact: true, min_cleanable_dirty_ratio: 0.0, ..tiny() });
     let log = machine.log(0);
     assert!(journal(&machine.dir, &log, "second") && journal(&machine.dir, &log, "third"));

@@ -217,6 +217,13 @@ impl Sessions {
         self.cache.lock().by_connection.insert(connection, id);
     }
 
+    /// The state of the session that is bound to a connection.
+    #[doc(hidden)]
+    pub fn of_connection<S: Any + std::marker::Send + Sync>(&self, connection: u64) -> Option<Arc<S>> {
+        let id = *self.cache.lock().by_connection.get(&connection)?;
+        self.shards.state(id)?.downcast().ok()
+    }
+
     /// Closes the session that is bound to a connection, if there is one.
     #[doc(hidden)]
     pub fn connection_closed(&self, connection: u64) {

@@ -21,7 +21,8 @@ fn append(partition: &Partition) {
 fn partition_with(dir: &std::path::Path, settings: &[(&str, &str)]) -> Arc<Partition> {
     let own = settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let config = Arc::new(TopicConfig::resolve(&own, &Config::default()));
-    let dir = LogDir::open(dir, LogDirOptions::new(1), &|_| config.log(), &|_| {}).unwrap();
+    let options = LogDirOptions { journal_bytes: 2 << 20, ..LogDirOptions::new(1) };
+    let dir = LogDir::open(dir, options, &|_| config.log(), &|_| {}).unwrap();
     let flusher = Flusher::start(Arc::new(dir), Arc::new(Clock::new())).unwrap();
     let log = flusher.dir().create("t", Uuid::from_u128(7), 0, config.shared_log()).unwrap();
     Partition::new("t".into(), Uuid::from_u128(7), 0, log, config, flusher)

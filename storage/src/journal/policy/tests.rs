@@ -35,6 +35,10 @@ fn a_directory_is_busy_until_a_whole_period_was_quiet() {
 }
 
 #[test]
-fn files_grow_with_the_bytes_journaled() {
-    assert_eq!([1, 32, 64, 256].map(|mib| grown_len(mib << 20) >> 20), [8, 8, 16, 64]);
+fn emptying_yields_while_it_keeps_ahead_of_the_other_file() {
+    let yields = |(flushed, used)| Urgency::of_emptying(flushed, used) == Urgency::OnSchedule;
+    assert_eq!(
+        [(0.0, 0.1), (0.0, 0.2), (0.5, 0.4), (0.5, 0.5), (0.99, 0.8)].map(yields),
+        [true, false, true, false, false]
+    );
 }

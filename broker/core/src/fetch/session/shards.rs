@@ -49,6 +49,10 @@ impl Shards {
         self.of(id).lock().remove(&id).map(|entry| entry.state)
     }
 
+    pub(super) fn state(&self, id: i32) -> Option<State> {
+        self.of(id).lock().get(&id).map(|entry| entry.state.clone())
+    }
+
     /// Checks a request and advances the epoch. Returns the state, and whether the cache must learn of this use.
     pub(super) fn resume<S: Any + Send + Sync>(
         &self,

@@ -193,6 +193,17 @@ async fn a_request_that_overtakes_a_waiting_one_is_woken() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_follower_ends_its_poll_and_keeps_its_session() {
+    let test = leader(true).await;
+    let mut client = InSession::open(&test, true).await;
+    let poll = waiting(&test, client.request(&[]));
+    drop(request(&[]).with_replica_state(client.replica.clone()).handle(&test.context(17)));
+    let response = soon(poll).await;
+    assert_eq!((response.error_code, response.session_id), (0, client.id));
+    assert!(waiting(&test, client.request(&[])).now_or_never().is_none(), "the next poll waits again");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_followers_session_counts_for_idle_partitions_until_it_forgets_them() {
     let test = leader(true).await;
     let mut follower = InSession::open(&test, true).await;
