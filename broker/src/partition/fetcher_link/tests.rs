@@ -8,6 +8,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, Operation};
 
 use super::*;
+use crate::partition::Flusher;
 use crate::testing::{TestBroker, until};
 
 /// A replica with one unsynced record, in a log directory of its own whose segment syncs wait while `is_stalled` is set.

@@ -42,9 +42,9 @@ pub(super) async fn step(
 ) -> Result<(), String> {
     let result = Reloader { broker, partition, epoch }.run(intact_epoch).await.map_err(|error| {
         format!(
-            "the partition is offline until it is compared with its copy in the bucket: {error}. As a last resort, disable \
-             all backups and tiering, and restart this broker without remote.log.storage.url: that loses all that only the \
-             bucket has"
+            "the partition is offline until it is compared with its copy in the bucket: {error}. As a last resort, restart \
+             this broker without remote.log.storage.url, which loses the offsets and schemas that only the bucket has. An empty \
+             log also requires disabling all backups and tiering, which deletes their records"
         )
     });
     let is_current = partition.follows_in(epoch);
@@ -73,9 +73,9 @@ impl Reloader<'_> {
         let (image, tiering) = (broker.topics.image(), broker.tiering.as_deref());
         let (is_fenced, has_uploads) =
             (image.tiered.owner.fenced, image.tiered.all_heads().any(|(.., head)| !head.is_empty()));
-        let has_left_bucket = (is_fenced || tiering.is_none()) && !has_uploads;
-        // The copies that a fenced cluster finds may be those of its clone, so they replace only an empty log.
-        if is_drill(&image) || has_left_bucket || (is_fenced && end.is_some()) {
+        // A fenced cluster may find the copies of its clone, and a broker without the URL finds none. Only an empty log waits then.
+        let keeps_log = (is_fenced || tiering.is_none()) && (end.is_some() || !has_uploads);
+        if is_drill(&image) || keeps_log {
             tracing::warn!(
                 topic = %partition.topic(), partition = partition.index(),
                 "the new leader may lack records, but ignores the bucket's copy: the cluster is fenced or a drill, or this \
@@ -84,8 +84,11 @@ impl Reloader<'_> {
             return Ok(());
         }
         partition.tier().with_backup(|state| state.download = Some((epoch, Download::Unchecked)));
-        let store = tiering.ok_or("remote.log.storage.url is not set on this broker")?.remote.store();
-        let copy = copies::newer_than(broker, store, partition, end).await?;
+        let tiering = tiering.ok_or("remote.log.storage.url is not set on this broker")?;
+        if !is_fenced {
+            super::bucket::claim::confirm(broker, tiering).await?;
+        }
+        let copy = copies::newer_than(broker, tiering.remote.store(), partition, end).await?;
         partition.on_disk_thread(|| self.write(copy)).await
     }
 

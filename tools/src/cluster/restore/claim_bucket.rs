@@ -41,7 +41,7 @@ pub(crate) async fn run(args: &ClaimBucketArgs, output: OutputArgs) -> Result<()
         let history = History::read(&store, &owners).await?;
         if !history.is_running(&store, own, MAX_RENEWAL_MS).await? {
             return Err(failed(format!(
-                "{} is an earlier bucket of this cluster, which does not renew its claim there: use an empty bucket or prefix",
+                "the cluster does not renew its claim in {}: check that it runs, or use an empty prefix if this is an earlier bucket",
                 args.bucket.url
             )));
         }
