@@ -34,6 +34,8 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ),
     ("helm ", "", "needs Kubernetes: tests/kubernetes/run installs the chart and runs its pods"),
     ("kubectl ", "", "the same"),
+    ("jackdaw broker drain 9000", "", "the same"),
+    ("jackdaw cluster unregister 9000", "", "the same"),
     ("jackdaw console ", "", "serves until it is stopped: tools/tests/console.rs and tests/scenarios/console run it"),
     ("jackdaw serve --console ", "", "the same"),
     ("jackdaw dev --port 0 --topic orders:3 -- ", "", "needs a test suite: examples/test-suites/run runs each"),
@@ -110,6 +112,7 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ("docs/reference/failover.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
     ("docs/reference/startup-checks.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
     ("docs/reference/storage.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
+    ("docs/topic-backups.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/durability.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     (
         "docs/durability.md",
