@@ -163,6 +163,39 @@ fn a_replacement_without_the_url_waits_for_it() {
 }
 
 #[test]
+fn an_unclean_leader_with_records_does_not_wait_for_the_url() {
+    let bucket = Bucket::new();
+    let mut cluster = start(&bucket, &[2, 3]);
+    [OFFSETS, "_schemas"].into_iter().for_each(|topic| cluster.wait_isr(topic, 0, &[2, 3]));
+    cluster.stop(3);
+    cluster.wait_isr(OFFSETS, 0, &[2]);
+    cluster.stop(2);
+    let properties = std::fs::read_to_string(cluster.config(3)).unwrap();
+    std::fs::write(cluster.config(3), properties.replace("remote.log.storage.url", "#")).unwrap();
+    start_and_elect(&mut cluster, &[3]);
+    assert_offset(&cluster, "billing", 4);
+}
+
+#[test]
+fn a_replacement_does_not_reload_from_an_outdated_copy_of_the_bucket() {
+    let (bucket, outdated) = (Bucket::new(), Bucket::new());
+    let mut cluster = start(&bucket, &[2]);
+    let copy = || Command::new("cp").arg("-r").arg(bucket.cluster_dir()).arg(outdated.path()).status().unwrap();
+    until("a copy during which no object is deleted", || copy().success().then_some(()));
+    commit(&cluster, "billing", 7);
+    wait_restorable(&bucket, "the later offset", |it| has(it, 7, 1));
+    lose_disks(&mut cluster, &[2]);
+    cluster.configure(2, "remote.log.storage.url", outdated.url());
+    start_and_elect(&mut cluster, &[2]);
+    until("the error", || cluster.said(2).contains("offline until it is compared with its copy").then_some(()));
+
+    cluster.kill(2);
+    cluster.configure(2, "remote.log.storage.url", bucket.url());
+    start_all(&mut cluster, &[2]);
+    assert_offset(&cluster, "billing", 7);
+}
+
+#[test]
 fn the_copies_from_before_an_undone_restore_are_reloaded() {
     let (bucket, dir) = (Bucket::new(), tempfile::TempDir::new().unwrap());
     let mut cluster = start(&bucket, &[2]);
@@ -204,7 +237,10 @@ fn only_an_interrupted_reload_is_repeated_after_a_restart() {
 fn an_unclean_leader_replaces_only_the_logs_that_are_older_than_their_copies() {
     let bucket = Bucket::new();
     let mut cluster = start(&bucket, &[2, 3]);
-    [OFFSETS, "_schemas"].into_iter().for_each(|topic| cluster.wait_isr(topic, 0, &[2, 3]));
+    cluster.create_topic("plain", 1, 2, &[("retention.ms", "-1")]);
+    [OFFSETS, "_schemas", "plain"].into_iter().for_each(|topic| cluster.wait_isr(topic, 0, &[2, 3]));
+    fill(&mut leader(&cluster, "plain"), "plain", 0, 0..5);
+    assert_eq!(requests::commit(&mut leader(&cluster, OFFSETS), "of-plain", "plain", 5, ""), 0);
     cluster.stop(3);
     cluster.wait_isr(OFFSETS, 0, &[2]);
     commit(&cluster, "billing", 7);
@@ -213,6 +249,7 @@ fn an_unclean_leader_replaces_only_the_logs_that_are_older_than_their_copies() {
     start_and_elect(&mut cluster, &[3]);
 
     assert_offset(&cluster, "billing", 7);
+    assert_offset(&cluster, "of-plain", 5);
     assert_eq!(Registry::of(&cluster.said(3)).schema(1), Ok(avro("First")), "{DATA_LOSS}");
     assert_eq!(cluster.said(3).matches("replaced its log with the copy").count(), 1);
     commit(&cluster, "billing", 8);
