@@ -20,6 +20,12 @@ pub(crate) fn load_producers(
     end: i64,
 ) -> Result<Producers, StorageError> {
     let mut from = segments.first().map_or(end, |s| s.base());
+    // A rolled segment has one at its end, so an upload does not list the files of all segments.
+    if from <= end
+        && let Some(Ok(stored)) = disk.read_file(&path.join(file_name(end, "snapshot")))?.map(|it| decode_snapshot(&it))
+    {
+        return Ok(stored);
+    }
     // One of before the first segment knows nothing of the batches between: to forget a producer is better than to take
     // its next batch for one out of order.
     let mut snapshots: Vec<i64> =

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
-use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests};
+use jackdaw_test_support::{Broker, Client, Cluster, ClusterOptions, requests};
 use tempfile::TempDir;
 
 use crate::work::{Meter, Work};
@@ -21,6 +21,8 @@ pub(crate) struct Nodes {
     pub(crate) cluster: Cluster,
     /// Connected to node 1.
     pub(crate) client: Client,
+    /// The source of a mirror. Its work is not counted.
+    source: Option<Broker>,
     meter: Meter,
     started_ms: i64,
     disks: TempDir,
@@ -51,7 +53,7 @@ impl Nodes {
         cluster.start_node(1);
         cluster.start_node(2);
         cluster.wait_for("both brokers", |it| (it.metadata_of(1, None)?.brokers.len() == 2).then_some(()));
-        Nodes { size, client: cluster.client(1), cluster, meter, started_ms: now_ms(), disks }
+        Nodes { size, client: cluster.client(1), cluster, source: None, meter, started_ms: now_ms(), disks }
     }
 
     pub(crate) fn work(&mut self) -> Work {
@@ -150,6 +152,34 @@ impl Nodes {
         self.cluster.wait_for("the ISR", |it| {
             (it.said(1)[before..].lines().map(joined).sum::<i32>() >= partitions).then_some(())
         });
+    }
+
+    /// Restarts both nodes with more settings, for the tasks that would otherwise add work to all steps.
+    pub(crate) fn restart_with(&mut self, settings: &[(&str, &str)]) {
+        for (key, value) in settings {
+            [1, 2].into_iter().for_each(|id| self.cluster.configure(id, key, value));
+        }
+        self.crash();
+        self.cluster.wait_for("both brokers", |it| (it.metadata_of(1, None)?.brokers.len() == 2).then_some(()));
+    }
+
+    pub(crate) fn bucket_url(&self) -> String {
+        let bucket = self.disks.path().join("bucket");
+        fs::create_dir_all(&bucket).unwrap();
+        format!("file://{}", bucket.display())
+    }
+
+    pub(crate) fn source(&mut self) -> &Broker {
+        self.source.get_or_insert_with(Broker::start)
+    }
+
+    /// Waits until ListOffsets returns at least `offset` for this special `time`, in each of the first `partitions`.
+    pub(crate) fn wait_for_offset(&self, partitions: i32, time: i64, offset: i64) {
+        let mut clients = [1, 2].map(|id| self.cluster.client(id));
+        for request in (0..partitions).map(|partition| requests::list_offsets_request(TOPIC, partition, time)) {
+            let has_it = |client: &mut Client| client.call(9, &request).topics[0].partitions[0].offset >= offset;
+            self.cluster.wait_for("the offset", |_| clients.iter_mut().any(has_it).then_some(()));
+        }
     }
 
     /// Kills both nodes, and restarts them.

@@ -7,6 +7,11 @@ use crate::Growth::{Flat, Linear, Quadratic};
 use crate::nodes::{Nodes, TOPIC};
 use crate::{Step, compare};
 
+/// The special times of ListOffsets.
+const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
+const EARLIEST_LOCAL: i64 = -4;
+
 const PARTITIONS: &[Step] = &[
     ("creating partitions", Linear, |it| it.create(TOPIC, it.size)),
     ("rolling", Linear, |it| (0..2).for_each(|segment| it.produce(it.size, segment))),
@@ -85,7 +90,66 @@ const PRODUCERS: &[Step] = &[
     ("a clean restart", Linear, |it| it.restart_follower(1, false)),
     ("replacing a disk", Linear, |it| it.restart_follower(1, true)),
     ("recovery", Linear, Nodes::crash),
+    ("expiry", Linear, expire_producers),
     ("retention", Linear, |it| it.expire(1)),
+];
+
+const TIERED_PARTITIONS: &[Step] = &[
+    ("claiming the bucket", Linear, add_bucket),
+    ("creating partitions", Linear, |it| it.create(TOPIC, it.size)),
+    ("rolling", Linear, |it| (0..2).for_each(|segment| it.produce(it.size, segment))),
+    ("uploading", Linear, |it| upload(it, it.size, 4)),
+    ("reading", Linear, |it| it.run("consume TOPIC --from-beginning --exit")),
+    ("a scrape", Linear, |it| drop(it.scrape())),
+    ("replacing a disk", Linear, |it| it.restart_follower(it.size, true)),
+    ("remote retention", Linear, |it| expire_remotely(it, it.size, 4)),
+    ("deleting the topic", Linear, |it| it.run("topic delete TOPIC --yes")),
+];
+
+const TIERED_SEGMENTS: &[Step] = &[
+    ("claiming the bucket", Linear, add_bucket),
+    ("creating a topic", Linear, |it| it.create(TOPIC, 1)),
+    // The segment list, as in `SEGMENTS`.
+    ("rolling", Quadratic, |it| (0..it.size).for_each(|segment| it.produce(1, segment))),
+    ("uploading", Linear, |it| upload(it, 1, 2 * it.size)),
+    ("reading", Linear, |it| it.run("consume TOPIC --from-beginning --exit")),
+    ("a lookup by time", Flat, |it| it.wait_for_offset(1, it.timestamp(it.size - 1), 2 * i64::from(it.size - 1))),
+    ("replacing a disk", Linear, |it| it.restart_follower(1, true)),
+    ("remote retention", Linear, |it| expire_remotely(it, 1, 2 * it.size)),
+];
+
+const MIRRORED_PARTITIONS: &[Step] = &[
+    ("copying", Linear, create_mirror),
+    ("copying one record", Flat, |it| {
+        let offset = requests::produce(&mut it.source().client(), TOPIC, 0, &Batch::of(["value"]));
+        it.wait_for_offset(1, LATEST, offset + 1);
+    }),
+    ("describing", Linear, |it| it.run("mirror describe standby")),
+    ("pausing", Linear, |it| it.run("mirror pause standby")),
+    ("resuming", Linear, |it| it.run("mirror resume standby")),
+    ("promoting", Linear, |it| it.run("mirror promote standby --yes")),
+];
+
+const SHARE_PARTITIONS: &[Step] = &[
+    ("creating partitions", Linear, |it| it.create(TOPIC, it.size)),
+    ("producing", Linear, |it| it.produce(it.size, 0)),
+    ("creating the group", Linear, |it| it.run("group reset workers TOPIC --share --offset beginning --yes")),
+    ("consuming", Linear, |it| it.run(&format!("consume TOPIC --share-group workers -n {}", 2 * it.size))),
+    ("describing", Linear, |it| it.run("group describe workers")),
+    ("a scrape", Linear, |it| drop(it.scrape())),
+    ("recovery", Linear, Nodes::crash),
+    ("deleting the group", Linear, |it| it.run("group delete workers --yes")),
+];
+
+const BALANCED_PARTITIONS: &[Step] = &[
+    ("starting the balancer", Linear, |it| {
+        it.restart_with(&[("balancer.stabilization.ms", "1000"), ("balancer.report.interval.ms", "1000")]);
+    }),
+    ("creating partitions", Linear, |it| it.create(TOPIC, it.size)),
+    ("producing", Linear, |it| it.produce(it.size, 0)),
+    ("planning", Linear, |it| it.run("config set --all-brokers balancer.mode=plan")),
+    ("the status", Linear, |it| it.run("cluster balancer status")),
+    ("rebalancing", Linear, |it| it.run("cluster rebalance --at-once 1000 --yes")),
 ];
 
 const PAST_TOPICS: &[Step] = &[
@@ -122,6 +186,69 @@ fn work_is_bounded_by_the_producers() {
 #[test]
 fn deleted_topics_leave_no_work() {
     compare(10, PAST_TOPICS);
+}
+
+#[test]
+fn tiering_is_bounded_by_the_partitions() {
+    compare(10, TIERED_PARTITIONS);
+}
+
+#[test]
+fn tiering_is_bounded_by_the_segments() {
+    compare(30, TIERED_SEGMENTS);
+}
+
+#[test]
+fn mirroring_is_bounded_by_the_partitions() {
+    compare(20, MIRRORED_PARTITIONS);
+}
+
+#[test]
+fn a_share_group_is_bounded_by_the_partitions() {
+    compare(20, SHARE_PARTITIONS);
+}
+
+#[test]
+fn balancing_is_bounded_by_the_partitions() {
+    compare(20, BALANCED_PARTITIONS);
+}
+
+fn add_bucket(nodes: &mut Nodes) {
+    let url = nodes.bucket_url();
+    nodes.restart_with(&[("remote.log.storage.url", &url), ("remote.log.manager.task.interval.ms", "300")]);
+}
+
+/// Waits until the records before `end` are only in the bucket.
+fn upload(nodes: &mut Nodes, partitions: i32, end: i32) {
+    let configs = [("remote.storage.enable", "true"), ("local.retention.ms", "1")];
+    requests::alter_topic(&mut nodes.client, TOPIC, &configs);
+    nodes.wait_for_offset(partitions, EARLIEST_LOCAL, end.into());
+    for partition in 0..partitions {
+        let segment = nodes.log_dir("2").join(format!("{TOPIC}-{partition}/{:020}.log", end - 2));
+        nodes.cluster.wait_for("the follower's local retention", |_| (!segment.exists()).then_some(()));
+    }
+}
+
+fn expire_remotely(nodes: &mut Nodes, partitions: i32, end: i32) {
+    requests::alter_topic(&mut nodes.client, TOPIC, &[("retention.ms", "1")]);
+    nodes.wait_for_offset(partitions, EARLIEST, end.into());
+}
+
+fn create_mirror(nodes: &mut Nodes) {
+    let (address, mut source) = (nodes.source().address(), nodes.source().client());
+    requests::create_topic(&mut source, TOPIC, nodes.size);
+    for partition in 0..nodes.size {
+        requests::produce(&mut source, TOPIC, partition, &Batch::of(["value"]));
+    }
+    nodes.run(&format!("mirror create standby --from {address} --topics TOPIC"));
+    nodes.wait_for_offset(nodes.size, LATEST, 1);
+}
+
+fn expire_producers(nodes: &mut Nodes) {
+    nodes.restart_with(&[("producer.id.expiration.ms", "1"), ("producer.id.expiration.check.interval.ms", "300")]);
+    nodes.cluster.wait_for("the expiry", |it| {
+        it.try_jackdaw(&["txn", "producers", TOPIC, "--json"]).ok().filter(|listed| !listed.contains("1000000"))
+    });
 }
 
 fn scrape_fetch_sessions(nodes: &mut Nodes) {
