@@ -40,7 +40,7 @@ const LISTED: usize = 20;
 /// 1. Stop all nodes of the cluster, including the brokers.
 /// 2. Run this command with --dry-run on each surviving controller, and choose the one with the highest term, then index.
 /// 3. Run it on that controller only, and start that node. It is now the only voter.
-/// 4. On each other controller, delete quorum/ in the data directory, start it, and run `jackdaw cluster add-voter`.
+/// 4. On each other controller, delete quorum/ and any __cluster_metadata-0, start it, and run `jackdaw cluster add-voter`.
 /// 5. Start the brokers.
 /// 6. If a broker or its disk is lost for good, run `jackdaw topic elect --unclean` once all others are running.
 /// 7. Check the retention configs, and run `jackdaw cluster confirm-restore`. Until then, or for a day, no record expires.
@@ -132,8 +132,9 @@ pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), C
     let now_ms = u64::try_from(now.as_millis()).unwrap_or_default();
     recovery.finish(commands(&mut metadata, node, now_ms.cast_signed())?, now_ms).map_err(failed)?;
     let done = format!(
-        "node {node} is now the only voter. Start it. Then, on each other controller, delete quorum/, start it, and run \
-         `jackdaw cluster add-voter`. Then start the brokers; `jackdaw cluster health` shows which are awaited. \
+        "node {node} is now the only voter. Start it. Then, on each other controller, delete quorum/ and any \
+         __cluster_metadata-0, start it, and run `jackdaw cluster add-voter`. Then start the brokers; \
+         `jackdaw cluster health` shows which are awaited. \
          Retention and compaction pause for a day, so disk usage grows: check the topics' configs, which may be outdated, \
          and run `jackdaw cluster confirm-restore`"
     );

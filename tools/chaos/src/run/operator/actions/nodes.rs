@@ -169,7 +169,10 @@ pub(super) fn recover(trial: &mut Trial, step: &Step) -> Outcome {
     let others: Vec<usize> = cluster.voters().into_iter().filter(|index| *index != survivor).collect();
     let mut line = line + " --yes";
     if trial.perform_offline(step, &mut line)?.is_ok {
-        others.iter().try_for_each(|index| fs::remove_dir_all(trial.clusters[site].data(*index).join("quorum")))?;
+        for data in others.iter().map(|index| trial.clusters[site].data(*index)) {
+            let metadata = ["quorum", "__cluster_metadata-0"].map(|name| data.join(name));
+            metadata.iter().filter(|path| path.exists()).try_for_each(fs::remove_dir_all)?;
+        }
         add_voters(trial, site, &others)?;
         elect_empty_partitions(trial, site)?;
     }
