@@ -6,6 +6,7 @@
 //! call.
 
 mod assertions;
+mod backtrack;
 mod compatibility;
 mod graph;
 mod parse;
@@ -38,6 +39,11 @@ pub(crate) struct Schema {
 
 impl Schema {
     pub(crate) fn parse(text: &str, dependencies: &[Dependency<'_>], checks_strings: bool) -> Result<Schema, Error> {
+        if ["//", "/*", "#"].iter().any(|it| text.trim_start().starts_with(it)) {
+            return Err(Error::invalid(
+                "the schema begins with a comment, which JSON does not allow: use \"$comment\"",
+            ));
+        }
         let mut values = 0;
         let root = value::parse(text.as_bytes(), &mut values).map_err(|it| unparsable("the schema", &it))?;
         let mut documents = Vec::new();

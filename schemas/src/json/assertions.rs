@@ -8,8 +8,10 @@ use std::collections::HashMap;
 use boon::{Compiler, Draft, SchemaIndex, Schemas, SchemeUrlLoader};
 use serde_json::{Value, json};
 
+use super::backtrack::Program;
 use super::graph::{Assertions, Graph, Id, Types};
-use super::{pattern, value};
+use super::pattern::{self, Measured, Pattern};
+use super::value;
 use crate::budget::Budget;
 use crate::error::{Error, excerpt};
 
@@ -21,13 +23,18 @@ const PATTERN_BYTES_PER_STEP: u64 = 6;
 const STEPS_PER_CALL: u64 = 10;
 const BYTES_PER_SCHEMA: usize = 2_048;
 
+enum Matcher {
+    Automaton { index: SchemaIndex, width: u64 },
+    Backtracking(Program),
+}
+
 #[derive(Default)]
 pub(super) struct Compiled {
     schemas: Schemas,
     /// For each node, its assertions and the steps to look up the properties that they name.
     nodes: Vec<(SchemaIndex, u64)>,
-    /// Each pattern with its width, or why it is not supported.
-    patterns: HashMap<String, Result<(SchemaIndex, u64), String>>,
+    /// Each pattern with its matcher, or why it is not supported.
+    patterns: HashMap<String, Result<Matcher, String>>,
     /// What compiling the patterns has taken.
     pub steps: u64,
     pub footprint: usize,
@@ -71,15 +78,22 @@ impl Compiled {
         compiler.compile(&url, &mut self.schemas).map_err(describe)
     }
 
-    fn compile_pattern(&mut self, pattern: &str, memory: &mut Budget) -> Result<(SchemaIndex, u64), String> {
-        let pattern::Measured { translated, states, width, footprint } = pattern::measure(pattern, memory)?;
+    fn compile_pattern(&mut self, pattern: &str, memory: &mut Budget) -> Result<Matcher, String> {
+        let Measured { translated, states, width, footprint } = match pattern::measure(pattern, memory)? {
+            Pattern::Regular(measured) => measured,
+            Pattern::Backtracking { program, footprint } => {
+                self.footprint += footprint as usize;
+                return Ok(Matcher::Backtracking(program));
+            }
+        };
         if states > LARGE_PATTERN_STATES {
             // Under this keyword an oversized pattern is an error. Under `pattern`, it fails a debug assertion.
             let trial = Compiled::default().compile(json!({"patternProperties": {&translated: true}}));
             trial.map_err(|_| "it needs too much memory")?;
         }
         self.footprint += footprint as usize;
-        Ok((self.compile(json!({"pattern": translated})).map_err(|_| "its syntax is invalid")?, width))
+        let index = self.compile(json!({"pattern": translated})).map_err(|_| "its syntax is invalid")?;
+        Ok(Matcher::Automaton { index, width })
     }
 
     /// Whether `value` has the type, the bounds and the required properties of a node.
@@ -111,9 +125,16 @@ impl Compiled {
     /// Whether a string matches a pattern of this schema; `None` if the pattern is not supported.
     pub(super) fn matches(&self, pattern: &str, text: &Value, budget: &mut Budget) -> Result<Option<bool>, Error> {
         budget.spend(2 * STEPS_PER_CALL + pattern.len() as u64 / 16)?;
-        let Some(&Ok((index, width))) = self.patterns.get(pattern) else { return Ok(None) };
-        budget.spend((1 + length(text)) * (1 + width / 4))?;
-        Ok(Some(self.schemas.validate(text, index).is_ok()))
+        match self.patterns.get(pattern) {
+            Some(Ok(Matcher::Automaton { index, width })) => {
+                budget.spend((1 + length(text)) * (1 + width / 4))?;
+                Ok(Some(self.schemas.validate(text, *index).is_ok()))
+            }
+            Some(Ok(Matcher::Backtracking(program))) => {
+                program.is_match(text.as_str().unwrap_or_default(), budget).map(Some)
+            }
+            _ => Ok(None),
+        }
     }
 }
 

@@ -1,9 +1,11 @@
 //! Translates a regular expression from ECMA-262's syntax, and measures it before it is compiled.
 
 use regex_syntax::ParserBuilder;
+use regex_syntax::ast::ErrorKind;
 use regex_syntax::hir::{Class, Hir, HirKind, Look};
 use regex_syntax::utf8::Utf8Sequences;
 
+use super::backtrack::{OUT_OF_MEMORY, Program};
 use crate::budget::Budget;
 
 const MAX_PATTERN_BYTES: usize = 16 << 10;
@@ -11,6 +13,12 @@ const MAX_NESTING: u32 = 50;
 /// The capacity of the cache in which the `regex` crate builds its DFA while it matches.
 const MAX_CACHE_BYTES: u64 = 2 << 20;
 const SPACE: &str = r"\t-\r \xA0\u1680\u2000-\u200A\u2028\u2029\u202F\u205F\u3000\uFEFF";
+const ASCII_BOUNDARY: &str = r"(?-u:\b)";
+
+pub(super) enum Pattern {
+    Regular(Measured),
+    Backtracking { program: Program, footprint: u64 },
+}
 
 pub(super) struct Measured {
     pub translated: String,
@@ -22,11 +30,12 @@ pub(super) struct Measured {
 }
 
 /// Takes the pattern's footprint from `memory`, which counts bytes. An error is the reason why it is not supported.
-pub(super) fn measure(pattern: &str, memory: &mut Budget) -> Result<Measured, String> {
+pub(super) fn measure(pattern: &str, memory: &mut Budget) -> Result<Pattern, String> {
     if pattern.len() > MAX_PATTERN_BYTES {
         return Err(format!("it exceeds the limit of {MAX_PATTERN_BYTES} bytes"));
     }
-    let mut reserve = |bytes| memory.spend(bytes).map_err(|_| "the schema's patterns need too much memory".to_owned());
+    let available = memory.remaining();
+    let mut reserve = |bytes| memory.spend(bytes).map_err(|_| OUT_OF_MEMORY.to_owned());
     let translated = translate(pattern);
     // Parsing already expands Unicode classes, and case folding visits every character of a class.
     let tables = translated.matches(r"\p").count() + translated.matches(r"\P").count();
@@ -34,16 +43,26 @@ pub(super) fn measure(pattern: &str, memory: &mut Budget) -> Result<Measured, St
         translated.split("(?").skip(1).any(|it| it.chars().take_while(|it| !":)<=!".contains(*it)).any(|it| it == 'i'));
     let folded = if folds { tables + translated.matches('[').count() } else { 0 };
     reserve(256 * translated.len() as u64 + ((tables as u64) << 16) + ((folded as u64) << 20))?;
-    let hir = ParserBuilder::new().nest_limit(MAX_NESTING).build().parse(&translated).map_err(|error| match error {
-        regex_syntax::Error::Parse(it) => it.kind().to_string(),
-        regex_syntax::Error::Translate(it) => it.kind().to_string(),
-        _ => "its syntax is invalid".to_owned(),
-    })?;
+    let hir = match ParserBuilder::new().nest_limit(MAX_NESTING).build().parse(&translated) {
+        Ok(hir) => hir,
+        Err(regex_syntax::Error::Parse(error)) if needs_backtracking(&error) => {
+            let program = Program::new(&translated.replace(ASCII_BOUNDARY, r"\b"), memory)?;
+            return Ok(Pattern::Backtracking { program, footprint: available - memory.remaining() });
+        }
+        Err(regex_syntax::Error::Parse(error)) => return Err(error.kind().to_string()),
+        Err(regex_syntax::Error::Translate(error)) => return Err(error.kind().to_string()),
+        Err(_) => return Err("its syntax is invalid".to_owned()),
+    };
     let (states, width) = (size(&hir, 2, utf8_states), width(&hir));
     let cache = (states << width.min(20)).saturating_mul(16).min(MAX_CACHE_BYTES);
     let footprint = (32 << 10) + 128 * states + cache;
     reserve(footprint)?;
-    Ok(Measured { translated, states, width, footprint })
+    Ok(Pattern::Regular(Measured { translated, states, width, footprint }))
+}
+
+fn needs_backtracking(error: &regex_syntax::ast::Error) -> bool {
+    matches!(error.kind(), ErrorKind::UnsupportedLookAround | ErrorKind::UnsupportedBackreference)
+        || error.pattern().get(error.span().start.offset..).is_some_and(|it| it.starts_with(r"\k<"))
 }
 
 /// `boon` translates the classes too, but parses the whole pattern again after each one.
@@ -62,7 +81,7 @@ fn translate(pattern: &str) -> String {
                     };
                     output.extend([if class.is_uppercase() { "[^" } else { "[" }, members, "]"]);
                 }
-                Some('b') => output.push_str(if in_class { r"\x08" } else { r"(?-u:\b)" }),
+                Some('b') => output.push_str(if in_class { r"\x08" } else { ASCII_BOUNDARY }),
                 Some(literal @ ('<' | '>')) => output.push(literal),
                 other => output.extend(['\\'].into_iter().chain(other)),
             },

@@ -1,5 +1,6 @@
 //! Texts, references and error messages.
 
+mod backtrack;
 mod compatibility;
 mod generated;
 mod limits;
@@ -166,8 +167,8 @@ fn the_root_overrides_a_dynamic_anchor() {
 }
 
 #[test]
-fn lookaround_and_backreferences_register_and_compare_but_do_not_validate() {
-    for (pattern, cause) in [("^(?!x)", "look-around"), (r"(a)\1", "backreferences")] {
+fn unsupported_patterns_register_and_compare_but_do_not_validate() {
+    for (pattern, cause) in [("^(?!x)(?>a)", "ECMA-262 lacks"), (r"(a)\2", "missing group")] {
         let [old, new] = [1, 2].map(|max| {
             schema(
                 &json!({"properties": {"a": {"pattern": pattern}}, "patternProperties": {pattern: {"maxLength": max}}}),
