@@ -8,12 +8,14 @@ mod check;
 mod compatibility;
 mod decimal;
 mod decode;
+mod defaults;
 mod encode;
 mod fault;
 mod parse;
 mod print;
 mod scalar;
 mod syntax;
+mod time;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -21,6 +23,7 @@ use std::fmt;
 use crate::error::excerpt;
 use decimal::Decimal;
 use syntax::{Json, Members};
+use time::Time;
 
 /// The most levels of JSON in a schema, and of records, arrays, maps and unions in a value. It protects the stack.
 const MAX_DEPTH: usize = 300;
@@ -45,6 +48,7 @@ struct Type {
     /// The index of each field, symbol or branch, by its name.
     positions: HashMap<String, usize>,
     decimal: Option<Decimal>,
+    time: Option<&'static Time>,
     attributes: Attributes,
 }
 
@@ -77,7 +81,7 @@ enum Kind {
 struct Field {
     name: String,
     ty: TypeId,
-    /// Not validated: many registered schemas have a default of the wrong type.
+    /// Parsing does not validate it: many registered schemas have a default of the wrong type.
     default: Option<Json>,
     /// `None` is ascending.
     order: Option<&'static str>,

@@ -74,7 +74,7 @@ impl Decimal {
 }
 
 /// The digits of a number without zeros at either end, and the power of ten to multiply them by.
-fn significant_digits(text: &str) -> Option<(String, i64)> {
+pub(super) fn significant_digits(text: &str) -> Option<(String, i64)> {
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, "0"));

@@ -15,7 +15,8 @@ impl Schema {
         Ok(if self.is_raw() { Input(&encoder.out).bytes()?.to_vec() } else { encoder.out })
     }
 
-    /// The branch for a plain value: the only one for its JSON type, or else the first one that it fits.
+    /// The branch for a plain value: the only one for its JSON type, or else the first one that it fits. A branch that
+    /// rounds or converts the value is the last resort, and a float the very last.
     ///
     /// Only the keys of an object count, and nothing inside an array. So nested unions need no backtracking, and the decoder
     /// can predict the choice.
@@ -30,12 +31,16 @@ impl Schema {
         let candidates =
             branches.iter().map(|it| &self.types[*it]).enumerate().filter(|(_, ty)| takes_json_type(ty, json));
         let is_single = candidates.clone().count() == 1;
+        let mut converting = Vec::new();
         for (index, ty) in candidates {
             if is_single || fits(ty, json, source, budget)? {
-                return Ok(Some(index));
+                if is_single || !scalar::is_converted(ty, json, source) {
+                    return Ok(Some(index));
+                }
+                converting.push((matches!(ty.kind, Kind::Float), index));
             }
         }
-        Ok(None)
+        Ok(converting.into_iter().min().map(|(_, index)| index))
     }
 }
 
@@ -57,6 +62,7 @@ fn takes_json_type(ty: &Type, json: &Json) -> bool {
         | (Json::Array(_), Kind::Array(_))
         | (Json::Object(_), Kind::Record { .. } | Kind::Map(_)) => true,
         (Json::Number(_), _) => ty.decimal.is_some(),
+        (Json::String(_), _) => ty.time.is_some(),
         _ => false,
     }
 }

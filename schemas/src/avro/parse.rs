@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::fault::{Result, fault};
 use super::syntax::{Dialect, Json, sorted};
-use super::{Attributes, Decimal, Field, Kind, Schema, Type, TypeId, split_name};
+use super::{Attributes, Decimal, Field, Kind, Schema, Time, Type, TypeId, split_name};
 use crate::dependency::Dependency;
 use crate::error::{Error, excerpt};
 
@@ -128,12 +128,15 @@ impl Parser {
         let kind = match keyword {
             "array" => Kind::Array(inner("items")?),
             "map" => Kind::Map(inner("values")?),
-            _ => Kind::primitive(keyword).ok_or_else(|| {
-                fault!("\"type\" is {}, not a primitive type, record, enum, array, map or fixed", excerpt(keyword))
-            })?,
+            _ => match Kind::primitive(keyword) {
+                Some(kind) => kind,
+                // As in Java, the other members of `{"type": "Address"}` are ignored.
+                None => return self.reference(keyword, namespace),
+            },
         };
-        let (decimal, attributes) = (Decimal::of(&kind, json), properties(json, TYPE_KEYS));
-        Ok(self.add(Type { kind, name: keyword.into(), positions: HashMap::new(), decimal, attributes }))
+        let (decimal, time, attributes) =
+            (Decimal::of(&kind, json), Time::of(&kind, json), properties(json, TYPE_KEYS));
+        Ok(self.add(Type { kind, name: keyword.into(), positions: HashMap::new(), decimal, time, attributes }))
     }
 
     fn named(&mut self, json: &Json, keyword: &str, enclosing: &str) -> Result<TypeId> {
@@ -179,7 +182,14 @@ impl Parser {
                 Kind::Record { fields, is_error: keyword == "error" }
             }
         };
-        self.define(Type { decimal: Decimal::of(&kind, json), kind, name: name.into(), positions, attributes })
+        self.define(Type {
+            decimal: Decimal::of(&kind, json),
+            time: None,
+            kind,
+            name: name.into(),
+            positions,
+            attributes,
+        })
     }
 
     fn field(&mut self, json: &Json, name: &str, namespace: &str) -> Result<Field> {

@@ -28,6 +28,10 @@ impl Schema {
         self.print(Style::Normalized, self.first_own)
     }
 
+    pub(crate) fn registration_key(&self) -> String {
+        self.print(Style::Normalized, 0)
+    }
+
     pub(crate) fn lookup_key(&self) -> String {
         self.print(Style::Lookup, 0)
     }

@@ -1,7 +1,8 @@
 //! Values that contain no others, between the binary encoding and JSON.
 
 use super::binary::{Input, write_bytes, write_integer};
-use super::fault::{Result, fault};
+use super::decimal::significant_digits;
+use super::fault::{Fault, Result, fault};
 use super::syntax::{Json, is_integer};
 use super::{Kind, Type};
 
@@ -9,7 +10,7 @@ use super::{Kind, Type};
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Source {
     User,
-    /// A field's default: unions are never wrapped, a string is the bytes of a decimal, and floats are rounded.
+    /// A field's default: unions are never wrapped, a string is the bytes of a decimal, and a float may overflow.
     Default,
 }
 
@@ -37,16 +38,12 @@ pub(super) fn write(ty: &Type, json: &Json, source: Source, out: &mut Vec<u8>) -
     match (&ty.kind, json) {
         (Kind::Null, Json::Null) => {}
         (Kind::Boolean, Json::Bool(value)) => out.push(u8::from(*value)),
-        (Kind::Int | Kind::Long, Json::Number(digits)) if is_integer(digits) => {
-            let value =
-                digits.parse::<i64>().ok().filter(|it| matches!(ty.kind, Kind::Long) || i32::try_from(*it).is_ok());
-            write_integer(out, value.ok_or_else(|| fault!("{} is out of range for {ty}", json.summary()))?);
-        }
+        (Kind::Int | Kind::Long, _) => write_integer(out, integer(ty, json)?),
         (Kind::Float | Kind::Double, Json::Number(text) | Json::String(text))
             if matches!(json, Json::Number(_)) || matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") =>
         {
             let stored = write_float(&ty.kind, text, out);
-            if source == Source::User && matches!(json, Json::Number(_)) && !is_preserved(text, stored) {
+            if source == Source::User && matches!(json, Json::Number(_)) && !stored.is_finite() {
                 return Err(fault!("{} does not fit in a {ty}: it would become {stored:?}", json.summary()));
             }
         }
@@ -61,9 +58,41 @@ pub(super) fn write(ty: &Type, json: &Json, source: Source, out: &mut Vec<u8>) -
                 ty.positions.get(symbol).ok_or_else(|| fault!("{} is not a symbol of the {ty}", json.summary()))?;
             write_integer(out, *index as i64);
         }
-        _ => return Err(fault!("expected {ty}, found {}", json.summary())),
+        _ => return Err(mismatch(ty, json)),
     }
     Ok(())
+}
+
+fn mismatch(ty: &Type, json: &Json) -> Box<Fault> {
+    let expected = ty.time.map_or_else(|| ty.to_string(), |it| it.to_string());
+    fault!("expected {expected}, found {}", json.summary())
+}
+
+/// Whether [`write()`] would round the value, or convert it from the spelling of another type.
+pub(super) fn is_converted(ty: &Type, json: &Json, source: Source) -> bool {
+    match (&ty.kind, json) {
+        (Kind::Int | Kind::Long, _) => !matches!(json, Json::Number(digits) if is_integer(digits)),
+        (Kind::Float | Kind::Double, Json::Number(text)) => {
+            source == Source::User && !is_preserved(text, write_float(&ty.kind, text, &mut Vec::new()))
+        }
+        _ => false,
+    }
+}
+
+fn integer(ty: &Type, json: &Json) -> Result<i64> {
+    let value = match (json, ty.time) {
+        (Json::Number(text), _) if is_integer(text) => text.parse::<i64>().ok(),
+        (Json::Number(text), _) => {
+            let (digits, zeros) = significant_digits(text).filter(|it| it.1 >= 0).ok_or_else(|| mismatch(ty, json))?;
+            let sign = if text.starts_with('-') { "-" } else { "" };
+            // Twenty zeros already overflow.
+            format!("{sign}0{digits}{}", "0".repeat(zeros.min(20) as usize)).parse().ok()
+        }
+        (Json::String(text), Some(time)) => Some(time.parse(text)?),
+        _ => return Err(mismatch(ty, json)),
+    };
+    let value = value.filter(|it| matches!(ty.kind, Kind::Long) || i32::try_from(*it).is_ok());
+    value.ok_or_else(|| fault!("{} is out of range for {ty}", json.summary()))
 }
 
 /// Returns the value that it wrote.
@@ -99,18 +128,12 @@ fn is_preserved(number: &str, stored: f64) -> bool {
 fn bytes(ty: &Type, json: &Json, source: Source) -> Result<Vec<u8>> {
     match (json, ty.decimal) {
         (Json::Number(digits), Some(decimal)) => decimal.parse_number(digits),
-        // Printable text such as "12,50" is a mistyped number more often than it is the bytes of one.
-        (Json::String(text), Some(decimal)) if source == Source::User && is_typed(text) => decimal.parse_string(text),
+        (Json::String(text), Some(decimal)) if source == Source::User => decimal.parse_string(text),
         (Json::String(text), _) => {
             let byte = |c| u8::try_from(c).map_err(|_| fault!("{c:?} is not a byte: use \\u0000 to \\u00ff"));
             text.chars().map(byte).collect()
         }
+        (_, Some(_)) => Err(fault!("expected a decimal as a number or a string, found {}", json.summary())),
         _ => Err(fault!("expected {ty} as a string, found {}", json.summary())),
     }
-}
-
-/// Whether the text is printable ASCII, or has digits around a decimal separator, as "£12.50" does.
-fn is_typed(text: &str) -> bool {
-    text.bytes().all(|it| matches!(it, b' '..=b'~'))
-        || text.as_bytes().windows(3).any(|it| matches!(it, [b'0'..=b'9', b'.' | b',', b'0'..=b'9']))
 }

@@ -7,6 +7,10 @@ fn decimal() -> Value {
     json!({"type": "bytes", "logicalType": "decimal", "precision": 30, "scale": 2})
 }
 
+fn logical(ty: &str, name: &str) -> Value {
+    json!({"type": ty, "logicalType": name})
+}
+
 #[test]
 fn values_round_trip_through_plain_json() {
     let fixed = json!({"type": "fixed", "name": "F", "size": 3, "logicalType": "decimal", "precision": 6});
@@ -45,7 +49,19 @@ fn encoding_accepts_avros_json_and_applies_defaults() {
         (json!(["null", "string"]), r#"{"string": "a"}"#, r#""a""#),
         (json!("float"), "0.10000000149011612", "0.1"),
         (json!("double"), "3", "3.0"),
-        (decimal(), r#""\u0004\u00d2""#, r#""12.34""#),
+        (json!("float"), "-122.419416", "-122.41942"),
+        (json!(["null", "int", "float"]), "-122.419416", "-122.41942"),
+        (json!(["float", "double"]), "-122.419416", "-122.419416"),
+        (json!(["float", "double"]), "9007199254740995", "9007199254740996.0"),
+        (json!("double"), "1e-999", "0.0"),
+        (json!("int"), "12.0", "12"),
+        (json!("long"), "-9.007199254740993e15", "-9007199254740993"),
+        (json!(["int", "double"]), "12.0", "12.0"),
+        (json!(["null", logical("int", "date")]), r#""1969-12-31""#, "-1"),
+        (json!([logical("int", "date"), "string"]), r#""1969-12-31""#, r#""1969-12-31""#),
+        (logical("int", "time-millis"), r#""00:01:00.5""#, "60500"),
+        (logical("long", "timestamp-micros"), r#""1970-01-01T02:00:01+02:00""#, "1000000"),
+        (logical("long", "local-timestamp-millis"), r#""1970-01-02T00:00:01""#, "86401000"),
         (decimal(), "12345678901234567890123.40", r#""12345678901234567890123.40""#),
         (decimal(), "1.5e2", r#""150.00""#),
         (defaulted(decimal(), json!("5")), "{}", r#"{"f":"0.53"}"#),
@@ -62,10 +78,19 @@ fn encoding_fails_instead_of_changing_a_value() {
     for (schema, json, cause) in [
         (json!("int"), "2147483648", "out of range"),
         (json!("long"), "1.5", "expected long, found 1.5"),
-        (json!("float"), "16777217", "would become 16777216"),
+        (json!("long"), "1e2000000000", "out of range"),
         (json!("float"), "1e39", "does not fit"),
-        (json!("double"), "9007199254740993", "does not fit"),
-        (json!("double"), "1e-999", "does not fit"),
+        (json!("double"), "1e999", "does not fit"),
+        (logical("int", "date"), "true", "expected date as an integer or a string such as"),
+        (logical("int", "date"), r#""2024-01-02T03:00:00""#, "expected date"),
+        (logical("int", "date"), r#""24-01-02""#, "expected date"),
+        (logical("int", "time-millis"), r#""1200""#, "expected time-millis"),
+        (logical("long", "timestamp-millis"), r#""2024-01-02T03:00:00""#, "expected timestamp-millis"),
+        (logical("long", "timestamp-millis"), r#""2024-01-02T03:00:00.0001Z""#, "more precise"),
+        (logical("long", "timestamp-nanos"), r#""3024-01-02T03:00:00Z""#, "out of range"),
+        (logical("long", "local-timestamp-millis"), r#""2024-01-02T03:00:00+02:00""#, "expected local"),
+        (decimal(), r#""£5""#, "expected a decimal"),
+        (decimal(), r#""\u0004\u00d2""#, "expected a decimal"),
         (json!("bytes"), r#""€""#, "not a byte"),
         (decimal(), "0.001", "more than 2 decimal places"),
         (decimal(), "1e2000000000", "too large"),

@@ -112,3 +112,40 @@ fn a_long_namespace_is_not_multiplied() {
         assert_fails(Schema::parse(&(schema.to_string() + &" ".repeat(padding)), &[]), "too long for so many names");
     }
 }
+
+#[test]
+fn a_type_object_may_name_a_defined_type() {
+    let with_types = |second, own| record("n.R", json!({"a": enumeration(&["A"]), "b": second, "c": ["null", own]}));
+    let objects = with_types(json!({"type": "E", "doc": "ignored"}), json!({"type": "n.R"}));
+    assert_eq!(parse(&objects).canonical(), parse(&with_types(json!("E"), json!("R"))).canonical());
+    assert_fails(Schema::parse(r#"{"type":"Missing"}"#, &[]), "Missing is not defined");
+}
+
+#[test]
+fn defaults_are_checked_by_the_rule_of_java() {
+    for (ty, valid, invalid) in [
+        (json!("string"), json!(""), json!(null)),
+        (json!("int"), json!(1), json!(3_000_000_000_u32)),
+        (json!("long"), json!(1), json!(1.0)),
+        (json!("double"), json!("NaN"), json!("many")),
+        (json!(["int", "null"]), json!(null), json!("null")),
+        (json!({"type": "fixed", "name": "F", "size": 9}), json!("0"), json!(0)),
+        (array(json!("boolean")), json!([true]), json!([true, "true"])),
+        (json!({"type": "map", "values": "int"}), json!({}), json!({"a": null})),
+        (record("N", json!({"a": "int"})), json!({"a": 1, "unknown": 1}), json!({"unknown": 1})),
+        (record("N", json!({"a": "int"})), json!({"a": 1}), json!({"a": "1"})),
+    ] {
+        assert_eq!(parse(&defaulted(ty.clone(), valid)).check_defaults(), Ok(()), "{ty}");
+        let invalid = defaulted(ty, invalid);
+        assert_fails(parse(&array(invalid.clone())).check_defaults(), "Invalid default for field f of the record R");
+        let reference = Dependency { name: "R", text: &invalid.to_string() };
+        assert_eq!(Schema::parse("\"R\"", &[reference]).unwrap().check_defaults(), Ok(()));
+    }
+}
+
+#[test]
+fn the_check_of_a_default_in_ambiguous_unions_is_bounded() {
+    let ambiguous = record("A", json!({"f": ["A", record("B", json!({"f": ["A", "B"]}))]}));
+    let default = (0..250).fold(json!(1), |inner, _| json!({"f": inner}));
+    assert_eq!(parse(&defaulted(ambiguous, default)).check_defaults(), Err(Error::TooExpensive));
+}
