@@ -2,6 +2,8 @@
 //!
 //! [`source`] reads one file within [`limits`], [`link`] resolves its names, and [`mod@print`] turns the result into text. Only the
 //! texts and a compact [`model`] are kept, which [`check`], [`decode`], [`encode`] and [`compatibility`] work on.
+//!
+//! If a schema does not link, [`repair`] creates a copy that does. No printed form changes a message index: see [`maps`].
 
 mod check;
 mod compatibility;
@@ -10,44 +12,83 @@ mod encode;
 mod fault;
 mod limits;
 mod link;
+mod maps;
 mod model;
 mod print;
+mod repair;
 mod source;
 mod text;
+mod tree;
 mod wire;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 
 pub(crate) use self::link::is_built_in;
 use self::model::{Message, Model};
-use self::print::Order;
+use self::print::{Style, print};
 use crate::budget::Budget;
 use crate::dependency::Dependency;
 use crate::error::{Error, excerpt};
+
+/// The steps of a [`Budget`] for each byte of a repaired schema, which is linked up to three times as often.
+const REPAIR_STEPS_PER_BYTE: u64 = 30;
 
 pub(crate) struct Schema {
     model: Model,
     canonical: String,
     normalized: String,
+    lookup_key: String,
+    /// What distinguishes the versions that have one lookup key.
+    details: String,
+    without_extensions: String,
+    /// Whether it is a text with counted map entries, and the lookup key has all of its declarations.
+    can_drop_map_entries: bool,
     descriptor: Vec<u8>,
+    flaw: Option<Error>,
+    pub(crate) repair_steps: u64,
 }
 
 impl Schema {
     pub(crate) fn parse(text: &str, dependencies: &[Dependency<'_>]) -> Result<Schema, Error> {
         let mut linked = link::link(text, dependencies)?;
-        let model = Model::new(&linked.file)?;
-        let canonical = print::print(&linked, Order::Declared)?;
+        let model = Model::new(&linked)?;
+        let bytes = text.len() + dependencies.iter().map(|it| it.text.len()).sum::<usize>();
+        let repair_steps = if linked.is_repaired { REPAIR_STEPS_PER_BYTE * bytes as u64 } else { 0 };
+        let (is_text, is_complete) = (linked.source.is_text, linked.source.omitted.is_empty());
+        let canonical = match linked.source.omitted.first() {
+            None => print(&linked, Style::Declared)?,
+            Some(_) if is_text => text.replace("\r\n", "\n").replace('\r', "\n"),
+            Some(omission) => return Err(Error::invalid(excerpt(omission))),
+        };
         // A registry stores the text, and a descriptor can express more than the language can.
         if canonical != text {
             drop(linked);
             let inexpressible = |cause| Error::invalid(format!("the schema has no valid .proto text: {cause}"));
             linked = link::link(&canonical, dependencies).map_err(|error| inexpressible(error.to_string()))?;
-            if Model::new(&linked.file)? != model {
+            if Model::new(&linked)? != model {
                 return Err(inexpressible("a group, map or oneof is malformed; compile it with protoc".to_owned()));
             }
+            if let Some(omission) = linked.source.omitted.first().filter(|_| is_complete) {
+                return Err(inexpressible(excerpt(omission)));
+            }
         }
-        let normalized = print::print(&linked, Order::Normalized)?;
-        Ok(Schema { model, canonical, normalized, descriptor: linked.descriptor })
+        let source = &linked.source;
+        Ok(Schema {
+            model,
+            normalized: if is_complete { print(&linked, Style::Normalized)? } else { canonical.clone() },
+            canonical,
+            lookup_key: print(&linked, Style::LookupKey)?,
+            details: format!("{:?}{:?}", source.counted_entries, source.omitted),
+            without_extensions: print(&linked, Style::WithoutExtensions)?,
+            can_drop_map_entries: is_text && is_complete && !source.counted_entries.is_empty(),
+            flaw: source.flaw.clone(),
+            descriptor: linked.descriptor,
+            repair_steps,
+        })
+    }
+
+    pub(crate) fn check_declarations(&self) -> Result<(), Error> {
+        self.flaw.clone().map_or(Ok(()), Err)
     }
 
     pub(crate) fn canonical(&self) -> String {
@@ -59,7 +100,19 @@ impl Schema {
     }
 
     pub(crate) fn lookup_key(&self) -> String {
-        self.normalized()
+        self.lookup_key.clone()
+    }
+
+    pub(crate) fn registration_key(&self) -> String {
+        self.lookup_key() + &self.details
+    }
+
+    pub(crate) fn without_map_entries(&self) -> Option<String> {
+        self.can_drop_map_entries.then(|| self.lookup_key())
+    }
+
+    pub(crate) fn without_extensions(&self) -> String {
+        self.without_extensions.clone()
     }
 
     pub(crate) fn serialized(&self) -> String {
@@ -67,7 +120,8 @@ impl Schema {
     }
 
     pub(crate) fn footprint(&self) -> usize {
-        let texts = self.canonical.capacity() + self.normalized.capacity() + self.descriptor.capacity();
+        let texts = [&self.canonical, &self.normalized, &self.lookup_key, &self.details, &self.without_extensions];
+        let texts = texts.into_iter().map(String::capacity).sum::<usize>() + self.descriptor.capacity();
         size_of::<Schema>() + texts + self.model.footprint()
     }
 

@@ -125,6 +125,37 @@ impl Schema {
         in_any_format!(self, it => it.normalized())
     }
 
+    /// Equal for schemas that need no separate versions.
+    pub fn registration_key(&self) -> String {
+        match &self.0 {
+            Parsed::Avro(it) => it.registration_key(),
+            Parsed::Json(it) => it.normalized(),
+            Parsed::Protobuf(it) => it.registration_key(),
+        }
+    }
+
+    /// The text that replaces this one in a request with `normalize=true`, if its message indexes count map entries: Java's
+    /// serializer still sends them as messages then, but skips them in its indexes.
+    pub fn without_map_entries(&self) -> Option<String> {
+        if let Parsed::Protobuf(it) = &self.0 { it.without_map_entries() } else { None }
+    }
+
+    /// A Protobuf schema without extensions, and without custom options other than Confluent's, for `format=ignore_extensions`.
+    pub fn without_extensions(&self) -> Option<String> {
+        if let Parsed::Protobuf(it) = &self.0 { Some(it.without_extensions()) } else { None }
+    }
+
+    /// Checks that each default of an Avro schema has the type of its field. Only a new version must pass.
+    pub fn check_defaults(&self) -> Result<(), Error> {
+        if let Parsed::Avro(it) = &self.0 { it.check_defaults() } else { Ok(()) }
+    }
+
+    /// Checks a Protobuf schema for mistakes that other registries store, such as a reserved number in use. Only a new version
+    /// must pass.
+    pub fn check_declarations(&self) -> Result<(), Error> {
+        if let Parsed::Protobuf(it) = &self.0 { it.check_declarations() } else { Ok(()) }
+    }
+
     /// Equal for schemas that a lookup need not distinguish: they read each other's payloads to the same values.
     pub fn lookup_key(&self) -> String {
         match &self.0 {
@@ -144,9 +175,13 @@ impl Schema {
         if let Parsed::Avro(it) = &self.0 { Some(it.resolved()) } else { None }
     }
 
-    /// The steps of a [`Budget`] that its patterns have taken, which do not follow from the length of its text.
+    /// The steps of a [`Budget`] that its patterns or repairs have taken, which do not follow from the length of its text.
     pub(crate) fn compilation_steps(&self) -> u64 {
-        if let Parsed::Json(it) = &self.0 { it.compilation_steps() } else { 0 }
+        match &self.0 {
+            Parsed::Avro(_) => 0,
+            Parsed::Json(it) => it.compilation_steps(),
+            Parsed::Protobuf(it) => it.repair_steps,
+        }
     }
 
     /// An estimate of the bytes that this value occupies, which errs on the high side.

@@ -71,7 +71,9 @@ impl<'a> Comparison<'a> {
                 );
             }
         }
-        let oneofs = oneof_names(new);
+        // A oneof may be removed only as a whole: with its name and all of its fields.
+        let mut oneofs = oneof_names(new);
+        oneofs.extend(old.fields.iter().filter(|it| new.field(it.number).is_some()).flat_map(|it| &it.oneof));
         for field in old.fields.iter().filter(|it| new.field(it.number).is_none()) {
             let path = [&*old.name, &field.name];
             if field.is_required() {
@@ -96,6 +98,10 @@ impl<'a> Comparison<'a> {
                 // An entry is named after its field, which may be renamed.
                 (true, true) => self.enqueue(new_type, old_type),
                 _ if new_type.name == old_type.name => self.enqueue(new_type, old_type),
+                // An imported message may move to another package.
+                (false, false) if new_type.name_in_package() == old_type.name_in_package() => {
+                    self.enqueue(new_type, old_type)
+                }
                 (false, false) => return Some("FIELD_NAMED_TYPE_CHANGED"),
                 _ => return Some("FIELD_KIND_CHANGED"),
             }

@@ -11,6 +11,7 @@ use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, UninterpretedOption,
 };
 
+use super::maps::is_entry;
 use super::text::scan_text;
 use crate::error::{Error, excerpt};
 
@@ -37,6 +38,8 @@ macro_rules! options {
 pub(super) struct Limits {
     tokens: usize,
     extensions: usize,
+    /// The first mistake in the current file that does not prevent linking.
+    pub(super) flaw: Option<Error>,
 }
 
 impl Limits {
@@ -49,7 +52,9 @@ impl Limits {
         let scope = file.package();
         if !scope.is_empty() {
             at_most(scope.split('.').count(), MAX_NESTING, "parts in its package")?;
-            scope.split('.').try_fold(String::new(), |outer, part| self.check_element(&outer, part, &[]))?;
+            at_most(scope.len(), MAX_NAME_BYTES, "bytes in a name")?;
+            // Connect's converter derives packages from the names of databases, such as `my-db.2024`.
+            scope.split('.').try_for_each(|part| require(is_word(part), part, "is not an identifier"))?;
         }
         self.check_options(options!(file))?;
         for service in &file.service {
@@ -75,7 +80,7 @@ impl Limits {
         for it in enums {
             let name = self.check_element(scope, it.name(), options!(it))?;
             at_most(it.value.len(), MAX_ENUM_VALUES, "values in an enum")?;
-            check_ranges(&name, it.reserved_range.iter().map(|it| (it.start(), it.end())).collect())?;
+            self.check_ranges(&name, it.reserved_range.iter().map(|it| (it.start(), it.end())).collect())?;
             it.value.iter().try_for_each(|it| self.check_element(scope, it.name(), options!(it)).map(drop))?;
         }
         for it in messages {
@@ -91,7 +96,7 @@ impl Limits {
         let mut oneof_sizes = vec![0; message.oneof_decl.len()];
         for field in &message.field {
             self.check_field(name, field)?;
-            require(!reserved.contains(field.name()), field.name(), "is a reserved name")?;
+            self.expect(!reserved.contains(field.name()), field.name(), "is a reserved name");
             if let Some(size) = field.oneof_index.and_then(|index| oneof_sizes.get_mut(index as usize)) {
                 *size += 1;
                 at_most(*size, MAX_WIDTH, "fields in a oneof")?;
@@ -104,12 +109,10 @@ impl Limits {
         let ranges = message.reserved_range.iter().map(|it| (it.start(), it.end()));
         let ranges = ranges.chain(message.extension_range.iter().map(|it| (it.start(), it.end())));
         require(ranges.clone().all(|(start, _)| start > 0), name, "has a range that starts below 1")?;
-        check_ranges(name, ranges.map(|(start, end)| (start, end.saturating_sub(1))).collect())?;
-
-        let declares_entry = |option: &UninterpretedOption| {
-            matches!(&option.name[..], [it] if it.name_part == "map_entry") && option.identifier_value() == "true"
-        };
-        if message.options.as_ref().is_some_and(|it| it.map_entry()) || options!(message).iter().any(declares_entry) {
+        self.check_ranges(name, ranges.map(|(start, end)| (start, end.saturating_sub(1))).collect())?;
+        let extensible = message.extension_range.iter().map(|it| (it.start(), it.end() - 1));
+        require(are_disjoint(extensible.collect()), name, "has overlapping ranges of extensions")?;
+        if is_entry(message) {
             require(is_map_entry(message), name, "is a map entry and must have only key = 1 and value = 2")?;
         }
         require(keeps_standard_options(name, message), name, "differs from its definition in descriptor.proto")
@@ -129,14 +132,26 @@ impl Limits {
     /// Returns the full name.
     fn check_element(&mut self, scope: &str, name: &str, options: &[UninterpretedOption]) -> Result<String, Error> {
         let starts_well = name.starts_with(|it: char| !it.is_ascii_digit());
-        require(
-            starts_well && name.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_'),
-            name,
-            "is not an identifier",
-        )?;
+        require(starts_well && is_word(name), name, "is not an identifier")?;
+        self.expect(!name.contains('-'), name, "is not an identifier");
         at_most(scope.len() + name.len(), MAX_NAME_BYTES, "bytes in a name")?;
         self.check_options(options)?;
         Ok(if scope.is_empty() { name.to_owned() } else { format!("{scope}.{name}") })
+    }
+
+    /// The ranges are inclusive.
+    fn check_ranges(&mut self, name: &str, ranges: Vec<(i32, i32)>) -> Result<(), Error> {
+        at_most(ranges.len(), MAX_WIDTH, "ranges in a type")?;
+        require(ranges.iter().all(|(first, last)| first <= last), name, "has an empty range of numbers")?;
+        self.expect(are_disjoint(ranges), name, "has overlapping ranges of numbers");
+        Ok(())
+    }
+
+    /// Like [`require`], for a rule that a stored schema may violate.
+    fn expect(&mut self, holds: bool, name: &str, otherwise: &str) {
+        if !holds {
+            self.flaw.get_or_insert_with(|| violation(name, otherwise));
+        }
     }
 
     fn check_options(&mut self, options: &[UninterpretedOption]) -> Result<(), Error> {
@@ -156,7 +171,15 @@ pub(super) fn at_most(count: usize, limit: usize, unit: &str) -> Result<(), Erro
 }
 
 pub(super) fn require(holds: bool, name: &str, otherwise: &str) -> Result<(), Error> {
-    if holds { Ok(()) } else { Err(Error::invalid(format!("'{}' {otherwise}", excerpt(name)))) }
+    if holds { Ok(()) } else { Err(violation(name, otherwise)) }
+}
+
+pub(super) fn violation(name: &str, mistake: &str) -> Error {
+    Error::invalid(format!("'{}' {mistake}", excerpt(name)))
+}
+
+fn is_word(name: &str) -> bool {
+    name.starts_with(|it| it != '-') && name.bytes().all(|it| it.is_ascii_alphanumeric() || matches!(it, b'_' | b'-'))
 }
 
 fn is_map_entry(message: &DescriptorProto) -> bool {
@@ -187,10 +210,7 @@ fn keeps_standard_options(name: &str, message: &DescriptorProto) -> bool {
     message.field.iter().all(agrees) && message.extension_range.iter().all(|it| it.start() >= FIRST_OPTION_EXTENSION)
 }
 
-/// The ranges are inclusive.
-fn check_ranges(name: &str, mut ranges: Vec<(i32, i32)>) -> Result<(), Error> {
-    at_most(ranges.len(), MAX_WIDTH, "ranges in a type")?;
+fn are_disjoint(mut ranges: Vec<(i32, i32)>) -> bool {
     ranges.sort_unstable();
-    let disjoint = ranges.iter().all(|(first, last)| first <= last) && ranges.is_sorted_by(|a, b| a.1 < b.0);
-    require(disjoint, name, "has empty or overlapping ranges of numbers")
+    ranges.is_sorted_by(|a, b| a.1 < b.0)
 }

@@ -5,11 +5,12 @@ use std::ops::Range;
 
 pub(super) use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::{FieldDescriptorProto, field_descriptor_proto::Label};
-use prost_reflect::{EnumDescriptor, FileDescriptor, Kind, MessageDescriptor, Syntax};
+use prost_reflect::{EnumDescriptor, Kind, MessageDescriptor};
 
 use super::fault::Fault;
 use super::limits::require;
-use super::link::well_known;
+use super::link::{Linked, well_known};
+use super::repair::declared_name;
 use super::wire::WireType;
 use crate::error::{Error, excerpt};
 
@@ -27,6 +28,8 @@ type Indexes = HashMap<String, usize>;
 #[derive(PartialEq)]
 pub(super) struct Message {
     pub(super) name: String,
+    /// The length of the package at the start of `name`.
+    package_bytes: usize,
     /// The message indexes; `None` in a referenced file.
     pub(super) path: Option<Vec<u32>>,
     /// With the extensions, in the order of their numbers.
@@ -89,14 +92,15 @@ pub(super) struct Enum {
 }
 
 impl Model {
-    pub(super) fn new(file: &FileDescriptor) -> Result<Model, Error> {
+    pub(super) fn new(linked: &Linked) -> Result<Model, Error> {
+        let file = &linked.file;
         let pool = file.parent_pool();
         let by_name: Indexes = pool.all_messages().map(|it| it.full_name().to_owned()).zip(0..).collect();
         let mut types = by_name.clone();
         types.extend(pool.all_enums().map(|it| it.full_name().to_owned()).zip(0..));
         Ok(Model {
             package: file.package_name().to_owned(),
-            messages: pool.all_messages().map(|it| Message::new(&it, file, &types)).collect::<Result<_, _>>()?,
+            messages: pool.all_messages().map(|it| Message::new(&it, linked, &types)).collect::<Result<_, _>>()?,
             enums: pool.all_enums().map(|it| Enum::new(&it)).collect(),
             top_level: file.messages().map(|it| by_name[it.full_name()]).collect(),
             by_name,
@@ -153,30 +157,37 @@ pub(super) fn scalar_name(kind: Type) -> String {
 }
 
 impl Message {
-    fn new(message: &MessageDescriptor, file: &FileDescriptor, types: &Indexes) -> Result<Message, Error> {
+    fn new(message: &MessageDescriptor, linked: &Linked, types: &Indexes) -> Result<Message, Error> {
+        let proto3 = linked.proto3.contains(message.parent_file().name());
         let (mut fields, mut required) = (Vec::new(), 0);
         for it in message.fields() {
             let proto = it.field_descriptor_proto();
-            let mut field = Field::new(it.name(), proto, &it.kind(), &it.parent_file(), types)?;
-            field.oneof = it.containing_oneof().filter(|_| !proto.proto3_optional()).map(|it| it.name().to_owned());
+            let mut field = Field::new(it.name(), proto, &it.kind(), proto3, types)?;
+            field.oneof = it
+                .containing_oneof()
+                .filter(|_| !proto.proto3_optional())
+                .map(|it| declared_name(it.name()).to_owned());
+            let has_presence = !proto3 || proto.proto3_optional() || proto.oneof_index.is_some() || field.is_message();
             if it.is_required() {
                 field.shape = Shape::Required(required);
                 required += 1;
             } else if it.is_map() {
                 field.shape = Shape::Map;
-            } else if !it.is_list() && !it.supports_presence() && !message.is_map_entry() {
+            } else if !it.is_list() && !has_presence && !message.is_map_entry() {
                 field.shape = Shape::Implicit;
             }
             fields.push(field);
         }
         for it in message.extensions() {
-            fields.push(Field::new(it.json_name(), it.field_descriptor_proto(), &it.kind(), &it.parent_file(), types)?);
+            let proto3 = linked.proto3.contains(it.parent_file().name());
+            fields.push(Field::new(it.json_name(), it.field_descriptor_proto(), &it.kind(), proto3, types)?);
         }
         fields.sort_by_key(|it| it.number);
         let distinct = fields.is_sorted_by(|a, b| a.number < b.number);
         require(distinct, message.full_name(), "has two extensions with the same number")?;
-        let json_name =
-            |(field, index): (&Field, _)| Some((message.get_field(field.number)?.json_name().to_owned(), index));
+        let json_name = |(field, index): (&Field, _)| {
+            Some((declared_name(message.get_field(field.number)?.json_name()).to_owned(), index))
+        };
         let mut by_name: Indexes = fields.iter().zip(0..).filter_map(json_name).collect();
         by_name.extend(fields.iter().map(|it| it.name.clone()).zip(0..));
         let mut extension_ranges: Vec<_> = message.extension_ranges().collect();
@@ -185,7 +196,8 @@ impl Message {
         let index = |it: MessageDescriptor| types[it.full_name()];
         Ok(Message {
             name: message.full_name().to_owned(),
-            path: (message.parent_file() == *file).then(|| path.collect()),
+            package_bytes: message.package_name().len(),
+            path: (message.parent_file() == linked.file).then(|| path.collect()),
             fields,
             by_name,
             required,
@@ -195,6 +207,10 @@ impl Message {
             nested: message.child_messages().map(index).collect(),
             nested_without_maps: message.child_messages().filter(|it| !it.is_map_entry()).map(index).collect(),
         })
+    }
+
+    pub(super) fn name_in_package(&self) -> &str {
+        self.name[self.package_bytes..].trim_start_matches('.')
     }
 
     #[inline]
@@ -238,13 +254,13 @@ impl Field {
         name: &str,
         proto: &FieldDescriptorProto,
         kind: &Kind,
-        file: &FileDescriptor,
+        proto3: bool,
         types: &Indexes,
     ) -> Result<Field, Error> {
         let is_group = proto.r#type() == Type::Group;
         require(!is_group || kind.as_message().is_some_and(|it| !it.is_map_entry()), name, "is a malformed group")?;
         // The pool's own `is_packed` misses the option if the file came from text.
-        let packed = proto.options.as_ref().and_then(|it| it.packed).unwrap_or(file.syntax() == Syntax::Proto3)
+        let packed = proto.options.as_ref().and_then(|it| it.packed).unwrap_or(proto3)
             && kind.wire_type() != WireType::LengthDelimited;
         Ok(Field {
             name: name.to_owned(),
@@ -303,8 +319,8 @@ impl Enum {
         Enum {
             name: descriptor.full_name().to_owned(),
             // The first of several aliases names the number.
-            names: values.iter().rev().map(|it| (it.number(), it.name().to_owned())).collect(),
-            numbers: values.iter().map(|it| (it.name().to_owned(), it.number())).collect(),
+            names: values.iter().rev().map(|it| (it.number(), declared_name(it.name()).to_owned())).collect(),
+            numbers: values.iter().map(|it| (declared_name(it.name()).to_owned(), it.number())).collect(),
         }
     }
 

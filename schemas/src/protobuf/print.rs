@@ -1,23 +1,25 @@
 //! Prints a linked file as `.proto` text, with fully qualified type names.
 //!
 //! Records name their message by index, so messages are never reordered. That includes the types of maps and groups, whose
-//! indexes follow from the positions of their fields.
+//! indexes follow from the positions of their fields. Only the lookup key moves maps.
 
 mod options;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::{
     DynamicMessage, EnumDescriptor, ExtensionDescriptor, FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor,
-    ServiceDescriptor, Syntax,
+    ServiceDescriptor,
 };
 
 use self::options::{Options, bracketed, quote};
 use super::limits::at_most;
 use super::link::Linked;
+use super::maps::CountedEntries;
 use super::model::scalar_name;
+use super::repair::declared_name;
 use super::source::imports;
 use crate::error::Error;
 use crate::limits::MAX_SCHEMA_BYTES;
@@ -25,22 +27,33 @@ use crate::limits::MAX_SCHEMA_BYTES;
 const MAX_FIELD_NUMBER: i32 = (1 << 29) - 1;
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Order {
+pub(super) enum Style {
     Declared,
+    /// In the declared order.
+    WithoutExtensions,
     /// Sorts all whose order has no meaning.
     Normalized,
+    /// Normalized, without missing imports, and with every map as `map<>` after the nested messages.
+    LookupKey,
 }
 
-pub(super) fn print(linked: &Linked, order: Order) -> Result<String, Error> {
-    let file = &linked.file;
-    let proto3 = file.syntax() == Syntax::Proto3;
-    let mut printer = Printer { out: String::new(), depth: 0, order, proto3, options: Options::new(linked) };
+impl Style {
+    fn normalizes(self) -> bool {
+        matches!(self, Style::Normalized | Style::LookupKey)
+    }
+}
+
+pub(super) fn print(linked: &Linked, style: Style) -> Result<String, Error> {
+    let Linked { file, source, .. } = linked;
+    let (proto3, counted_entries, options) = (source.is_proto3(), &source.counted_entries, Options::new(linked, style));
+    let mut printer = Printer { out: String::new(), depth: 0, style, proto3, counted_entries, options };
     printer.line(if proto3 { "syntax = \"proto3\";" } else { "syntax = \"proto2\";" })?;
     if !file.package_name().is_empty() {
         printer.line(&format!("package {};", file.package_name()))?;
     }
     printer.paragraph();
-    for (name, modifier) in printer.ordered(imports(&linked.header), |it| (0, it.0)) {
+    let header = if style == Style::LookupKey { &linked.header } else { &source.header };
+    for (name, modifier) in printer.ordered(imports(header), |it| (0, it.0)) {
         let modifier = modifier.map(|it| format!("{it} ")).unwrap_or_default();
         printer.line(&format!("import {modifier}{};", quote(name.as_bytes())))?;
     }
@@ -74,33 +87,6 @@ enum Statement {
     Extension(ExtensionDescriptor),
 }
 
-impl Statement {
-    /// The indexes of the messages that it declares.
-    fn inline_types(&self) -> Vec<usize> {
-        let of_field = |it: &FieldDescriptor| inline_type(it.full_name(), it.field_descriptor_proto(), it.kind());
-        let types = match self {
-            Statement::Field(it) => vec![of_field(it)],
-            Statement::Oneof(it) => it.fields().map(|it| of_field(&it)).collect(),
-            Statement::Extension(it) => vec![inline_type(it.full_name(), it.field_descriptor_proto(), it.kind())],
-        };
-        types.into_iter().filter_map(|it| Some(*it?.path().last()? as usize)).collect()
-    }
-}
-
-/// The message that a map or a group declares.
-fn inline_type(full_name: &str, field: &FieldDescriptorProto, kind: Kind) -> Option<MessageDescriptor> {
-    let Kind::Message(message) = kind else { return None };
-    let declares = if field.r#type() == Type::Group {
-        message.name().to_ascii_lowercase() == field.name()
-    } else {
-        message.is_map_entry()
-            && field.label() == Label::Repeated
-            && message.name() == camel_case(&format!("_{}Entry", field.name()))
-    };
-    (declares && message.full_name().strip_suffix(message.name()) == full_name.strip_suffix(field.name()))
-        .then_some(message)
-}
-
 fn type_name(field: &FieldDescriptorProto) -> String {
     if field.type_name().is_empty() { scalar_name(field.r#type()) } else { field.type_name().to_owned() }
 }
@@ -116,8 +102,9 @@ fn range_text((first, last): (i32, i32), max: i32) -> String {
 struct Printer<'a> {
     out: String,
     depth: usize,
-    order: Order,
+    style: Style,
     proto3: bool,
+    counted_entries: &'a CountedEntries,
     options: Options<'a>,
 }
 
@@ -146,7 +133,7 @@ impl Printer<'_> {
 
     fn ordered<T>(&self, items: impl IntoIterator<Item = T>, key: fn(&T) -> (i64, &str)) -> Vec<T> {
         let mut items: Vec<T> = items.into_iter().collect();
-        if self.order == Order::Normalized {
+        if self.style.normalizes() {
             // Unlike `sort_by`, this shares one compiled sort among all types of items.
             items.sort_by_cached_key(|it| (key(it).0, key(it).1.to_owned()));
         }
@@ -157,6 +144,32 @@ impl Printer<'_> {
         self.options.list(options)?.iter().try_for_each(|it| self.line(&format!("option {it};")))
     }
 
+    /// The indexes of the messages that a statement declares.
+    fn inline_types(&self, statement: &Statement) -> Vec<usize> {
+        let of_field = |it: &FieldDescriptor| self.inline_type(it.full_name(), it.field_descriptor_proto(), it.kind());
+        let types = match statement {
+            Statement::Field(it) => vec![of_field(it)],
+            Statement::Oneof(it) => it.fields().map(|it| of_field(&it)).collect(),
+            Statement::Extension(it) => vec![self.inline_type(it.full_name(), it.field_descriptor_proto(), it.kind())],
+        };
+        types.into_iter().filter_map(|it| Some(*it?.path().last()? as usize)).collect()
+    }
+
+    /// The message that a map or a group declares.
+    fn inline_type(&self, full_name: &str, field: &FieldDescriptorProto, kind: Kind) -> Option<MessageDescriptor> {
+        let Kind::Message(message) = kind else { return None };
+        let entry_name = || camel_case(&format!("_{}Entry", field.name()));
+        let declares = match self.style {
+            _ if field.r#type() == Type::Group => message.name().to_ascii_lowercase() == field.name(),
+            _ if !message.is_map_entry() || field.label() != Label::Repeated => false,
+            // Confluent's own descriptors have `tagsEntry` for the field `tags`.
+            Style::LookupKey => message.name().eq_ignore_ascii_case(&entry_name()),
+            _ => message.name() == entry_name() && !self.counted_entries.contains_key(message.full_name()),
+        };
+        (declares && message.full_name().strip_suffix(message.name()) == full_name.strip_suffix(field.name()))
+            .then_some(message)
+    }
+
     /// Prints the declarations of a file or message. A statement that declares a message is preceded by all earlier messages.
     fn scope(
         &mut self,
@@ -165,16 +178,22 @@ impl Printer<'_> {
         messages: Vec<MessageDescriptor>,
         enums: Vec<EnumDescriptor>,
     ) -> Result<(), Error> {
+        let is_moved = |it: &mut Statement| {
+            self.style == Style::LookupKey && matches!(it, Statement::Field(field) if field.is_map())
+        };
+        let maps: Vec<_> = statements.extract_if(.., is_moved).collect();
+        let moved: HashSet<_> = maps.iter().flat_map(|it| self.inline_types(it)).collect();
+        let extensions = extensions.into_iter().filter(|_| self.style != Style::WithoutExtensions);
         statements.extend(
             self.ordered(extensions, |it| (it.number().into(), it.name())).into_iter().map(Statement::Extension),
         );
-        let declared: Vec<_> = statements.iter().map(Statement::inline_types).collect();
+        let declared: Vec<_> = statements.iter().map(|it| self.inline_types(it)).collect();
         let mut owners = HashMap::new();
         for (owner, indexes) in declared.iter().enumerate() {
             owners.extend(indexes.iter().map(|index| (*index, owner)));
         }
         let mut statements: Vec<_> = statements.into_iter().map(Some).collect();
-        let mut messages = messages.iter().enumerate().peekable();
+        let mut messages = messages.iter().enumerate().filter(|(index, _)| !moved.contains(index)).peekable();
         for position in 0..=statements.len() {
             let end = declared.get(position).map_or(usize::MAX, |it| it.iter().copied().min().unwrap_or(0));
             while let Some((index, message)) = messages.next_if(|(index, _)| *index < end) {
@@ -185,6 +204,7 @@ impl Printer<'_> {
             }
             self.statement(statements.get_mut(position).and_then(Option::take))?;
         }
+        maps.into_iter().try_for_each(|it| self.statement(Some(it)))?;
         self.ordered(enums, |it| (0, it.name())).iter().try_for_each(|it| self.enumeration(it))
     }
 
@@ -194,7 +214,8 @@ impl Printer<'_> {
         self.option_lines(&message.options())?;
         let reserved = proto.reserved_range.iter().map(|it| (it.start(), it.end() - 1)).collect();
         self.reserved(reserved, MAX_FIELD_NUMBER, &proto.reserved_name)?;
-        for (range, index) in self.ordered(proto.extension_range.iter().zip(0..), |it| (it.0.start().into(), "")) {
+        let ranges = if self.style == Style::WithoutExtensions { &[][..] } else { &proto.extension_range };
+        for (range, index) in self.ordered(ranges.iter().zip(0..), |it| (it.0.start().into(), "")) {
             let options = bracketed(&self.options.of_extension_range(message, index)?);
             self.line(&format!(
                 "extensions {}{options};",
@@ -221,8 +242,7 @@ impl Printer<'_> {
         let spelled_out = oneof.fields().len() == 1
             && oneof.name().strip_prefix('_') == Some(field.name())
             && oneof.oneof_descriptor_proto().options.is_none();
-        field.field_descriptor_proto().proto3_optional()
-            || (spelled_out && self.proto3 && self.order == Order::Normalized)
+        field.field_descriptor_proto().proto3_optional() || (spelled_out && self.proto3 && self.style.normalizes())
     }
 
     fn statement(&mut self, statement: Option<Statement>) -> Result<(), Error> {
@@ -230,7 +250,7 @@ impl Printer<'_> {
             None => return Ok(()),
             Some(Statement::Field(field)) => return self.field(self.label(field.field_descriptor_proto()), &field),
             Some(Statement::Oneof(oneof)) => {
-                self.open(&format!("oneof {}", oneof.name()))?;
+                self.open(&format!("oneof {}", declared_name(oneof.name())))?;
                 self.option_lines(&oneof.options())?;
                 // Groups keep their order, which is that of their messages.
                 for field in self.ordered(oneof.fields(), |it| (if it.is_group() { 0 } else { it.number().into() }, ""))
@@ -242,7 +262,12 @@ impl Printer<'_> {
                 let proto = it.field_descriptor_proto();
                 self.open(&format!("extend {}", proto.extendee()))?;
                 let options = self.options.of_field(proto, &it.kind(), &it.default_value(), &it.options())?;
-                self.declaration(self.label(proto), proto, inline_type(it.full_name(), proto, it.kind()), &options)?;
+                self.declaration(
+                    self.label(proto),
+                    proto,
+                    self.inline_type(it.full_name(), proto, it.kind()),
+                    &options,
+                )?;
             }
         }
         self.close()
@@ -260,7 +285,7 @@ impl Printer<'_> {
     fn field(&mut self, label: &str, field: &FieldDescriptor) -> Result<(), Error> {
         let proto = field.field_descriptor_proto();
         let options = self.options.of_field(proto, &field.kind(), &field.default_value(), &field.options())?;
-        self.declaration(label, proto, inline_type(field.full_name(), proto, field.kind()), &options)
+        self.declaration(label, proto, self.inline_type(field.full_name(), proto, field.kind()), &options)
     }
 
     fn declaration(
@@ -283,9 +308,12 @@ impl Printer<'_> {
 
     /// The ranges are inclusive.
     fn reserved(&mut self, mut ranges: Vec<(i32, i32)>, max: i32, names: &[String]) -> Result<(), Error> {
-        if self.order == Order::Normalized {
+        if self.style.normalizes() {
             ranges.sort_unstable();
-            ranges = ranges.chunk_by(|a, b| a.1 + 1 == b.0).map(|run| (run[0].0, run[run.len() - 1].1)).collect();
+            ranges = ranges
+                .chunk_by(|a, b| a.1.checked_add(1) == Some(b.0))
+                .map(|run| (run[0].0, run[run.len() - 1].1))
+                .collect();
         }
         let ranges: Vec<_> = ranges.into_iter().map(|it| range_text(it, max)).collect();
         let names = self.ordered(names.iter().map(|it| quote(it.as_bytes())), |it| (0, it));
@@ -308,7 +336,7 @@ impl Printer<'_> {
         // The first value is the default.
         for value in values.next().into_iter().chain(self.ordered(values, |it| (it.number().into(), ""))) {
             let options = bracketed(&self.options.list(&value.options())?);
-            self.line(&format!("{} = {}{options};", value.name(), value.number()))?;
+            self.line(&format!("{} = {}{options};", declared_name(value.name()), value.number()))?;
         }
         self.close()
     }

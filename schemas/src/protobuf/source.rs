@@ -1,10 +1,13 @@
 //! Reads one file, as text or as a descriptor in Base64.
 
+use std::collections::BTreeSet;
+
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::FileDescriptorProto;
 
-use super::limits::{Limits, MAX_NESTING, at_most};
+use super::limits::{Limits, MAX_NESTING, at_most, violation};
+use super::maps::{self, CountedEntries};
 use super::text::{self, NO_EDITIONS};
 use super::wire;
 use crate::error::{Error, excerpt};
@@ -15,11 +18,20 @@ const BODY_FIELDS: [u32; 6] = [2, 4, 5, 6, 7, 8];
 const HEADER_FIELDS: [u32; 4] = [3, 10, 11, 12];
 
 /// A file without its name and comments.
+#[derive(Default)]
 pub(super) struct Source {
     /// Only the imports and the syntax.
     pub(super) header: FileDescriptorProto,
     /// The rest stays encoded, because `FileDescriptorProto` drops custom options.
     pub(super) body: Vec<u8>,
+    pub(super) is_text: bool,
+    pub(super) counted_entries: CountedEntries,
+    /// Its first mistake that only a stored schema may have.
+    pub(super) flaw: Option<Error>,
+    /// Describes what a repair has removed from `body`. Such a file cannot be printed, so its own text is stored.
+    pub(super) omitted: BTreeSet<String>,
+    /// Whether the pool must skip its checks for proto3: of similar field names, and of the first value of an enum.
+    pub(super) links_as_proto2: bool,
 }
 
 impl Source {
@@ -29,16 +41,38 @@ impl Source {
             return Err(Error::invalid("the schema is empty"));
         }
         // Every statement has a semicolon or a brace, so no text is mistaken for Base64.
-        let descriptor = match BASE64_STANDARD_NO_PAD.decode(text.trim().trim_end_matches('=')) {
+        let decoded = BASE64_STANDARD_NO_PAD.decode(text.trim().trim_end_matches('='));
+        let is_text = decoded.is_err();
+        let descriptor = match decoded {
             Ok(descriptor) => {
                 scan_descriptor(&select(&descriptor, &[&BODY_FIELDS[..], &HEADER_FIELDS].concat())?, 0, limits)?;
                 descriptor
             }
             Err(_) => text::parse(text, limits)?,
         };
-        let source = Source::split(&descriptor)?;
-        limits.check_file(&FileDescriptorProto::decode(&*source.body).map_err(malformed)?)?;
-        Ok(source)
+        let mut source = Source::split(&descriptor)?;
+        let file = Source::check_body(&source.body, limits)?;
+        maps::collect_counted(file.package(), &file.message_type, is_text, &mut source.counted_entries);
+        Ok(Source { is_text, flaw: limits.flaw.take(), ..source })
+    }
+
+    pub(super) fn check_body(body: &[u8], limits: &mut Limits) -> Result<FileDescriptorProto, Error> {
+        let file = FileDescriptorProto::decode(body).map_err(malformed)?;
+        limits.check_file(&file).map(|()| file)
+    }
+
+    pub(super) fn is_proto3(&self) -> bool {
+        self.header.syntax() == "proto3"
+    }
+
+    pub(super) fn add_flaw(&mut self, name: &str, mistake: &str) {
+        self.flaw.get_or_insert_with(|| violation(name, mistake));
+    }
+
+    /// Records a flaw that a repair has removed.
+    pub(super) fn omit_flaw(&mut self, name: &str, mistake: &str) {
+        self.add_flaw(name, mistake);
+        self.omitted.insert(format!("'{name}' {mistake}"));
     }
 
     pub(super) fn split(descriptor: &[u8]) -> Result<Source, Error> {
@@ -51,7 +85,7 @@ impl Source {
         }
         header.public_dependency.sort_unstable();
         header.weak_dependency.sort_unstable();
-        Ok(Source { header, body: select(descriptor, &BODY_FIELDS)? })
+        Ok(Source { header, body: select(descriptor, &BODY_FIELDS)?, ..Source::default() })
     }
 }
 

@@ -3,6 +3,7 @@
 mod bad_input;
 mod compatibility;
 mod records;
+mod repairs;
 
 use super::*;
 
@@ -54,7 +55,8 @@ fn assert_fails<T>(result: Result<T, Error>, expected: &str) {
 fn a_text_and_its_protoc_descriptor_are_the_same_schema() {
     for (text, descriptor) in COMPILED {
         assert_eq!(parse(text).lookup_key(), parse(descriptor).lookup_key());
-        assert_eq!(parse(text).canonical(), parse(descriptor).canonical());
+        assert_eq!(parse(&parse(text).serialized()).canonical(), parse(descriptor).canonical());
+        assert!(parse(text).model == parse(descriptor).model);
     }
 }
 
@@ -174,4 +176,17 @@ fn references_of_references_resolve_through_chains_and_diamonds_of_public_import
     let schema = Schema::parse("import '79'; message M { optional Leaf leaf = 1; }", &references).unwrap();
     assert_eq!(decode(&schema, &[10, 2, 8, 1]).unwrap(), r#"{"leaf":{"on":true}}"#);
     assert_eq!(imports(&schema.serialized()).unwrap(), ["79"]);
+}
+
+#[test]
+fn a_carriage_return_ends_a_comment() {
+    assert_eq!(parse(&ORDER.replace('\n', "\r")).canonical(), parse(ORDER).canonical());
+}
+
+#[test]
+fn the_text_without_extensions_keeps_confluents_options_and_the_message_indexes() {
+    assert_eq!(parse(ORDER).without_extensions(), parse(ORDER).canonical());
+    let text = parse(LEGACY).without_extensions();
+    assert!(!text.contains("exten") && !text.contains('(') && text.contains("packed = true"), "{text}");
+    assert_eq!(parse(&text).message_path("Legacy.Line"), Ok(vec![0, 1]));
 }

@@ -4,22 +4,102 @@ use prost_reflect::prost::Message;
 use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto};
 
 use super::limits::{Limits, MAX_NAME_BYTES, MAX_NESTING, at_most};
+use super::{maps, tree};
 use crate::error::{Error, excerpt};
 
 pub(super) const NO_EDITIONS: &str = "Protobuf editions are not supported: use the syntax proto2 or proto3";
 /// Precedes every reserved name during parsing, because the parser rejects one like `_id`.
 const RESERVED_PREFIX: char = 'R';
+/// During parsing, this replaces a hyphen in a name.
+const HYPHEN: &str = "X0ESCAPED0HYPHEN";
+/// During parsing, this precedes a part of a name that begins with a digit.
+const BEFORE_DIGIT: &str = "X0ESCAPED0DIGIT";
+/// Begins an aggregate that only wraps the value of an option: a list or `-inf`. No valid aggregate begins like this.
+pub(super) const WRAPPED_VALUE: &str = ": ";
 
 /// Returns the encoded descriptor, whose names and options are not resolved yet.
 pub(super) fn parse(text: &str, limits: &mut Limits) -> Result<Vec<u8>, Error> {
-    let text = &scan_text(text, limits)?;
+    let is_from_confluent = has_confluent_layout(text);
+    let scanned = scan_text(text, limits)?;
+    let text = &escape_extended_syntax(&scanned);
     if text.trim_start().starts_with("edition") {
         return Err(Error::invalid(NO_EDITIONS));
     }
-    let mut file = protox_parse::parse("", text)
-        .map_err(|error| syntax_error(text, error.span().map_or(text.len(), |it| it.start), &error.to_string()))?;
+    let mut file = protox_parse::parse("", text).map_err(|error| {
+        syntax_error(text, error.span().map_or(text.len(), |it| it.start), &unescape_names(&error.to_string()))
+    })?;
     restore_reserved_names(&mut file.message_type, &mut file.enum_type);
-    Ok(FileDescriptorProto { source_code_info: None, ..file }.encode_to_vec())
+    if is_from_confluent {
+        maps::move_leading_entries_last(&mut file.message_type);
+    }
+    let descriptor = FileDescriptorProto { source_code_info: None, ..file }.encode_to_vec();
+    if *text == scanned { Ok(descriptor) } else { tree::map_strings(&descriptor, unescape_names) }
+}
+
+/// Confluent prints no comments, and an empty line before nested types but not before the package. Our own texts have
+/// no empty line in a message.
+fn has_confluent_layout(text: &str) -> bool {
+    let is_nested_type =
+        |line: &str| line.starts_with("  ") && ["message ", "enum "].iter().any(|it| line.trim_start().starts_with(it));
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    text.split("\n\n").skip(1).any(is_nested_type) && !text.contains("\n\npackage ") && !tokens(&text).any(is_comment)
+}
+
+/// Respells what only Confluent's parser accepts, in the output of [`scan_text`].
+fn escape_extended_syntax(text: &str) -> String {
+    let significant = |token: &&str| !token.trim_ascii().is_empty();
+    let is_proto3 = tokens(text).filter(significant).nth(2).is_some_and(|it| matches!(it, "\"proto3\"" | "'proto3'"));
+    let (mut out, mut offset) = (String::with_capacity(text.len()), 0);
+    let (mut previous, mut before_previous) = ("", "");
+    // For each open square bracket, whether it begins the value of an option.
+    let mut lists = Vec::new();
+    let mut is_negated = false;
+    for token in tokens(text) {
+        offset += token.len();
+        if !significant(&token) {
+            out.push_str(token);
+            continue;
+        }
+        let (after, is_value) =
+            (text[offset..].trim_ascii_start(), previous == "=" && (is_proto3 || before_previous != "default"));
+        match token {
+            _ if std::mem::take(&mut is_negated) => out.extend([token, "}"]),
+            "-" if is_value && after.starts_with(char::is_alphabetic) => {
+                out.extend(["{", WRAPPED_VALUE, token]);
+                is_negated = true;
+            }
+            "[" => {
+                lists.push(is_value);
+                out.extend(if is_value { ["{", WRAPPED_VALUE, token] } else { ["", "", token] });
+            }
+            "]" if lists.pop() == Some(true) => out.push_str("]}"),
+            // proto3 has no defaults, so this is an undefined option like any other.
+            "default" if is_proto3 && matches!(previous, "[" | ",") && after.starts_with('=') => {
+                out.push_str("(default)")
+            }
+            _ if is_name(token, previous) => {
+                for part in token.split_inclusive('.') {
+                    let prefix = if part.starts_with(char::is_numeric) { BEFORE_DIGIT } else { "" };
+                    out.extend([prefix, &part.replace('-', HYPHEN)]);
+                }
+            }
+            _ => out.push_str(token),
+        }
+        (before_previous, previous) = (previous, token);
+    }
+    out
+}
+
+/// Whether a token is neither a number nor a keyword with a negative one.
+fn is_name(token: &str, previous: &str) -> bool {
+    let has_number =
+        matches!(token.split_once('-'), Some(("reserved" | "to", rest)) if rest.starts_with(char::is_numeric));
+    let is_numeric = has_number || token.trim_start_matches('.').starts_with(char::is_numeric);
+    token.starts_with(is_in_name) && (!is_numeric || previous == "package" || token.matches('.').count() > 1)
+}
+
+fn unescape_names(text: &str) -> String {
+    text.replace(HYPHEN, "-").replace(BEFORE_DIGIT, "")
 }
 
 fn restore_reserved_names(messages: &mut [DescriptorProto], enums: &mut [EnumDescriptorProto]) {
@@ -48,8 +128,7 @@ pub(super) fn scan_text(text: &str, limits: &mut Limits) -> Result<String, Error
         let token;
         let length = token_length(rest).ok_or_else(|| syntax_error(&out, out.len(), "the comment has no end"))?;
         (token, rest) = rest.split_at(length);
-        if token.trim_ascii().is_empty() || token == "\x0b" || ["//", "/*", "#"].iter().any(|it| token.starts_with(it))
-        {
+        if token.trim_ascii().is_empty() || token == "\x0b" || is_comment(token) {
             out.extend(token.matches('\n').chain([" "]));
             continue;
         }
@@ -114,6 +193,19 @@ pub(super) fn qualify_meta(text: &str) -> (String, bool) {
     (out, changed)
 }
 
+fn is_comment(token: &str) -> bool {
+    ["//", "/*", "#"].iter().any(|it| token.starts_with(it))
+}
+
+/// Includes whitespace and comments, and ends before an unterminated comment.
+pub(super) fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
+    std::iter::from_fn(move || {
+        let token;
+        (token, text) = text.split_at(token_length(text).filter(|it| *it > 0)?);
+        Some(token)
+    })
+}
+
 fn is_in_name(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '.')
 }
@@ -122,7 +214,7 @@ fn is_in_name(character: char) -> bool {
 fn token_length(text: &str) -> Option<usize> {
     let end = match text.as_bytes() {
         [b'/', b'*', ..] => Some(text[2..].find("*/")? + 4),
-        [b'/', b'/', ..] | [b'#', ..] => text.find('\n'),
+        [b'/', b'/', ..] | [b'#', ..] => text.find(['\n', '\r']),
         [quote @ (b'"' | b'\''), content @ ..] => {
             let mut escaped = false;
             let last = content.iter().position(|byte| {
@@ -132,7 +224,7 @@ fn token_length(text: &str) -> Option<usize> {
             });
             last.map(|index| index + 2)
         }
-        _ if text.starts_with(is_in_name) => text.find(|it| !is_in_name(it)),
+        _ if text.starts_with(is_in_name) => text.find(|it| !is_in_name(it) && it != '-'),
         _ => text.chars().next().map(char::len_utf8),
     };
     Some(end.unwrap_or(text.len()))

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value};
 
-use super::{camel_case, check_size};
+use super::{Style, camel_case, check_size};
 use crate::error::{Error, excerpt};
 use crate::protobuf::link::Linked;
+use crate::protobuf::repair::declared_name;
 use crate::protobuf::wire;
 
 // Field numbers in descriptor.proto.
@@ -22,10 +23,11 @@ pub(super) struct Options<'a> {
     shadowing: HashSet<String>,
     /// The encoded extension ranges by the path of their message: the pool has no accessor for their options.
     ranges: HashMap<Vec<i32>, Vec<&'a [u8]>>,
+    style: Style,
 }
 
 impl<'a> Options<'a> {
-    pub(super) fn new(linked: &'a Linked) -> Options<'a> {
+    pub(super) fn new(linked: &'a Linked, style: Style) -> Options<'a> {
         let pool = linked.file.parent_pool();
         let mut shadowing = HashSet::new();
         pool.files().for_each(|it| shadowing.extend(it.package_name().split('.').skip(1).map(str::to_owned)));
@@ -34,7 +36,7 @@ impl<'a> Options<'a> {
         pool.all_enums().for_each(|it| add(it.full_name()));
         pool.all_extensions().for_each(|it| add(it.full_name()));
         pool.services().for_each(|it| add(it.full_name()));
-        let mut options = Options { shadowing, ranges: HashMap::new() };
+        let mut options = Options { shadowing, ranges: HashMap::new(), style };
         options.collect_ranges(&linked.descriptor, FILE_MESSAGE, &[]);
         options
     }
@@ -67,11 +69,12 @@ impl<'a> Options<'a> {
         if let Some(spelled) = &field.default_value {
             list.push(format!(
                 "default = {}",
-                if kind.as_enum().is_some() { spelled.clone() } else { literal(default, kind)? }
+                if kind.as_enum().is_some() { declared_name(spelled).to_owned() } else { literal(default, kind)? }
             ));
         }
-        if field.extendee.is_none() && field.json_name() != camel_case(field.name()) {
-            list.push(format!("json_name = {}", quote(field.json_name().as_bytes())));
+        let json_name = declared_name(field.json_name());
+        if field.extendee.is_none() && json_name != camel_case(field.name()) {
+            list.push(format!("json_name = {}", quote(json_name.as_bytes())));
         }
         list.extend(self.list(options)?);
         Ok(list)
@@ -83,7 +86,12 @@ impl<'a> Options<'a> {
             let shadowed = name.split('.').next().is_some_and(|first| self.shadowing.contains(first));
             format!("({}{name})", if shadowed { "." } else { "" })
         };
-        let members = members(options, &extension)?;
+        let mut members = members(options, &extension)?;
+        if self.style == Style::WithoutExtensions {
+            members.retain(|(name, ..)| {
+                name.strip_prefix('(').is_none_or(|it| it.trim_start_matches('.').starts_with("confluent."))
+            });
+        }
         bounded(
             &mut members
                 .iter()
@@ -152,7 +160,7 @@ fn literal(value: &Value, kind: &Kind) -> Result<String, Error> {
         Value::EnumNumber(number) => kind
             .as_enum()
             .and_then(|it| it.get_value(*number))
-            .map_or_else(|| number.to_string(), |it| it.name().to_owned()),
+            .map_or_else(|| number.to_string(), |it| declared_name(it.name()).to_owned()),
         Value::List(_) | Value::Map(_) => format!("[{}]", bounded(&mut elements(value, kind))?.join(", ")),
         Value::Message(message) => {
             let members = members(message, &|name| format!("[{name}]"))?;

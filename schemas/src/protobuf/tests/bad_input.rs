@@ -17,18 +17,22 @@ fn invalid_texts_are_rejected_with_the_cause() {
         ("/* \n */\nmessage {}", "line 3: expected"),
         ("// new\nedition = '2023';", "editions are not supported"),
         ("message M {} message M {}", "'M' is defined twice"),
-        ("import 'other.proto';", "other.proto is missing"),
-        ("import public 'default';", "default is missing"),
+        ("import 'other.proto'; message M { optional Other a = 1; }", "other.proto is missing"),
+        ("import public 'default'; message M { optional Other a = 1; }", "default is missing"),
         ("message M { reserved 1 to 5, 5; }", "overlapping"),
         ("message M { reserved 'a'; optional bool a = 1; }", "reserved name"),
         ("message M { option map_entry = true; }", "map entry"),
         ("message M { extensions 1; } extend M { optional bool a = 1; optional M b = 1; }", "same number"),
         ("package google.protobuf; option a = 1; message FileOptions { optional int32 a = 1; }", "differs from"),
     ] {
-        assert_fails(Schema::parse(text, &[]), error);
+        assert_fails(Schema::parse(text, &[]).and_then(|it| it.check_declarations()), error);
     }
-    let cycle = [Dependency { name: "a", text: "import 'b';" }, Dependency { name: "b", text: "import 'a';" }];
-    assert_fails(Schema::parse("import 'a';", &cycle), "in the reference a: the import b is missing");
+    let text = "import 'b'; message A { optional B b = 1; }";
+    let cycle = [Dependency { name: "a", text }, Dependency { name: "b", text: "import 'a'; message B {}" }];
+    assert_fails(
+        Schema::parse("import 'a';", &cycle),
+        "in the reference a: name 'B' is not defined, and the import b is missing",
+    );
 }
 
 #[test]

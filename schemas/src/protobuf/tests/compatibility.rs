@@ -20,6 +20,9 @@ fn each_change_has_its_verdict() {
         ("map<int32, M> a = 1; enum E { Z = 0; }", "", ""),
         ("optional M a = 1;", "oneof o { M a = 1; M b = 2; }", ""),
         ("oneof o { M a = 1; M b = 2; }", "oneof p { M a = 1; M b = 2; }", ""),
+        ("oneof o { M a = 1; M b = 2; }", "", ""),
+        ("oneof o { M a = 1; M b = 2; }", "oneof p { M a = 1; }", "ONEOF_FIELD_REMOVED"),
+        ("oneof o { M a = 1; M b = 2; }", "optional M a = 1;", "ONEOF_FIELD_REMOVED"),
         ("message N {}", "", "MESSAGE_REMOVED"),
         ("optional int32 a = 1;", "optional sint32 a = 1;", "FIELD_SCALAR_KIND_CHANGED"),
         ("map<bool, bool> a = 1;", "map<bool, float> a = 1;", "FIELD_SCALAR_KIND_CHANGED"),
@@ -50,6 +53,20 @@ fn a_change_is_found_at_the_end_of_a_long_chain_of_referenced_types() {
     let expected = "FIELD_SCALAR_KIND_CHANGED at M1001.end: field 1 is float in the reader, and bool in the writer";
     assert_eq!(reasons(&reader, &writer), [expected]);
     assert_eq!(reader.incompatibilities(&writer, &mut Budget::new(50_000)), Err(Error::TooExpensive));
+}
+
+#[test]
+fn an_imported_message_may_move_to_another_package_and_is_still_compared() {
+    let [old, moved, changed] = [("a", "bool"), ("b.c", "bool"), ("b.c", "float")].map(|(package, kind)| {
+        let text = &format!("package {package}; message R {{ optional {kind} f = 1; }}");
+        Schema::parse(
+            &format!("import 'r'; message M {{ optional {package}.R r = 1; }}"),
+            &[Dependency { name: "r", text }],
+        )
+        .unwrap()
+    });
+    assert!(reasons(&moved, &old).is_empty());
+    assert!(reasons(&changed, &old)[0].starts_with("FIELD_SCALAR_KIND_CHANGED at b.c.R.f"));
 }
 
 #[test]
