@@ -20,7 +20,7 @@ pub struct SchemaFile {
 impl SchemaFile {
     /// Without a `format`, the extension or else the content determines it.
     pub fn read(path: &Path, format: Option<Format>) -> Result<SchemaFile, CliError> {
-        let text = input_file::read(path)?.replace("\r\n", "\n");
+        let text = input_file::read(path)?.replace("\r\n", "\n").replace('\r', "\n");
         let file = SchemaFile { path: path.to_owned(), format: format.unwrap_or_else(|| detect(path, &text)), text };
         match file.text.trim().len() {
             0 => Err(CliError::Failed(format!("{} is empty, but must contain a schema", path.display()))),
@@ -79,7 +79,19 @@ fn extension(path: &Path) -> String {
     path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase()
 }
 
+fn skip_comments(mut text: &str) -> &str {
+    loop {
+        text = text.trim_start();
+        let delimiters = [("//", "\n"), ("#", "\n"), ("/*", "*/")];
+        match delimiters.into_iter().find_map(|(start, end)| text.strip_prefix(start)?.split_once(end)) {
+            Some((_, rest)) => text = rest,
+            None => return text,
+        }
+    }
+}
+
 fn detect(path: &Path, text: &str) -> Format {
+    let text = skip_comments(text);
     match (extension(path).as_str(), serde_json::from_str::<Value>(text)) {
         ("avsc", _) => Format::Avro,
         ("proto", _) => Format::Protobuf,
@@ -91,7 +103,9 @@ fn detect(path: &Path, text: &str) -> Format {
             None | Some("object" | "integer" | "number") => Format::Json,
             Some(_) => Format::Avro,
         },
-        (_, Err(_)) if text.trim_start().starts_with(['{', '[', '"']) => Format::Json,
+        // Avro allows comments anywhere.
+        (_, Err(_)) if Schema::parse(Format::Avro, text, &[]).is_ok() => Format::Avro,
+        (_, Err(_)) if text.starts_with(['{', '[', '"']) => Format::Json,
         (_, Err(_)) => Format::Protobuf,
     }
 }

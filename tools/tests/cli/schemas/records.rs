@@ -172,3 +172,16 @@ fn control_characters_of_schemas_and_decoded_records_are_escaped() {
         assert!(shown.contains("202e") && !shown.contains(['\x1b', '\u{9b}', '\u{202e}']), "{shown:?}");
     }
 }
+
+#[test]
+fn comments_hide_neither_the_type_nor_the_content_of_a_schema_file() {
+    let it = Project::new();
+    it.file("mac.proto", "syntax = 'proto3';\r// Orders\rmessage Order { int32 count = 1; }\r");
+    it.file("avro.json", format!("// Orders\r{}", order("/* more to come */")));
+    for file in ["mac.proto", "avro.json"] {
+        it.feed(&format!("produce {file} --value-schema-file {file}"), ONE).expect(0);
+        assert_eq!(it.ok(&format!("consume {file} -e --value-schema-file {file}")), ONE);
+    }
+    it.file("order.json", "/* License */\n// Orders\n{\"type\":\"object\"}");
+    it.says("schema register orders order.json", 1, "begins with a comment, which JSON does not allow");
+}
