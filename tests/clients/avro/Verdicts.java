@@ -29,8 +29,11 @@ public class Verdicts {
         Map<Verdict, Integer> counts = new EnumMap<>(Verdict.class);
         for (long seed = Long.parseLong(args[1]); pairs < wanted; seed++) {
             String written = generate(seed, 0), versions = "/subjects/verdicts-" + seed + "/versions";
-            Schema writer = parse(written);
+            Schema writer = parse(written, false);
             if (writer == null) continue;
+            JsonNode validated = request(url + "/subjects/defaults-" + seed + "/versions", written);
+            require(validated.has("id") == (parse(writer.toString(), true) != null), "seed " + seed + ": " + validated + " for " + written);
+            send("PUT", url + "/config/verdicts-" + seed, Map.of("validateNewSchemas", false));
             JsonNode registered = request(url + versions, written);
             require(registered.has("id"), "seed " + seed + ": " + registered + " for " + written);
             String stored = request(url + versions + "/1", null).path("schema").asText();
@@ -38,7 +41,7 @@ public class Verdicts {
             for (int variant = 1; variant <= READERS_PER_WRITER; variant++) {
                 String reader = generate(seed, variant);
                 if (reader.equals(written)) continue;
-                Verdict expected = verdict(parse(reader), writer);
+                Verdict expected = verdict(parse(reader, false), writer);
                 JsonNode response = request(url + "/compatibility" + versions + "/1?verbose=true", reader);
                 require(verdict(response) == expected,
                     "seed " + seed + ": " + response + ", not " + expected + ", for reader " + reader + " and writer " + written);
@@ -59,9 +62,9 @@ public class Verdicts {
     }
 
     /** Null for an invalid schema. */
-    static Schema parse(String text) {
+    static Schema parse(String text, boolean validatesDefaults) {
         try {
-            return new Schema.Parser().setValidateDefaults(false).parse(text);
+            return new Schema.Parser().setValidateDefaults(validatesDefaults).parse(text);
         } catch (RuntimeException invalid) {
             return null;
         }
@@ -70,7 +73,7 @@ public class Verdicts {
     static Verdict verdict(Schema reader, Schema writer) {
         if (reader == null) return Verdict.INVALID;
         // Consumers parse the stored text, which drops a repeated definition even if that has other aliases.
-        Schema stored = parse(reader.toString());
+        Schema stored = parse(reader.toString(), false);
         try {
             return Verdict.valueOf(SchemaCompatibility.checkReaderWriterCompatibility(stored, writer).getType().name());
         } catch (AvroRuntimeException ambiguousAlias) {
@@ -85,12 +88,17 @@ public class Verdicts {
 
     /** A POST of the schema, or a GET without one. */
     static JsonNode request(String url, String schema) throws IOException {
+        return schema == null ? send("GET", url, null) : send("POST", url, Map.of("schema", schema));
+    }
+
+    static JsonNode send(String method, String url, Map<String, Object> members) throws IOException {
         HttpURLConnection http = (HttpURLConnection) URI.create(url).toURL().openConnection();
         http.setReadTimeout(60_000);
-        if (schema != null) {
+        http.setRequestMethod(method);
+        if (members != null) {
             http.setDoOutput(true);
             http.setRequestProperty("Content-Type", "application/vnd.schemaregistry.v1+json");
-            JSON.writeValue(http.getOutputStream(), Map.of("schema", schema));
+            JSON.writeValue(http.getOutputStream(), members);
         }
         try (InputStream body = http.getResponseCode() < 400 ? http.getInputStream() : http.getErrorStream()) {
             return JSON.readTree(body.readAllBytes());
