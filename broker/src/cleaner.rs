@@ -144,6 +144,13 @@ fn key_of(log: &Log) -> TopicPartition {
 }
 
 impl Cleaner {
+    /// Rolls the active segments that have outlived `max.compaction.lag.ms`. May block on a disk.
+    pub(crate) fn roll_overdue_segments(&self) {
+        for flusher in self.flushers.iter().filter(|flusher| flusher.is_available()) {
+            flusher.dir().roll_overdue_segments(self.clock.now_ms());
+        }
+    }
+
     /// Whether any log needs compaction. May block on a disk.
     pub(crate) fn has_work(&self) -> bool {
         !self.find_due(&HashSet::new()).is_empty()

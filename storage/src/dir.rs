@@ -13,6 +13,7 @@ mod in_flight;
 mod journal;
 mod known_times;
 mod lost_logs;
+mod overdue;
 mod recovery_point;
 mod retention_schedule;
 mod shared;
@@ -128,6 +129,7 @@ impl LogDir {
             journal: Journal::new(options.journal_bytes, options.descriptor_budget / 2),
             checkpointing: Mutex::default(),
             unsketched: Mutex::default(),
+            to_roll: Mutex::default(),
             to_upload: Mutex::default(),
             to_compact: Mutex::default(),
             agenda: Agenda::default(),

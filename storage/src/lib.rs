@@ -59,7 +59,8 @@
 //!   the time of batches whose header has none.
 //! - **Compaction** (`storage/src/compaction`, `broker/src/cleaner.rs`). Map the last offset of each key of the dirty
 //!   part in bounded memory, with a bit for each superseded record; rewrite the segments up to there; swap. Readers of
-//!   the old segments finish with them.
+//!   the old segments finish with them. Each replica rolls an idle segment for `max.compaction.lag.ms` by itself
+//!   (`storage/src/log/overdue.rs`).
 //! - **Move to another log directory** (`storage/src/dir/future.rs`, `broker/src/topics/moves.rs`). A copy grows until
 //!   it takes over. A crash at that moment, or a failed disk that returns, leaves two logs of one name; startup takes
 //!   the one with the later leader epoch, or else the larger end offset (`broker/src/topics/verdict/found_logs.rs`).

@@ -24,6 +24,7 @@ mod listed;
 mod local;
 mod lookup;
 mod moving;
+mod overdue;
 mod producer_limit;
 mod read;
 mod recent;
@@ -443,6 +444,7 @@ impl Log {
         self.stir();
         if is_compacted {
             self.queue_for_compaction();
+            self.queue_for_roll();
         }
     }
 

@@ -17,7 +17,11 @@ pub(crate) async fn run(cleaner: Arc<Cleaner>) {
         let backoff = Duration::from_millis(cleaner.config.load().log_cleaner_backoff_ms);
         tokio::time::sleep(backoff.max(limits::CLEANER_REST_MIN)).await;
         let checking = cleaner.clone();
-        if disk_round::run(&cleaner.flushers, move || checking.has_work()).await == Some(true) {
+        let round = move || {
+            checking.roll_overdue_segments();
+            checking.has_work()
+        };
+        if disk_round::run(&cleaner.flushers, round).await == Some(true) {
             cleaner.spawn_worker();
         }
     }

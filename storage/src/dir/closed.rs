@@ -118,6 +118,7 @@ fn load_topic(
         if log.segment_count() > 1 {
             shared.queue_for_compaction(&log);
         }
+        log.queue_for_roll();
         logs.insert((Arc::clone(&shares.topic), log.partition()), Arc::new(log));
     }
     loaded

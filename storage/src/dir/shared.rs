@@ -43,6 +43,8 @@ pub(crate) struct Shared {
     pub(super) unsketched: Mutex<BTreeSet<(Arc<str>, i32)>>,
     /// Logs that a compaction may find something in, and some in which it will not.
     pub(super) to_compact: Mutex<BTreeSet<(Arc<str>, i32)>>,
+    /// Logs with `max.compaction.lag.ms` whose active segment may have records.
+    pub(super) to_roll: Mutex<BTreeSet<(Arc<str>, i32)>>,
     /// Tiered logs that may have records to upload, now or later.
     pub(super) to_upload: Mutex<BTreeSet<(Arc<str>, i32)>>,
     pub(super) cleaned: Cleaned,
@@ -303,6 +305,10 @@ impl Directory for Shared {
 
     fn queue_for_compaction(&self, log: &Log) {
         self.to_compact.lock().insert((Arc::clone(log.topic_arc()), log.partition()));
+    }
+
+    fn queue_for_roll(&self, log: &Log) {
+        self.to_roll.lock().insert((Arc::clone(log.topic_arc()), log.partition()));
     }
 
     fn queue_for_upload(&self, log: &Log) {

@@ -358,6 +358,7 @@ impl Loading<'_> {
         if log.segment_count() > 1 {
             self.shared.queue_for_compaction(&log);
         }
+        log.queue_for_roll();
         self.shared.logs.lock().insert((Arc::clone(&topic), key.1), Arc::new(log));
         Ok(LoadedLog { topic, partition: key.1, checked_bytes, cut_bytes })
     }

@@ -284,6 +284,7 @@ impl Log {
             writer.first_timestamp = Some(max_timestamp);
             writer.first_append_ms = Some(now_ms);
             self.queue_for_upload();
+            self.queue_for_roll();
         }
         writer.end.offset = last_offset + 1;
         writer.end.size += append.batch.size_in_bytes() as u32;

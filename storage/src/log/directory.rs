@@ -14,6 +14,8 @@ pub(crate) trait Directory: Send + Sync {
     fn queue_for_sketches(&self, log: &Log);
     /// A log rolled, was loaded or cut, or its policy changed: a compaction may find something in it now.
     fn queue_for_compaction(&self, log: &Log);
+    /// Its active segment may have records that will outlive `max.compaction.lag.ms`.
+    fn queue_for_roll(&self, log: &Log);
     /// A tiered log may have records to upload, now or later.
     fn queue_for_upload(&self, log: &Log);
     /// So many more bytes were appended.

@@ -127,6 +127,7 @@ impl Log {
         to.config.store(self.config.load_full());
         to.set_tiering(self.tiering());
         to.queue_for_compaction();
+        to.queue_for_roll();
         taken();
         // A thread that raised it here since then did so before it looked for the log again, or finds the new one.
         to.set_high_watermark(self.high_watermark());

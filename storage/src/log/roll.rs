@@ -251,18 +251,21 @@ impl Log {
             TimestampType::CreateTime => newest_known(&header),
             TimestampType::LogAppendTime => now_ms,
         };
-        let first = match writer.first_timestamp {
-            Some(first) => first,
-            None => {
-                let first = first_timestamp(&writer.active)?;
-                writer.first_timestamp = Some(first);
-                first
-            }
-        };
+        let first = writer.first_timestamp()?;
         let first_append = *writer.first_append_ms.get_or_insert(now_ms);
         let age = if first >= 0 { timestamp.saturating_sub(first) } else { now_ms.saturating_sub(first_append) };
         let segment_ms = config.max_segment_ms();
         Ok(age > segment_ms.saturating_sub(self.jitter(config, segment_ms, writer.active.base())))
+    }
+
+    /// When the active segment got its first record. If that is unknown, as after a restart, when its file was created.
+    pub(super) fn first_append_ms(&self, writer: &mut Writer, now_ms: i64) -> Result<i64, StorageError> {
+        let since_ms = match writer.first_append_ms {
+            Some(since_ms) if !writer.has_earlier_appends => since_ms,
+            known => self.disk.created_ms(&writer.active.path("log"))?.min(known.unwrap_or(now_ms)),
+        };
+        (writer.first_append_ms, writer.has_earlier_appends) = (Some(since_ms), false);
+        Ok(since_ms)
     }
 
     /// A share of `segment.jitter.ms` that differs between partitions and segments, and is the same at every try.
@@ -287,10 +290,15 @@ fn index_is_full(active: &Segment, limit: usize) -> Result<bool, StorageError> {
         || (entries + 1 >= limit / 12 && active.with_times(|times| times.entries() + 1 >= limit / 12)?))
 }
 
-/// Max timestamp of the first batch of a segment that was there when the log was opened.
-fn first_timestamp(segment: &Segment) -> Result<i64, StorageError> {
-    let mut head = [0; HEADER_LEN];
-    segment.data_file()?.read_at(&mut head, 0)?;
-    let header = Header::parse(&head).map_err(|e| segment.corrupt(0, &e.to_string()))?;
-    Ok(newest_known(&header))
+impl Writer {
+    /// The max timestamp of the first batch of the active segment, which must have one. Reads the disk at most once.
+    pub(super) fn first_timestamp(&mut self) -> Result<i64, StorageError> {
+        if let Some(first) = self.first_timestamp {
+            return Ok(first);
+        }
+        let mut head = [0; HEADER_LEN];
+        self.active.data_file()?.read_at(&mut head, 0)?;
+        let header = Header::parse(&head).map_err(|e| self.active.corrupt(0, &e.to_string()))?;
+        Ok(*self.first_timestamp.insert(newest_known(&header)))
+    }
 }

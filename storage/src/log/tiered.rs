@@ -66,11 +66,7 @@ impl Log {
         let Some(mut writer) = self.writer.try_lock() else { return Ok(true) };
         if writer.end.size > 0 && writer.end.offset > next {
             self.check_writable()?;
-            let since_ms = match writer.first_append_ms {
-                Some(since_ms) if !writer.has_earlier_appends => since_ms,
-                known => self.disk.created_ms(&writer.active.path("log"))?.min(known.unwrap_or(now_ms)),
-            };
-            (writer.first_append_ms, writer.has_earlier_appends) = (Some(since_ms), false);
+            let since_ms = self.first_append_ms(&mut writer, now_ms)?;
             if now_ms.saturating_sub(since_ms) >= tiering.upload_age_ms {
                 self.roll(&mut writer, &self.config.load())?;
                 drop(writer);

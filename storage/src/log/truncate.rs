@@ -259,6 +259,7 @@ impl Log {
         writer.closed_at = None;
         self.stir();
         self.queue_for_compaction();
+        self.queue_for_roll();
         Ok(())
     }
 

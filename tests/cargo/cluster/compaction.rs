@@ -244,3 +244,19 @@ fn a_copy_of_a_compacted_log_continues_under_a_new_leader() {
     });
     assert_eq!(offsets(&cluster, copying), BTreeSet::from([0, 1, 2, 3]), "[DATA_LOSS] the replicas differ");
 }
+
+#[test]
+fn every_replica_of_an_idle_partition_erases_a_deleted_value_after_the_maximum_lag() {
+    let mut cluster = ClusterOptions::nodes(3).set("log.cleaner.backoff.ms", 20).start();
+    cluster.create_topic(TOPIC, 1, 3, &[("cleanup.policy", "compact"), ("max.compaction.lag.ms", "3000")]);
+    cluster.produce(TOPIC, 0, &Batch::of(["value"]).key("deleted"));
+    cluster.produce(TOPIC, 0, &Batch::tombstone("deleted"));
+    let follower = cluster.leader(TOPIC, 0) % 3 + 1;
+    cluster.restart(follower);
+    for node in cluster.ids() {
+        cluster.wait_for("only the tombstone to be left", |cluster| {
+            let records = fetch(&mut cluster.client(node), 12, TOPIC, 0, 0, 1).records?;
+            (batch::read(records).first()?.offset == 1).then_some(())
+        });
+    }
+}

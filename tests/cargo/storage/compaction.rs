@@ -5,6 +5,7 @@ mod cleaned;
 mod crash;
 mod indexes;
 mod lookups;
+mod overdue;
 mod random;
 mod removal;
 mod rules;

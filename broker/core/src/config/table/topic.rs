@@ -171,7 +171,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_LONG),
         Medium,
         ClusterWide,
-        "The maximum time that a record stays uncompacted, regardless of min.cleanable.dirty.ratio.",
+        "The maximum time that a record stays uncompacted, regardless of min.cleanable.dirty.ratio. It also applies \
+         to an idle partition.",
     ),
     row(
         "max.decompressed.message.bytes",

@@ -1,0 +1,48 @@
+//! Rolls an active segment that has outlived `max.compaction.lag.ms`, because compaction never touches the active segment.
+
+use super::Log;
+use crate::error::StorageError;
+
+/// A segment stays active for this long, or for the lag if that is shorter. Otherwise, a stream of records with old timestamps
+/// would have the whole log rewritten in every round of the cleaner.
+const MIN_ACTIVE_MS: i64 = 3_600_000;
+
+impl Log {
+    /// `max.compaction.lag.ms`, if it is set and the log is compacted.
+    fn max_lag_ms(&self) -> Option<i64> {
+        let config = self.config.load();
+        Some(config.max_compaction_lag_ms).filter(|ms| config.compact && (1..i64::MAX).contains(ms))
+    }
+
+    /// Adds a log with a maximum lag to those that [`crate::LogDir::roll_overdue_segments`] checks.
+    pub(crate) fn queue_for_roll(&self) {
+        if self.max_lag_ms().is_some()
+            && let Some(shared) = self.shared.upgrade()
+        {
+            shared.queue_for_roll(self);
+        }
+    }
+
+    /// Rolls the active segment if it is overdue. Returns whether it has records that will be overdue later.
+    pub(crate) fn roll_if_overdue(&self, now_ms: i64) -> Result<bool, StorageError> {
+        let Some(lag_ms) = self.max_lag_ms().filter(|_| self.check_here().is_ok()) else { return Ok(false) };
+        // An append that holds the lock may be about to add the first record.
+        let Some(mut writer) = self.writer.try_lock() else { return Ok(true) };
+        if writer.end.size == 0 {
+            return Ok(false);
+        }
+        self.check_writable()?;
+        let active_ms = now_ms.saturating_sub(self.first_append_ms(&mut writer, now_ms)?);
+        if active_ms <= lag_ms.min(MIN_ACTIVE_MS) || self.high_watermark() <= writer.active.base() {
+            return Ok(true);
+        }
+        let first = writer.first_timestamp()?;
+        let age_ms = if first >= 0 { now_ms.saturating_sub(first) } else { active_ms };
+        if age_ms <= lag_ms {
+            return Ok(true);
+        }
+        self.roll(&mut writer, &self.config.load())?;
+        drop(writer);
+        self.tend().map(|()| false)
+    }
+}
