@@ -2,7 +2,9 @@
 //!
 //! The tickets of a keytab are cached in memory. The library replaces them at their first use after half of their lifetime.
 
-use std::collections::BTreeMap;
+#![expect(clippy::disallowed_methods, reason = "the commands have no other clock")]
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,11 +12,13 @@ use std::time::{Duration, Instant};
 use jackdaw_security::sasl::kerberos::{Client, Keytab, Tickets};
 use tokio::sync::Mutex;
 
-use crate::library::{Context, Credential, Library, Name, Usage};
+use crate::library::{Context, Credential, Keys, Library, Name, Usage};
 use crate::{LAYER_MESSAGE, NO_LAYER};
 
 /// How long an exchange waits for the KDC before it uses cached tickets that are due for replacement.
 const KDC_GRACE: Duration = Duration::from_millis(500);
+/// How long a failure to get a ticket is repeated without a request to the KDC.
+const BACKOFF: Duration = Duration::from_secs(2);
 
 /// The state of a ticket cache. Its lock is held during calls to the KDC, so an unreachable KDC occupies one thread for each.
 #[derive(Default)]
@@ -23,6 +27,8 @@ struct Cache {
     /// A server has rejected a ticket, which may be for a key that it no longer has.
     is_suspect: bool,
     emptied_at: Option<Instant>,
+    /// The time and the message of recent failures, by `SERVICE/HOST`.
+    failures: BTreeMap<String, (Instant, String)>,
 }
 
 /// Exchanges with an existing cache wait only for those with the same host, because another host's may wait for the KDC.
@@ -32,7 +38,7 @@ fn cache(tickets: &Tickets, host: &str) -> Arc<Mutex<Cache>> {
     let host = matches!(tickets, Tickets::Cache { .. }).then(|| host.to_owned());
     let mut caches = CACHES.lock();
     // Requests for mirrors can name any number of principals that do not exist.
-    caches.retain(|_, cache| Arc::strong_count(cache) > 1 || cache.try_lock().is_ok_and(|cache| cache.has_worked));
+    caches.retain(|_, cache| Arc::strong_count(cache) > 1 || cache.try_lock().is_ok_and(|cache| cache.is_needed()));
     caches.entry((tickets.clone(), host)).or_default().clone()
 }
 
@@ -74,7 +80,9 @@ fn cache_name(Keytab { path, principal }: &Keytab) -> String {
 async fn attempt(client: &Client, host: &str) -> Result<(Exchange, Vec<u8>), String> {
     let mut cache = cache(&client.tickets, host).lock_owned().await;
     let (client, host) = (client.clone(), host.to_owned());
-    tokio::task::spawn_blocking(move || cache.begin(&client, &host)).await.map_err(|error| error.to_string())?
+    tokio::task::spawn_blocking(move || cache.begin_with_backoff(&client, &host))
+        .await
+        .map_err(|error| error.to_string())?
 }
 
 /// Notes that a server has rejected a ticket, so that a later exchange requests a new one.
@@ -83,10 +91,50 @@ pub async fn note_rejection(client: &Client, host: &str) {
     cache.lock().await.is_suspect = true;
 }
 
+/// Requests a ticket for the host as it is configured, like Java, or else for its canonical name, like librdkafka. Returns the
+/// target and the first token, or the error of the first request.
+fn initiate(
+    library: &'static Library,
+    credential: &Credential,
+    service: &str,
+    host: &str,
+) -> Result<(Context, Name, Vec<u8>), String> {
+    /// The services for which the canonical name has worked. It comes first for them, so that a cached ticket needs no KDC.
+    static CANONICAL: parking_lot::Mutex<BTreeSet<String>> = parking_lot::Mutex::new(BTreeSet::new());
+    let key = format!("{service}/{host}");
+    let request = |is_canonical: bool| -> Result<_, String> {
+        let name = if is_canonical { Library::canonical_service } else { Library::literal_service };
+        let (target, mut context) = (name(library, service, host)?, Context::new(library));
+        let first = context.initiate(credential, &target, &[])?;
+        if is_canonical {
+            CANONICAL.lock().insert(key.clone());
+        } else {
+            CANONICAL.lock().remove(&key);
+        }
+        Ok((context, target, first.token))
+    };
+    let is_canonical = CANONICAL.lock().contains(&key);
+    request(is_canonical).or_else(|error| request(!is_canonical).map_err(|_| error))
+}
+
 impl Cache {
+    fn is_needed(&self) -> bool {
+        self.has_worked || self.failures.values().any(|(at, _)| at.elapsed() < BACKOFF)
+    }
+
+    fn begin_with_backoff(&mut self, client: &Client, host: &str) -> Result<(Exchange, Vec<u8>), String> {
+        let key = format!("{}/{host}", client.service);
+        self.failures.retain(|_, (at, _)| at.elapsed() < BACKOFF);
+        if let Some((_, error)) = self.failures.get(&key) {
+            return Err(error.clone());
+        }
+        self.begin(client, host).inspect_err(|error| {
+            self.failures.insert(key, (Instant::now(), error.clone()));
+        })
+    }
+
     fn begin(&mut self, client: &Client, host: &str) -> Result<(Exchange, Vec<u8>), String> {
         let (library, service) = (Library::get()?, &client.service);
-        let target = library.service(service, host)?;
         let credential = match &client.tickets {
             Tickets::Keytab(keytab) => self.credential(library, keytab, client.min_relogin)?,
             Tickets::Cache { name, principal } => {
@@ -97,23 +145,21 @@ impl Cache {
                 found.map_err(|error| format!("the Kerberos ticket cache is unusable: {error}; run kinit"))?
             }
         };
-        let mut context = Context::new(library);
-        let first = context.initiate(&credential, &target, &[]).map_err(|error| {
+        let (context, target, first) = initiate(library, &credential, service, host).map_err(|error| {
             let kinit = if matches!(client.tickets, Tickets::Cache { .. }) { "run kinit, or " } else { "" };
             format!(
                 "cannot get a Kerberos ticket for {service}/{host}: {error}; {kinit}check sasl.kerberos.service.name, \
                  the host name and krb5.conf"
             )
         })?;
-        Ok((Exchange { context, credential, target, expected: Expected::Proof }, first.token))
+        Ok((Exchange { context, credential, target, expected: Expected::Proof }, first))
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the commands have no other clock")]
     fn credential(&mut self, library: &Library, keytab: &Keytab, min_relogin: Duration) -> Result<Credential, String> {
         let Keytab { path, principal } = keytab;
-        let name = cache_name(keytab);
+        let (name, keys) = (cache_name(keytab), Keys::open(library, keytab)?);
         let acquire = |cache: &str| {
-            let store = [(c"client_keytab", format!("FILE:{path}")), (c"ccache", cache.to_owned())];
+            let store = [(c"client_keytab", keys.name.clone()), (c"ccache", cache.to_owned())];
             library.credential(Some(principal.as_str()), Usage::Initiate, &store)
         };
         if std::mem::take(&mut self.is_suspect) && self.emptied_at.is_none_or(|at| at.elapsed() >= min_relogin) {

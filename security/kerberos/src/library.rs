@@ -8,6 +8,9 @@ use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::marker::PhantomData;
 use std::ptr::{null, null_mut};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use jackdaw_security::sasl::kerberos::Keytab;
 
 const FILE: &CStr = c"libgssapi_krb5.so.2";
 
@@ -23,6 +26,7 @@ const MUTUAL_FLAG: u32 = 2;
 const INTEGRITY_FLAG: u32 = 32;
 const MAJOR_STATUS: c_int = 1;
 const MINOR_STATUS: c_int = 2;
+const COMPARE_CASEFOLD: c_int = 4;
 
 type Handle = *mut c_void;
 /// An optional argument that is always null.
@@ -56,6 +60,21 @@ fn input(bytes: &[u8]) -> Input<'_> {
 /// A buffer that the library allocates.
 #[repr(C)]
 struct Output(usize, *mut u8);
+
+/// `krb5_keytab_entry`.
+#[repr(C)]
+struct KeytabEntry {
+    magic: i32,
+    principal: Handle,
+    timestamp: i32,
+    version: u32,
+    key: Keyblock,
+}
+
+/// `krb5_keyblock`: a magic number, the encryption type, the length and the bytes.
+#[repr(C)]
+#[derive(Clone, Copy)]
+struct Keyblock(i32, i32, u32, *mut u8);
 
 /// Declares the functions of the library, and looks them up.
 macro_rules! functions {
@@ -101,6 +120,18 @@ functions! {
     krb5_free_context(Handle);
     krb5_get_default_realm(Handle, &mut *mut c_char) -> i32;
     krb5_free_default_realm(Handle, *mut c_char);
+    krb5_get_host_realm(Handle, *const c_char, &mut *mut *mut c_char) -> i32;
+    krb5_free_host_realm(Handle, *mut *mut c_char) -> i32;
+    krb5_parse_name(Handle, *const c_char, &mut Handle) -> i32;
+    krb5_principal_compare_flags(Handle, Handle, Handle, c_int) -> u32;
+    krb5_free_principal(Handle, Handle);
+    krb5_kt_resolve(Handle, *const c_char, &mut Handle) -> i32;
+    krb5_kt_start_seq_get(Handle, Handle, &mut Handle) -> i32;
+    krb5_kt_next_entry(Handle, Handle, &mut KeytabEntry, &mut Handle) -> i32;
+    krb5_kt_end_seq_get(Handle, Handle, &mut Handle) -> i32;
+    krb5_kt_add_entry(Handle, Handle, &mut KeytabEntry) -> i32;
+    krb5_kt_close(Handle, Handle) -> i32;
+    krb5_free_keytab_entry_contents(Handle, &mut KeytabEntry) -> i32;
     krb5_cc_resolve(Handle, *const c_char, &mut Handle) -> i32;
     krb5_cc_destroy(Handle, Handle) -> i32;
 }
@@ -203,8 +234,32 @@ impl Library {
         Ok(Name(name))
     }
 
-    /// The name of a service on a host.
-    pub(crate) fn service(&self, service: &str, host: &str) -> Result<Name, String> {
+    /// The name of a service on exactly this host, as Java requests it. It blocks.
+    pub(crate) fn literal_service(&self, service: &str, host: &str) -> Result<Name, String> {
+        let host = host.trim_end_matches('.').to_ascii_lowercase();
+        self.name(&format!("{service}/{host}@{}", self.realm_of(&c_string(&host)?)), &PRINCIPAL_NAME)
+    }
+
+    /// The realm of a host in `domain_realm`. If it is empty, the library begins with the client's realm.
+    fn realm_of(&self, host: &CStr) -> String {
+        let (mut context, mut realms, mut text) = (null_mut(), null_mut(), String::new());
+        // SAFETY: as in `default_realm`. The list ends with null.
+        unsafe {
+            if (self.krb5_init_context)(&mut context) == 0 {
+                if (self.krb5_get_host_realm)(context, host.as_ptr(), &mut realms) == 0 {
+                    if !(*realms).is_null() {
+                        text = CStr::from_ptr(*realms).to_string_lossy().into_owned();
+                    }
+                    (self.krb5_free_host_realm)(context, realms);
+                }
+                (self.krb5_free_context)(context);
+            }
+        }
+        text
+    }
+
+    /// The name of a service on a host, which the library canonicalizes as `krb5.conf` specifies.
+    pub(crate) fn canonical_service(&self, service: &str, host: &str) -> Result<Name, String> {
         self.name(&format!("{service}@{host}"), &HOST_BASED_NAME)
     }
 
@@ -266,6 +321,78 @@ impl Library {
                 }
                 (self.krb5_free_context)(context);
             }
+        }
+    }
+}
+
+/// The keys of a principal. Java ignores the case of the names in a keytab, and the library does not. So if a file has the principal
+/// only in another case, its keys are copied under the configured name to a keytab in memory, which ends with its last credential.
+pub(crate) struct Keys<'a> {
+    /// The keytab, for a credential store.
+    pub(crate) name: String,
+    library: &'a Library,
+    context: Handle,
+    principal: Handle,
+    file: Handle,
+    copy: Handle,
+}
+
+impl<'a> Keys<'a> {
+    /// It blocks. An unusable file is reported when a credential is acquired.
+    pub(crate) fn open(library: &'a Library, Keytab { path, principal }: &Keytab) -> Result<Keys<'a>, String> {
+        static COPIES: AtomicU64 = AtomicU64::new(0);
+        let (name, copy) =
+            (format!("FILE:{path}"), format!("MEMORY:jackdaw-{}", COPIES.fetch_add(1, Ordering::Relaxed)));
+        let mut keys =
+            Keys { name, library, context: null_mut(), principal: null_mut(), file: null_mut(), copy: null_mut() };
+        if keys.copy_other_case(&c_string(principal)?, &c_string(&keys.name)?, &c_string(&copy)?) {
+            keys.name = copy;
+        }
+        Ok(keys)
+    }
+
+    /// Opens the handles. Returns whether only the copy has keys of the principal.
+    fn copy_other_case(&mut self, principal: &CStr, file: &CStr, copy: &CStr) -> bool {
+        let (library, mut cursor, mut has_exact, mut has_copied) = (self.library, null_mut(), false, false);
+        // SAFETY: each object is used only after the call that creates it has succeeded. An entry may be all zeros, is copied by
+        // `krb5_kt_add_entry`, and is freed with its own principal.
+        unsafe {
+            if (library.krb5_init_context)(&mut self.context) != 0
+                || (library.krb5_parse_name)(self.context, principal.as_ptr(), &mut self.principal) != 0
+                || (library.krb5_kt_resolve)(self.context, file.as_ptr(), &mut self.file) != 0
+                || (library.krb5_kt_resolve)(self.context, copy.as_ptr(), &mut self.copy) != 0
+                || (library.krb5_kt_start_seq_get)(self.context, self.file, &mut cursor) != 0
+            {
+                return false;
+            }
+            let (context, principal, compare) = (self.context, self.principal, library.krb5_principal_compare_flags);
+            let mut entry: KeytabEntry = std::mem::zeroed();
+            while !has_exact && (library.krb5_kt_next_entry)(context, self.file, &mut entry, &mut cursor) == 0 {
+                has_exact = compare(context, entry.principal, principal, 0) != 0;
+                if !has_exact && compare(context, entry.principal, principal, COMPARE_CASEFOLD) != 0 {
+                    has_copied |=
+                        (library.krb5_kt_add_entry)(context, self.copy, &mut KeytabEntry { principal, ..entry }) == 0;
+                }
+                (library.krb5_free_keytab_entry_contents)(context, &mut entry);
+            }
+            (library.krb5_kt_end_seq_get)(context, self.file, &mut cursor);
+        }
+        has_copied && !has_exact
+    }
+}
+
+impl Drop for Keys<'_> {
+    fn drop(&mut self) {
+        if self.context.is_null() {
+            return;
+        }
+        // SAFETY: each handle is live or null, and a null principal is ignored. Credentials have their own handles of the keytabs.
+        unsafe {
+            for keytab in [self.file, self.copy].into_iter().filter(|keytab| !keytab.is_null()) {
+                (self.library.krb5_kt_close)(self.context, keytab);
+            }
+            (self.library.krb5_free_principal)(self.context, self.principal);
+            (self.library.krb5_free_context)(self.context);
         }
     }
 }

@@ -6,7 +6,7 @@ use jackdaw_security::Principal;
 use jackdaw_security::sasl::kerberos::{Keytab, Service};
 use tokio::sync::Semaphore;
 
-use crate::library::{Context, Credential, Library, Usage};
+use crate::library::{Context, Credential, Keys, Library, Usage};
 use crate::{LAYER_MESSAGE, NO_LAYER};
 
 /// The blocking threads that unauthenticated clients can occupy.
@@ -32,12 +32,11 @@ pub fn check(keytab: &Keytab) -> Result<(), String> {
 }
 
 /// Reads the keytab each time, so a rotated key needs no restart.
-fn credential(library: &Library, Keytab { path, principal }: &Keytab) -> Result<Credential, String> {
-    library.credential(Some(principal.as_str()), Usage::Accept, &[(c"keytab", format!("FILE:{path}"))]).map_err(
-        |error| {
-            format!("cannot read a key of {principal} from the keytab {path}: {error}; check it with `klist -k {path}`")
-        },
-    )
+fn credential(library: &Library, keytab: &Keytab) -> Result<Credential, String> {
+    let (Keytab { path, principal }, keys) = (keytab, Keys::open(library, keytab)?);
+    library.credential(Some(principal.as_str()), Usage::Accept, &[(c"keytab", keys.name.clone())]).map_err(|error| {
+        format!("cannot read a key of {principal} from the keytab {path}: {error}; check it with `klist -k {path}`")
+    })
 }
 
 /// Verifies a client's first token. The error may contain text from that token.
@@ -72,8 +71,9 @@ fn accept_with(library: &'static Library, credential: &Credential, token: &[u8])
 /// As Java does, accepts the right key under another version than the KDC's, which is usual in a keytab from `ktutil`.
 fn accept_any_key_version(library: &'static Library, keytab: &Keytab, token: &[u8]) -> Option<Accepted> {
     let (service, _) = keytab.principal.split_once('/')?;
-    let keys = library.keys_of_service(service, &[(c"keytab", format!("FILE:{}", keytab.path))]).ok()?;
-    let (mut context, name, response) = accept_with(library, &keys, token).ok()?;
+    let keys = Keys::open(library, keytab).ok()?;
+    let credential = library.keys_of_service(service, &[(c"keytab", keys.name.clone())]).ok()?;
+    let (mut context, name, response) = accept_with(library, &credential, token).ok()?;
     // The keytab may have keys of other hosts too.
     context.is_for(&keytab.principal).ok()?.then_some((context, name, response))
 }
