@@ -11,6 +11,7 @@ mod group_kinds;
 mod idempotence;
 mod idle;
 mod import;
+mod kafka_defaults;
 mod log_dirs;
 mod long_poll;
 mod mirror_format;

@@ -60,4 +60,7 @@ fn kafkas_own_defaults_start_though_they_break_the_rule_by_twelve_bytes() {
     let mut client = broker.client();
     requests::create_topic(&mut client, "usual", 1);
     assert_eq!(configs::topic_value(&mut client, "usual", "max.message.bytes"), "1048576");
+    assert_eq!(configs::broker_config(&mut client, "1", "replica.fetch.max.bytes"), "1048588");
+    assert_eq!(create(&mut client, "default", "1048588").0, 0);
+    assert_eq!(create(&mut client, "larger", "1048589").0, INVALID_CONFIG);
 }

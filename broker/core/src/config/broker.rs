@@ -12,6 +12,7 @@ use super::memory::MemoryLimits;
 use super::quorum::{self, Voter};
 use super::remote::RemoteSettings;
 use super::sasl::Sasl;
+use super::size_rule;
 use super::table;
 use super::topic::TopicConfig;
 use super::transactions::TransactionSettings;
@@ -199,7 +200,7 @@ impl Config {
             log_cleaner_io_buffer_size: v.size("log.cleaner.io.buffer.size"),
             log_cleaner_io_buffer_load_factor: v.fraction("log.cleaner.io.buffer.load.factor"),
             log_cleaner_io_max_bytes_per_second: v.fraction("log.cleaner.io.max.bytes.per.second"),
-            replica_fetch_max_bytes: v.given("replica.fetch.max.bytes").map(|_| v.size("replica.fetch.max.bytes")),
+            replica_fetch_max_bytes: size_rule::fetch_max_bytes(v),
             replica_fetch_response_max_bytes: v.size("replica.fetch.response.max.bytes"),
             replica_fetch_min_bytes: v.size("replica.fetch.min.bytes"),
             replica_fetch_wait_max_ms: ms("replica.fetch.wait.max.ms"),

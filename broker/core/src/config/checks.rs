@@ -119,15 +119,27 @@ fn check_metrics(values: &Values, errors: &mut Vec<ConfigError>) {
     }
 }
 
+/// The retention times that are given. The first one overrides the others.
+fn retention_times(values: &Values) -> impl Iterator<Item = (&'static str, i64)> {
+    let keys = table::broker_synonyms("log.retention.ms").iter();
+    keys.filter_map(move |key| Some((*key, values.given(key)?.parse().ok()?)))
+}
+
+fn is_invalid_retention((_, value): &(&str, i64)) -> bool {
+    *value == 0 || *value < -1
+}
+
+fn warn_of_overridden_retention(values: &Values, warnings: &mut Vec<String>) {
+    let mut times = retention_times(values);
+    let Some((applied, _)) = times.next() else { return };
+    for (key, value) in times.filter(is_invalid_retention) {
+        warnings.push(format!("{key}={value} has no effect, because {applied} overrides it; remove it"));
+    }
+}
+
 fn check_retention(values: &Values, errors: &mut Vec<ConfigError>) {
-    for key in ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] {
-        if let Some(value) = values.given(key).and_then(|v| v.parse::<i64>().ok()).filter(|v| *v == 0 || *v < -1) {
-            errors.push(fault(
-                values,
-                key,
-                format!("{key}={value} must be at least 1, or -1 to keep records forever."),
-            ));
-        }
+    if let Some((key, value)) = retention_times(values).next().filter(is_invalid_retention) {
+        errors.push(fault(values, key, format!("{key}={value} must be at least 1, or -1 to keep records forever.")));
     }
     for (key, least) in [("log.roll.ms", 1), ("log.roll.jitter.ms", 0), ("log.retention.bytes", -1)] {
         if let Some(value) = values.given(key).and_then(|v| v.parse::<i64>().ok()).filter(|v| *v < least) {
@@ -191,6 +203,7 @@ fn check_connections(values: &Values, errors: &mut Vec<ConfigError>) {
 pub(super) fn check_start(values: &Values, errors: &mut Vec<ConfigError>, warnings: &mut Vec<String>) {
     check_dirs(values, errors);
     check_promises(values, errors);
+    warn_of_overridden_retention(values, warnings);
     errors.extend(authorization::check(values, warnings).into_iter().map(|error| placed(values, error)));
     group::assignors::warn_of_unknown(values, warnings);
     errors.extend(classes::check(values, warnings).into_iter().map(|error| placed(values, error)));

@@ -96,7 +96,7 @@ pub fn broker(config: &Config, largest_batch: usize) -> Vec<Entry> {
     let entry = |name| {
         let def = table::broker().get(table::base_name(name)).copied();
         let derived = (name == REPLICA_FETCH_MAX_BYTES).then_some(automatic.as_str());
-        let value = values.given(name).or(derived).or_else(|| values.fallback(name));
+        let value = derived.or_else(|| values.given(name)).or_else(|| values.fallback(name));
         let value = value.map(|value| def.map_or_else(|| value.to_owned(), |def| def.display(value)));
         let entry = Entry::new(name, value, broker_synonyms(name, values, derived), def);
         Entry { read_only: def.is_none_or(|def| !dynamic::is_dynamic(def)), ..entry }

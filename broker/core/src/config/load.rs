@@ -19,6 +19,7 @@ use super::memory;
 use super::providers;
 use super::quorum;
 use super::sasl;
+use super::size_rule;
 use super::sources::{self, ConfigSources};
 use super::table;
 use super::values::{Given, Origin, Values};
@@ -73,6 +74,7 @@ fn load(sources: &ConfigSources, memory_bytes: Option<u64>) -> Result<Loaded, Co
     }
     hints::warn_of_quotes(&values, &mut warnings);
     check_names(&values.fixed, &mut warnings);
+    drop_placeholders(&mut values);
     check_types(&values, &mut errors);
     settle_node_id(&mut values, &mut errors);
     images::apply_initial_controllers(&mut values, &sources.env, &mut errors);
@@ -100,10 +102,7 @@ fn load(sources: &ConfigSources, memory_bytes: Option<u64>) -> Result<Loaded, Co
     let mut notes = notes(&values, &listeners.controllers, &opened);
     notes.extend(advertised);
     notes.extend(memory::scale_defaults(&mut values, memory_bytes));
-    if let Some(lowered) = values.lowered_message_max_bytes() {
-        notes
-            .push(format!("message.max.bytes is {lowered}, not its default, so that it fits replica.fetch.max.bytes."));
-    }
+    notes.extend(size_rule::notes(&values));
     let bootstrap = quorum::bootstrap(&values, &listeners.controllers);
     let mut config = Config::from_values(values, listeners.clients, opened);
     config.controller_quorum_bootstrap_servers = bootstrap;
@@ -120,8 +119,11 @@ const OF_OLD: &[&str] = &[
     "auto.include.jmx.reporter",
     "broker.id.generation.enable",
     "control.plane.listener.name",
+    "controlled.shutdown.max.retries",
+    "controlled.shutdown.retry.backoff.ms",
     "delegation.token.master.key",
     "inter.broker.protocol.version",
+    "leader.imbalance.per.broker.percentage",
     "log.message.downconversion.enable",
     "log.message.format.version",
     "log.message.timestamp.difference.max.ms",
@@ -192,6 +194,23 @@ pub(crate) fn check_type(name: &str, value: &str) -> Result<(), ConfigError> {
         return Ok(());
     }
     def.validate(name, value)
+}
+
+/// Defaults with which some version of Kafka means "unset": the setting, the value, and what a valid file then has instead.
+const PLACEHOLDERS: &[(&str, &str, Option<&str>)] = &[
+    ("broker.id", "-1", Some("node.id")),
+    ("node.id", "-1", Some("broker.id")),
+    ("process.roles", "", Some("zookeeper.connect")),
+    ("remote.log.manager.copier.thread.pool.size", "-1", None),
+    ("remote.log.manager.expiration.thread.pool.size", "-1", None),
+];
+
+fn drop_placeholders(values: &mut Values) {
+    for &(name, placeholder, instead) in PLACEHOLDERS {
+        if values.given(name) == Some(placeholder) && instead.is_none_or(|other| values.given(other).is_some()) {
+            values.fixed.remove(name);
+        }
+    }
 }
 
 /// `node.id` and its old name `broker.id` are one: whichever is given stands for both.

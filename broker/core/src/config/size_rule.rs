@@ -3,7 +3,9 @@
 //!
 //! Where `replica.fetch.max.bytes` is not set, the rule holds by itself: the value follows the largest of the others.
 //! Where it is set, whatever would break the rule is refused. Kafka's own defaults break it by the 12 bytes of
-//! overhead of a log entry (1048576 against 1048588), so a default `message.max.bytes` gives way by that much.
+//! overhead of a log entry (1048576 against 1048588), so a value that falls short by no more than that is raised. An unset
+//! `message.max.bytes` then has the value before the raise: 0.1.0 does not raise it, and during a rolling upgrade, its
+//! brokers would keep one with a larger `message.max.bytes` from registering.
 
 use super::broker::Config;
 use super::error::ConfigError;
@@ -14,6 +16,27 @@ const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
 /// What a follower asks for at least where nothing is set: Kafka's default.
 const AUTOMATIC_AT_LEAST: usize = 1 << 20;
 
+/// Kafka's default of `message.max.bytes`.
+const DEFAULT_BATCH: usize = AUTOMATIC_AT_LEAST + 12;
+
+/// The effective `replica.fetch.max.bytes`, if it is set.
+pub(super) fn fetch_max_bytes(values: &Values) -> Option<usize> {
+    let given: usize = values.given(REPLICA_FETCH_MAX_BYTES)?.parse().ok()?;
+    Some(if given >= AUTOMATIC_AT_LEAST { given.max(DEFAULT_BATCH) } else { given })
+}
+
+/// The log lines for the sizes that differ from their settings or defaults.
+pub(super) fn notes(values: &Values) -> impl Iterator<Item = String> {
+    let raised = fetch_max_bytes(values).filter(|bytes| *bytes > values.size(REPLICA_FETCH_MAX_BYTES));
+    let raised = raised.map(|bytes| {
+        format!("{REPLICA_FETCH_MAX_BYTES} is raised to {bytes}, so that Kafka's default of {MESSAGE_MAX_BYTES} fits.")
+    });
+    let lowered = values.lowered_message_max_bytes().map(|bytes| {
+        format!("{MESSAGE_MAX_BYTES} is {bytes}, not its default: it follows the configured {REPLICA_FETCH_MAX_BYTES}.")
+    });
+    raised.into_iter().chain(lowered)
+}
+
 /// Checks the rule between the broker's own settings.
 ///
 /// # Errors
@@ -21,7 +44,7 @@ const AUTOMATIC_AT_LEAST: usize = 1 << 20;
 pub(super) fn check_broker(values: &Values) -> Result<(), ConfigError> {
     let Some(fetch) = values.given(REPLICA_FETCH_MAX_BYTES).and_then(|v| v.parse::<i64>().ok()) else { return Ok(()) };
     let Some(message) = values.effective(MESSAGE_MAX_BYTES).and_then(|v| v.parse::<i64>().ok()) else { return Ok(()) };
-    if fetch >= message {
+    if fetch >= message || fetch_max_bytes(values).is_some_and(|raised| raised as i64 >= message) {
         return Ok(());
     }
     let whose = if values.given(MESSAGE_MAX_BYTES).is_some() { "" } else { " (its default)" };

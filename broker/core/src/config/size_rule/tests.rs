@@ -41,7 +41,14 @@ fn an_unset_message_max_bytes_gives_way_by_twelve_bytes_and_no_more() {
     assert_eq!(enough.message_max_bytes, 1_048_588);
     let error = config(&[("replica.fetch.max.bytes", "1048575")]).unwrap_err();
     assert!(error.contains("message.max.bytes=1048588 (its default)"), "{error}");
-    let error = config(&[("replica.fetch.max.bytes", "1048576"), ("message.max.bytes", "1048588")]).unwrap_err();
+}
+
+#[test]
+fn kafkas_default_replica_fetch_max_bytes_is_raised_by_twelve_bytes_and_no_more() {
+    let raised = config(&[("replica.fetch.max.bytes", "1048576"), ("message.max.bytes", "1048588")]).unwrap();
+    assert_eq!((raised.replica_fetch_max_bytes, raised.message_max_bytes), (Some(1_048_588), 1_048_588));
+    assert!(config(&[("replica.fetch.max.bytes", "2000000"), ("message.max.bytes", "2000001")]).is_err());
+    let error = config(&[("replica.fetch.max.bytes", "1048576"), ("message.max.bytes", "1048589")]).unwrap_err();
     assert!(error.contains("replica.fetch.max.bytes=1048576"), "{error}");
 }
 

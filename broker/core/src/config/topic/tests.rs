@@ -177,8 +177,8 @@ fn compaction_lags_in_the_wrong_order_are_refused() {
 fn the_size_rule_holds_for_a_topic_that_inherits_and_one_that_does_not() {
     let broker = broker(&[("replica.fetch.max.bytes", "1048576")]);
     validate_all("t", &BTreeMap::new(), &broker).unwrap();
-    let error = validate_all("t", &own(&[("max.message.bytes", "1048577")]), &broker).unwrap_err().to_string();
-    assert!(error.contains("Topic t") && error.contains("replica.fetch.max.bytes=1048576"), "{error}");
+    let error = validate_all("t", &own(&[("max.message.bytes", "1048589")]), &broker).unwrap_err().to_string();
+    assert!(error.contains("Topic t") && error.contains("replica.fetch.max.bytes=1048588"), "{error}");
 }
 
 #[test]
