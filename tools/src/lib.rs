@@ -1,7 +1,8 @@
 //! The command line of the `jackdaw` binary: the list of its commands, and those that need the broker's code.
 //!
 //! Reading order: this file, `serve`, `dev`; then `cluster`, `log` and `kafka_tools`, which add the commands that work on a
-//! node's metadata. All other commands are in the internal crates under `tools/`.
+//! node's metadata. `profile` completes a command line, and `rpk` explains one that fails to parse. All other commands are in
+//! the internal crates under `tools/`.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
@@ -9,13 +10,16 @@ mod cluster;
 mod dev;
 mod kafka_tools;
 mod log;
+mod profile;
+mod rpk;
 mod serve;
 mod shell;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 use std::sync::LazyLock;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use jackdaw_commands::{
     acl, broker, client_list, config, doctor, feature, group, log_dir, mirror, quota, schema, token, topic, txn, user,
     zookeeper_bridge,
@@ -42,6 +46,7 @@ enum Command {
     Serve(serve::ServeArgs),
     Dev(dev::DevArgs),
     Console(jackdaw_console::ConsoleArgs),
+    Profile(profile::ProfileArgs),
     Topic(topic::TopicArgs),
     Produce(produce::ProduceArgs),
     Consume(consume::ConsumeArgs),
@@ -72,7 +77,23 @@ enum Command {
 /// The definition of the command line, for tests of suggested commands.
 #[doc(hidden)]
 pub fn command() -> clap::Command {
-    Cli::command()
+    Cli::command().mut_subcommands(profile::select::add_option)
+}
+
+/// Parses the arguments, with the options of their profile. Exits for a syntax error, or after printing help.
+fn parse(mut arguments: Vec<OsString>) -> Result<Command, output::CliError> {
+    let mut root = command();
+    let mut matches = root.try_get_matches_from_mut(&arguments).unwrap_or_else(|error| {
+        let words: Vec<&str> = arguments.iter().skip(1).filter_map(|word| word.to_str()).collect();
+        rpk::with_hint(error, &command(), &words).exit()
+    });
+    let named = matches.subcommand().and_then(|(name, own)| Some((root.find_subcommand(name)?, own)));
+    let options = named.map(|(command, own)| profile::select::apply(command, own)).transpose()?.unwrap_or_default();
+    if !options.is_empty() {
+        arguments.splice(2..2, options);
+        matches = command().get_matches_from(arguments);
+    }
+    Ok(Cli::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.format(&mut root).exit()).command)
 }
 
 /// Like [`run`], in a binary that was built from this commit.
@@ -96,7 +117,11 @@ pub fn run() -> ExitCode {
     if let Some(code) = jackdaw_kafka_tools::dispatch(&arguments, kafka_tools::TOOLS) {
         return code;
     }
-    match Cli::parse_from(produce::like_kcat(arguments.into_iter())).command {
+    let command_line = match parse(produce::like_kcat(arguments.into_iter())) {
+        Ok(parsed) => parsed,
+        Err(error) => return output::finish(Err(error)),
+    };
+    match command_line {
         Command::Serve(args) => {
             init_log();
             serve::run(args)
@@ -106,6 +131,7 @@ pub fn run() -> ExitCode {
             init_log();
             jackdaw_console::run(args)
         }
+        Command::Profile(args) => output::finish(profile::run(&args)),
         Command::Topic(args) => topic::run(args),
         Command::Produce(args) => produce::run(args),
         Command::Consume(args) => consume::run(args),

@@ -10,6 +10,7 @@ mod group_types;
 mod health;
 mod log_dirs;
 mod mirror;
+mod profiles;
 mod record_tools;
 mod schemas;
 mod share_groups;

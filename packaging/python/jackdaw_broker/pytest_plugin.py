@@ -25,6 +25,7 @@ def jackdaw(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> 
         monkeypatch.setenv("KAFKA_BOOTSTRAP_SERVERS", broker.bootstrap_servers)
         monkeypatch.setenv("JACKDAW_BOOTSTRAP_SERVER", broker.bootstrap_servers)
         monkeypatch.delenv("JACKDAW_COMMAND_CONFIG", raising=False)
+        monkeypatch.delenv("JACKDAW_PROFILE", raising=False)
         if broker.schema_registry_url:
             monkeypatch.setenv("SCHEMA_REGISTRY_URL", broker.schema_registry_url)
         yield broker

@@ -177,6 +177,7 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
          jackdaw topic create orders",
     ),
     ("docs/balancer.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/profiles.md", "", "begin jackdaw-data 'jackdaw serve'"),
     (
         "docs/commands.md",
         "",
@@ -534,6 +535,7 @@ fn run(name: &str) -> Vec<String> {
         session.arg("--map-root-user");
     }
     session.args(["--", "bash", "session"]);
+    session.env("XDG_CONFIG_HOME", scratch.path()).env_remove("JACKDAW_PROFILE");
     session.env("PATH", path).current_dir(scratch.path());
     let output = session.output().expect("timeout of coreutils can be run");
     // The session has one stream; on the other, `unshare` says why there is none.

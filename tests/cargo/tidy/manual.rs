@@ -13,6 +13,7 @@ const BUDGETS: &[(usize, &[&str])] = &[
     (800, &["README", "balancer", "commands", "disaster-recovery", "diskless", "images", "kerberos"]),
     (600, &["chaos", "client-monitoring", "consumer-groups", "load-testing", "old-clients", "transactions"]),
     (500, &["backup", "kafka-tools", "secure-a-broker", "testing", "top", "topic-backups", "zookeeper-bridge"]),
+    (400, &["profiles"]),
 ];
 
 /// The manual's pages, relative to `docs`.

@@ -50,7 +50,7 @@ pub(super) async fn run(
     let mut command = Command::new(program);
     command.args(arguments).env(BOOTSTRAP_VARIABLE, bootstrap).env("JACKDAW_BOOTSTRAP_SERVER", bootstrap);
     command.envs(nodes.registry_urls().map(|urls| (URL_VARIABLE, urls)));
-    command.env_remove("JACKDAW_COMMAND_CONFIG");
+    command.env_remove("JACKDAW_COMMAND_CONFIG").env_remove(crate::profile::select::VARIABLE);
     // With a terminal, the command must stay in this job, to read input and to get Ctrl-C and Ctrl-Z. Without one, it gets
     // a process group, so that signals reach its own children too.
     let has_group = terminal().is_none();

@@ -1,4 +1,4 @@
-//! Shell completion and man pages.
+//! Shell completion, man pages and hints.
 
 use std::process::Command;
 
@@ -22,4 +22,22 @@ fn each_command_gets_a_man_page() {
     let page = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();
     assert!(page("jackdaw.1").contains("jackdaw\\-topic(1)"));
     assert!(page("jackdaw-topic-create.1").contains("\\-\\-replication\\-factor"));
+}
+
+#[test]
+fn spellings_of_rpk_get_a_hint() {
+    let error = |line: &str| commands::run(Command::new(binary()).args(line.split(' ')), "").expect(2).err;
+    for (line, hint) in [
+        ("topic consume orders", "use 'jackdaw consume'"),
+        ("topic --json produce orders", "use 'jackdaw produce'"),
+        ("cluster info", "use 'jackdaw cluster status'"),
+        ("version", "use 'jackdaw --version'"),
+        ("security acl list", "use 'jackdaw acl' or 'jackdaw user'"),
+        ("topic list -X brokers=one", "use '--bootstrap-server' or '--command-config'"),
+        ("topic create orders --replicas=3", "use '--replication-factor'"),
+        ("topic lsit", "'list'"),
+    ] {
+        assert!(error(line).contains(hint), "{line}: {}", error(line));
+    }
+    assert!(!error("topic list --replicas 3").contains("--replication-factor"));
 }

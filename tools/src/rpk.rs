@@ -1,0 +1,76 @@
+//! Hints for commands and options that are spelled as in Redpanda's `rpk`.
+
+use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
+
+/// A command of rpk, up to its first word that Jackdaw lacks, and the equivalents.
+const COMMANDS: &[(&str, &[&str])] = &[
+    ("acl create", &["acl add"]),
+    ("acl delete", &["acl remove"]),
+    ("acl user", &["user"]),
+    ("cluster config", &["config"]),
+    ("cluster info", &["cluster status"]),
+    ("cluster logdirs", &["log-dir list"]),
+    ("cluster maintenance", &["broker drain"]),
+    ("cluster metadata", &["cluster status"]),
+    ("cluster partitions", &["topic describe", "topic reassign", "cluster balancer"]),
+    ("cluster quotas", &["quota"]),
+    ("cluster txn", &["txn"]),
+    ("container", &["dev"]),
+    ("generate", &["completion"]),
+    ("group offset-delete", &["group delete-offsets"]),
+    ("group seek", &["group reset"]),
+    ("profile current", &["profile list"]),
+    ("profile print", &["profile list"]),
+    ("redpanda", &["serve", "broker"]),
+    ("registry", &["schema"]),
+    ("security", &["acl", "user"]),
+    ("topic add-partitions", &["topic alter"]),
+    ("topic alter-config", &["topic alter"]),
+    ("topic consume", &["consume"]),
+    ("topic produce", &["produce"]),
+    ("topic trim-prefix", &["topic trim"]),
+    ("version", &["--version"]),
+];
+
+/// An option of rpk, and the equivalents.
+const OPTIONS: &[(&str, &[&str])] = &[
+    ("-X", &["bootstrap-server", "command-config"]),
+    ("--brokers", &["bootstrap-server"]),
+    ("--no-confirm", &["yes"]),
+    ("--num", &["max-messages"]),
+    ("--replicas", &["replication-factor"]),
+    ("--topic-config", &["config"]),
+];
+
+/// Replaces clap's guesses if the error is about one of rpk's spellings. `words` are the arguments after the program's name.
+pub(crate) fn with_hint(mut error: Error, root: &clap::Command, words: &[&str]) -> Error {
+    let found = equivalents(&error, root, words).unwrap_or_default();
+    if !found.is_empty() {
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.remove(ContextKind::SuggestedArg);
+        let hint = format!("use {}", found.join(" or "));
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
+    }
+    error
+}
+
+fn equivalents(error: &Error, root: &clap::Command, words: &[&str]) -> Option<Vec<String>> {
+    match error.kind() {
+        ErrorKind::InvalidSubcommand => {
+            let (first, word) = (*words.first()?, error.get(ContextKind::InvalidSubcommand)?.to_string());
+            let spelling = if first == word { word } else { format!("{first} {word}") };
+            let (_, commands) = COMMANDS.iter().find(|(name, _)| *name == spelling)?;
+            Some(commands.iter().map(|command| format!("'jackdaw {command}'")).collect())
+        }
+        ErrorKind::UnknownArgument => {
+            let spelling = error.get(ContextKind::InvalidArg)?.to_string();
+            let (_, options) = OPTIONS.iter().find(|(name, _)| *name == spelling)?;
+            let group = root.find_subcommand(words.first()?)?;
+            let subcommand = words[1..].iter().find_map(|word| group.find_subcommand(word));
+            let arguments = [group].into_iter().chain(subcommand).flat_map(clap::Command::get_arguments);
+            let names = arguments.filter_map(clap::Arg::get_long).filter(|name| options.iter().any(|it| it == name));
+            Some(names.map(|name| format!("'--{name}'")).collect())
+        }
+        _ => None,
+    }
+}
