@@ -14,9 +14,9 @@ static ALL: [Time; 9] = [
     Time { name: "date", keyword: "int", form: Form::Date, unit_nanos: NANOS_PER_DAY },
     Time { name: "time-millis", keyword: "int", form: Form::TimeOfDay, unit_nanos: 1_000_000 },
     Time { name: "time-micros", keyword: "long", form: Form::TimeOfDay, unit_nanos: 1_000 },
-    Time { name: "timestamp-millis", keyword: "long", form: Form::Instant, unit_nanos: 1_000_000 },
-    Time { name: "timestamp-micros", keyword: "long", form: Form::Instant, unit_nanos: 1_000 },
-    Time { name: "timestamp-nanos", keyword: "long", form: Form::Instant, unit_nanos: 1 },
+    Time { name: "timestamp-millis", keyword: "long", form: Form::Zoned, unit_nanos: 1_000_000 },
+    Time { name: "timestamp-micros", keyword: "long", form: Form::Zoned, unit_nanos: 1_000 },
+    Time { name: "timestamp-nanos", keyword: "long", form: Form::Zoned, unit_nanos: 1 },
     Time { name: "local-timestamp-millis", keyword: "long", form: Form::Local, unit_nanos: 1_000_000 },
     Time { name: "local-timestamp-micros", keyword: "long", form: Form::Local, unit_nanos: 1_000 },
     Time { name: "local-timestamp-nanos", keyword: "long", form: Form::Local, unit_nanos: 1 },
@@ -33,7 +33,7 @@ pub(super) struct Time {
 enum Form {
     Date,
     TimeOfDay,
-    Instant,
+    Zoned,
     Local,
 }
 
@@ -66,7 +66,7 @@ impl Time {
         match self.form {
             Form::Date => date(text),
             Form::TimeOfDay => time(text),
-            Form::Instant => text.parse().ok().map(Timestamp::as_nanosecond),
+            Form::Zoned => text.parse().ok().map(Timestamp::as_nanosecond),
             Form::Local => text.split_once(['T', ' ']).and_then(|(day, rest)| Some(date(day)? + time(rest)?)),
         }
     }
@@ -78,7 +78,7 @@ impl fmt::Display for Time {
         let example = match self.form {
             Form::Date => "2024-12-31",
             Form::TimeOfDay => "23:59:00",
-            Form::Instant => "2024-12-31T23:59:00Z",
+            Form::Zoned => "2024-12-31T23:59:00Z",
             Form::Local => "2024-12-31T23:59:00",
         };
         write!(f, "{} as an integer or a string such as {example:?}", self.name)
