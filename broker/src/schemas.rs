@@ -4,7 +4,7 @@
 //! the partition's leader. `server` receives a request, and `requests` decides it on that copy. If it changes the state, `leader`
 //! appends its records, but only if the log still ends where the copy does. Otherwise the node catches up and decides again.
 //! So the registry needs no election, and the leader needs no listener. `topic` creates or adopts `_schemas`, `validation`
-//! checks batches, and `backup` copies the state to the bucket.
+//! checks batches, `audit` parses the schemas for `doctor`, and `backup` copies the state to the bucket.
 //!
 //! # Invariants
 //!
@@ -15,6 +15,7 @@
 //! - The leader appends only to a topic with `schema.registry.managed`, to which no client can produce.
 //! - A node that neither serves the API nor validates does nothing, except as that leader.
 
+pub(crate) mod audit;
 pub(crate) mod backup;
 pub(crate) mod follower;
 pub(crate) mod leader;

@@ -1,13 +1,17 @@
 //! Confluent's HTTP API as a function: a [`Request`] and a [`Registry`] go in, and a response and the records of its change come
 //! out. The caller sends the response once those records are committed directly after the ones that the registry has applied.
 //!
-//! `request` has the routes. `ids` and `subjects` read, `candidate` finds and compares a submitted schema, and `register`,
-//! `delete` and `settings` change the state.
+//! `request` has the routes, `parameters` their queries, and `body` the members. `ids` and `subjects` read, `candidate` finds and
+//! compares a submitted schema, and `register`, `delete` and `settings` change the state.
+//!
+//! A parameter or a member works, or is rejected by name. Clients and scripts match the first words of errors, so those are Confluent's.
 
+mod body;
 mod candidate;
 mod delete;
 mod error;
 mod ids;
+mod parameters;
 mod register;
 mod request;
 mod response;
@@ -77,6 +81,7 @@ struct Call<'a> {
 }
 
 pub fn respond(registry: &Registry, request: &Request, environment: &Environment<'_>) -> Result<Outcome> {
+    parameters::check(request)?;
     let mut call = Call { registry, request, environment, budget: Budget::for_comparisons(), records: Vec::new() };
     let body = call.dispatch()?;
     // The repairs come first: one may be the tombstone of a key that this change writes.
@@ -167,7 +172,7 @@ impl Call<'_> {
 
 /// Begins a sentence about a subject or the whole registry.
 fn scope(subject: &Subject) -> String {
-    if subject.is_empty() { "The registry".to_owned() } else { format!("Subject '{subject}'") }
+    if subject.is_empty() { "The registry".to_owned() } else { format!("Subject {subject}") }
 }
 
 #[cfg(test)]

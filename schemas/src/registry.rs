@@ -1,7 +1,7 @@
 //! The state of a registry: the result of applying the records of `_schemas` in order.
 //!
 //! `record` has their format, `definition` and `settings` their contents, and `subject` the names. `replay` applies them, and
-//! `resolve` parses a stored schema with its references.
+//! `resolve` parses a stored schema with its references. `digest` computes GUIDs, and `audit` counts the schemas that do not parse.
 //!
 //! # Invariants
 //!
@@ -11,8 +11,11 @@
 //! - A compacted log replays to the same state as the whole log. So no record needs an earlier one of its key, and a deletion
 //!   writes a tombstone for every spelling of a key that other registries have used.
 //! - Applying a record parses no schema, so stored state always loads.
+//! - A GUID that any release has returned for a stored schema resolves.
 
+pub mod audit;
 pub(crate) mod definition;
+mod digest;
 pub(crate) mod record;
 mod replay;
 mod resolve;
@@ -45,6 +48,8 @@ pub(crate) struct Version {
     pub(crate) schema: Arc<Stored>,
     /// Whether it is soft-deleted.
     pub(crate) is_deleted: bool,
+    /// Of its latest record.
+    pub(crate) timestamp_ms: Option<i64>,
 }
 
 /// Subjects and version numbers by a hash, which may collide.
@@ -57,7 +62,7 @@ type Spellings = OrdMap<Key, Vec<Vec<u8>>>;
 pub struct Registry {
     versions: OrdMap<(Subject, i32), Version>,
     by_id: Index,
-    /// By the GUID, and by the digest of the definition where that differs.
+    /// By each GUID, and by the digest of the definition where that differs.
     by_guid: Index,
     /// By each version that they reference.
     by_reference: Index,
@@ -66,6 +71,8 @@ pub struct Registry {
     highest_ids: OrdMap<Subject, i32>,
     /// By context: the highest id that a record of its own stores.
     reserved_ids: OrdMap<Subject, i32>,
+    /// The contexts with a CONTEXT record, without which Confluent's registry does not know them.
+    declared_contexts: OrdSet<Subject>,
     /// The versions that were skipped because another schema has their id, each with whether that one was rewritten later.
     conflicts: OrdMap<(Subject, i32), (Version, bool)>,
     spellings: Spellings,
@@ -121,6 +128,10 @@ impl Registry {
         self.highest_ids.keys()
     }
 
+    pub(crate) fn is_declared(&self, context: &Subject) -> bool {
+        self.declared_contexts.contains(context)
+    }
+
     pub(crate) fn highest_id(&self, context: &Subject) -> i32 {
         self.highest_ids
             .get(context)
@@ -141,7 +152,7 @@ impl Registry {
     }
 
     pub(crate) fn with_guid(&self, guid: Uuid) -> impl Iterator<Item = &Version> {
-        self.indexed(&self.by_guid, guid.as_u128(), Subject::default()).filter(move |it| it.schema.guid == guid)
+        self.indexed(&self.by_guid, guid.as_u128(), Subject::default()).filter(move |it| it.schema.has_guid(guid))
     }
 
     /// The versions with exactly this definition, in all contexts.
@@ -158,14 +169,19 @@ impl Registry {
 
     /// Whether a version of the subject has this id.
     pub(crate) fn has_id(&self, subject: &Subject, id: i32) -> bool {
-        let mut found = self.indexed(&self.by_id, hash(subject.context_prefix(), id), subject.clone());
-        found.next().is_some_and(|it| it.subject == *subject)
+        self.versions_with_id(subject, id).next().is_some()
+    }
+
+    /// The versions of the subject that have this id, oldest first.
+    pub(crate) fn versions_with_id<'a>(&'a self, subject: &Subject, id: i32) -> impl Iterator<Item = &'a Version> {
+        let found = self.indexed(&self.by_id, hash(subject.context_prefix(), id), subject.clone());
+        found.take_while(move |it| it.subject == *subject)
     }
 
     /// Whether a version of the subject has this GUID.
     pub(crate) fn has_guid(&self, subject: &Subject, guid: Uuid) -> bool {
         let found = self.indexed(&self.by_guid, guid.as_u128(), subject.clone());
-        found.take_while(|it| it.subject == *subject).any(|it| it.schema.guid == guid)
+        found.take_while(|it| it.subject == *subject).any(|it| it.schema.has_guid(guid))
     }
 
     /// The versions that reference `target` directly.
@@ -179,6 +195,20 @@ impl Registry {
             Setting::Config(config) => Some(config),
             Setting::Mode(_) => None,
         }
+    }
+
+    /// The subjects in the context of `prefix` that begin with it, and that have the setting of `key`.
+    pub(crate) fn with_setting(&self, key: fn(Subject) -> Key, prefix: &Subject) -> Vec<&Subject> {
+        let subjects = self.settings.range(key(prefix.clone())..).map_while(|(found, _)| match found {
+            Key::Config(it) | Key::Mode(it) if *found == key(it.clone()) && it.starts_with(&**prefix) => Some(it),
+            _ => None,
+        });
+        subjects.filter(|it| !it.is_context() && it.context_prefix() == prefix.context_prefix()).collect()
+    }
+
+    /// The context of each configuration. It need not have schemas.
+    pub(crate) fn configured_contexts(&self) -> impl Iterator<Item = Subject> {
+        self.settings.keys().filter_map(|key| if let Key::Config(it) = key { Some(it.context()) } else { None })
     }
 
     /// The subject that replaces this one in requests.

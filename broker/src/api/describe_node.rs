@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 
 use bytes::Bytes;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
+use jackdaw_broker_core::config::schemas::TOPIC;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
 use jackdaw_broker_core::metadata::features::is_drill;
 use jackdaw_broker_core::version;
@@ -18,6 +19,7 @@ use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, StrayPartitions, TopicTraffic,
 };
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse, ResponseError, StrBytes, TopicName};
+use jackdaw_schemas::registry::audit::SCHEMA_AUDIT_TAG;
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::discard::{Entry, Reason, Severity};
 use jackdaw_storage::{LogDir, ProcessUsage};
@@ -27,6 +29,7 @@ use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 use crate::metrics::requests::ApiTotals;
 use crate::partition::traffic::{Flow, TrafficTotals};
+use crate::schemas::audit;
 use crate::topics::{Registry, Topic};
 
 /// The most topics in a response.
@@ -42,7 +45,20 @@ impl Handler for DescribeNodeRequest {
         }
         let max_topics = usize::try_from(self.max_topics).unwrap_or(0).min(MAX_TOPICS);
         let response = ctx.offload(move |ctx| describe(ctx, max_topics));
-        Reply::later(async move { response.await.unwrap_or_else(|| failed(ResponseError::UnknownServerError)) })
+        let audit = self.unknown_tagged_fields.contains_key(&SCHEMA_AUDIT_TAG).then(|| {
+            // The examples quote schemas, all of which this permission reveals.
+            audit::report(ctx.broker.clone(), ctx.would_be_allowed(Operation::Read, ResourceType::Topic, TOPIC))
+        });
+        Reply::later(async move {
+            let Some(mut response) = response.await else { return failed(ResponseError::UnknownServerError) };
+            if let Some(audit) = audit
+                && let Some(report) = audit.await
+            {
+                let json = serde_json::to_vec(&report).expect("a report has only numbers and strings");
+                response.unknown_tagged_fields.insert(SCHEMA_AUDIT_TAG, json.into());
+            }
+            response
+        })
     }
 }
 

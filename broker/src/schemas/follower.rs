@@ -125,10 +125,12 @@ fn apply(snapshot: &mut Snapshot, batches: Bytes, end: i64) -> Result<(), String
         let first = snapshot.offset;
         let corrupt = |reason: String| format!("the batch at or after offset {first} is corrupt: {reason}");
         let batch = batch.map_err(|error| corrupt(error.to_string()))?;
+        let timestamp_ms = Some(batch.header().max_timestamp()).filter(|it| *it >= 0);
         let visit = |entry: Entry<'_>| {
             if let Entry::Record(offset, record) = entry
                 && offset >= first
-                && let Err(reason) = snapshot.registry.apply(offset, record.key.unwrap_or_default(), record.value)
+                && let Err(reason) =
+                    snapshot.registry.apply_at(offset, timestamp_ms, record.key.unwrap_or_default(), record.value)
             {
                 snapshot.skipped_records += 1;
                 if snapshot.skipped_records <= LOGGED_SKIPS {

@@ -93,6 +93,8 @@ pub(crate) struct Schemas {
     pub(super) rounds: watch::Sender<Rounds>,
     /// On the leader, it is held from the check of an append until its commit. It has the time of the last conflict.
     pub(super) appending: tokio::sync::Mutex<Option<Duration>>,
+    /// It is held during an audit, so that only one parses at a time.
+    pub(super) auditing: Arc<tokio::sync::Mutex<()>>,
     pub(super) cache: SchemaCache,
     /// For the batches that are validated off the request workers.
     pub(super) validation_threads: OnceLock<Semaphore>,

@@ -34,7 +34,7 @@ impl Call<'_> {
     pub(super) fn delete_version(&mut self, subject: &Subject, selector: Selector) -> Result<String> {
         let version = self.select(subject, selector, true)?;
         let codes = [Code::VersionSoftDeleted, Code::VersionNotSoftDeleted];
-        let what = format!("Version {} of '{subject}'", version.number);
+        let what = format!("Subject '{subject}' Version {}", version.number);
         let is_permanent = self.check_order(&what, version.is_deleted, codes)?;
         self.check_writable(subject)?;
         self.check_uncontested(version)?;
@@ -50,11 +50,23 @@ impl Call<'_> {
         Ok(version.number.to_string())
     }
 
-    /// An empty context is not listed, and its ids stay reserved. So this changes nothing.
-    pub(super) fn delete_context(&self, context: &Subject) -> Result<String> {
+    /// Permanently deletes a soft-deleted version whose number an import takes.
+    pub(super) fn displace(&mut self, version: &Version) -> Result<()> {
+        self.authorize(Operation::Delete, &version.subject)?;
+        self.check_uncontested(version)?;
+        self.check_unreferenced(version, &|_| true)?;
+        self.remove(&version.subject, &[version]);
+        Ok(())
+    }
+
+    /// An empty context is not listed, and its ids stay reserved. So only other registries notice this.
+    pub(super) fn delete_context(&mut self, context: &Subject) -> Result<String> {
         self.authorize(Operation::Delete, context)?;
         if self.registry.versions_with_prefix(context.clone()).next().is_some() {
             return Err(Code::ContextNotEmpty.because("The context has subjects: first delete them permanently."));
+        }
+        if self.registry.is_declared(context) {
+            self.records.extend(self.registry.tombstones(&Key::Context(context.clone())));
         }
         Ok("{}".to_owned())
     }
@@ -62,9 +74,9 @@ impl Call<'_> {
     /// Checks that the soft deletion comes first, and only once. Returns whether this one is permanent.
     fn check_order(&self, what: &str, is_deleted: bool, [repeated, skipped]: [Code; 2]) -> Result<bool> {
         match (self.request.flag("permanent"), is_deleted) {
-            (false, true) => Err(repeated.because(format!("{what} is soft-deleted: permanent=true removes it."))),
+            (false, true) => Err(repeated.because(format!("{what} was soft deleted. permanent=true removes it."))),
             (true, false) => {
-                Err(skipped.because(format!("{what} is not soft-deleted: first delete it without permanent=true.")))
+                Err(skipped.because(format!("{what} was not deleted first: delete it without permanent=true.")))
             }
             (is_permanent, _) => Ok(is_permanent),
         }
@@ -93,8 +105,9 @@ impl Call<'_> {
         };
         let name = self.visible_name(referrer);
         let (Version { subject, number, .. }, how) = (version, if version.is_deleted { " permanently" } else { "" });
-        Err(Code::Referenced
-            .because(format!("Version {number} of '{subject}' is referenced by {name}: first delete that{how}.")))
+        Err(Code::Referenced.because(format!(
+            "One or more references exist to the schema in version {number} of '{subject}': first delete {name}{how}."
+        )))
     }
 
     /// The records may fill several batches, and every prefix of them leaves a valid state.

@@ -3,14 +3,14 @@
 use serde_json::json;
 
 use super::request::View;
-use super::response::SchemaResponse;
+use super::response::NamedBy;
 use super::{ApiError, Call, Code, Operation, Result};
 use crate::framing::SchemaId;
 use crate::registry::Version;
 use crate::registry::record::to_json;
 use crate::registry::subject::Subject;
 
-impl Call<'_> {
+impl<'a> Call<'a> {
     /// Needs the permission to read one of the schema's subjects.
     pub(super) fn by_id(&mut self, id: SchemaId, view: View) -> Result<String> {
         let registry = self.registry;
@@ -24,13 +24,20 @@ impl Call<'_> {
         let listed = readable.filter(|it| !it.is_deleted || self.request.flag("deleted"));
         match view {
             View::Definition => {
-                let max_id = self.request.flag("fetchMaxId").then(|| registry.highest_id(&first.subject.context()));
-                drop(listed);
-                Ok(to_json(&SchemaResponse { version: first, text: self.text(first)?, has_names: false, max_id }))
+                let live = { listed }.find(|it| !it.is_deleted);
+                let mut response = match id {
+                    SchemaId::Number(_) => {
+                        self.response(self.in_named_subject(first).or(live).unwrap_or(first), NamedBy::Id)?
+                    }
+                    SchemaId::Guid(_) => self.response(first, NamedBy::Guid)?,
+                };
+                response.max_id =
+                    self.request.flag("fetchMaxId").then(|| registry.highest_id(&first.subject.context()));
+                Ok(to_json(&response))
             }
             View::Text => {
                 drop(listed);
-                Ok(self.text(first)?.into_owned())
+                Ok(self.formatted(first)?.into_owned().text)
             }
             View::Subjects => {
                 let mut listed = Vec::from_iter(listed);
@@ -48,6 +55,14 @@ impl Call<'_> {
         }
     }
 
+    /// The latest version with the id of `other` in the subject that the request names.
+    fn in_named_subject(&self, other: &Version) -> Option<&'a Version> {
+        let subject = other.subject.sibling(self.request.parameter("subject")?);
+        let found = self.registry.versions_with_id(&subject, other.schema.id).max_by_key(|it| !it.is_deleted);
+        found
+            .filter(|it| it.subject.context() == other.subject.context() && self.would_allow(Operation::Read, &subject))
+    }
+
     /// The context of the parameter `subject`. Deserializers send it without a context, and then it is one in which a subject
     /// of that name has the id. The default context comes first, so that a writer of another cannot replace its schemas.
     fn context_of(&self, id: i32) -> Subject {
@@ -62,7 +77,7 @@ impl Call<'_> {
     /// A hidden schema and a missing one get the same response.
     fn not_found(&self, id: SchemaId) -> ApiError {
         match self.authorize(Operation::Read, &Subject::default()) {
-            Ok(()) => Code::SchemaNotFound.because(format!("Schema {id} not found.")),
+            Ok(()) => Code::SchemaNotFound.because(format!("Schema {id} not found")),
             Err(_) => Code::Forbidden.because(format!("Schema {id} is in no subject that an ACL allows you to read.")),
         }
     }

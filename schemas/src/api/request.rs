@@ -3,8 +3,9 @@
 use std::str::FromStr;
 
 use percent_encoding::percent_decode_str;
-use serde::Deserialize;
+use serde_json::value::RawValue;
 
+use super::body::malformed;
 use super::{Code, Result};
 use crate::error::excerpt;
 use crate::framing::SchemaId;
@@ -19,8 +20,10 @@ pub struct Request {
     pub(super) route: Route,
     /// From a path that begins with `/contexts/NAME`.
     pub(super) context: Subject,
-    query: Vec<(String, String)>,
+    pub(super) query: Vec<(String, String)>,
     body: Vec<u8>,
+    /// Whether it may come from Confluent's Java client 6.1 or older, which fails on an unknown member of a response.
+    pub(super) has_strict_client: bool,
 }
 
 pub(super) enum Route {
@@ -81,8 +84,10 @@ impl Selector {
         match text.parse() {
             Ok(number @ 1..) => Ok(Selector::Number(number)),
             _ if text == "-1" || text.eq_ignore_ascii_case("latest") => Ok(Selector::Latest),
-            _ => Err(Code::InvalidVersion
-                .because(format!("The version '{}' is neither a positive number nor 'latest'.", excerpt(text)))),
+            _ => Err(Code::InvalidVersion.because(format!(
+                "The specified version '{}' is not a valid version id. Use a positive number or 'latest'.",
+                excerpt(text)
+            ))),
         }
     }
 }
@@ -100,17 +105,35 @@ impl Request {
         };
         let Some(found) = route(if method == "HEAD" { "GET" } else { method }, segments, &context)? else {
             let exists = METHODS.iter().any(|other| !matches!(route(other, segments, &context), Ok(None)));
-            let code = if exists { Code::MethodNotAllowed } else { Code::NoRoute };
-            return Err(code.because(format!("The API has no {} {}.", excerpt(method), excerpt(path))));
+            let (code, status) = if exists {
+                (Code::MethodNotAllowed, "405 Method Not Allowed")
+            } else {
+                (Code::NoRoute, "404 Not Found")
+            };
+            return Err(code.because(format!("HTTP {status}: the API has no {} {}.", excerpt(method), excerpt(path))));
         };
-        let query = Vec::from_iter(form_urlencoded::parse(query.as_bytes()).into_owned().take(MAX_PARAMETERS + 1));
+        let query = form_urlencoded::parse(query.as_bytes()).take(MAX_PARAMETERS + 1);
+        let query = Vec::from_iter(query.map(|(name, value)| (standard_name(&name).to_owned(), value.into_owned())));
         if query.len() > MAX_PARAMETERS {
             return Err(Code::BadRequest.because(format!("The query has more than {MAX_PARAMETERS} parameters.")));
         }
-        Ok(Request { route: found, context, query, body })
+        Ok(Request { route: found, context, query, body, has_strict_client: false })
     }
 
-    /// Whether it is quick, and a successful response from an outdated state is right.
+    /// Recognizes old Java clients. They send the JDK's User-Agent, and no header, parameter or route of later releases.
+    /// `header` returns a value by its name in lower case.
+    pub fn with_headers<'h>(self, header: &dyn Fn(&str) -> Option<&'h str>) -> Request {
+        let product = header("user-agent").and_then(|it| it.rsplit(' ').next());
+        let is_recent = || {
+            ["confluent-accept-unknown-properties", "confluent-client-version"].iter().any(|it| header(it).is_some())
+                || ["normalize", "subject", "format"].iter().any(|it| self.parameter(it).is_some())
+                || matches!(self.route, Route::Id(SchemaId::Guid(_), _) | Route::Subject(_, Action::FindByMetadata))
+        };
+        let has_strict_client = product.is_some_and(|it| it.starts_with("Java/")) && !is_recent();
+        Request { has_strict_client, ..self }
+    }
+
+    /// Whether it is quick, and a successful response from an outdated state has the right schema.
     pub fn reads_immutable_data(&self) -> bool {
         match self.route {
             Route::Root | Route::Types | Route::ClusterId | Route::ServerVersion => true,
@@ -142,7 +165,11 @@ impl Request {
     }
 
     pub(super) fn flag(&self, name: &'static str) -> bool {
-        self.parameter(name).is_some_and(|it| it.eq_ignore_ascii_case("true"))
+        self.has(name, "true")
+    }
+
+    pub(super) fn has(&self, name: &'static str, value: &str) -> bool {
+        self.parameter(name).is_some_and(|it| it.eq_ignore_ascii_case(value))
     }
 
     /// `None` if it is missing or negative.
@@ -152,14 +179,19 @@ impl Request {
         Ok(usize::try_from(text.parse::<i64>().map_err(invalid)?).ok())
     }
 
-    pub(super) fn json<'a, T: Deserialize<'a>>(&'a self) -> Result<T> {
+    pub(super) fn json(&self) -> Result<&RawValue> {
         let body = self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body);
         serde_json::from_slice(body).map_err(malformed)
     }
 }
 
-pub(super) fn malformed(error: serde_json::Error) -> super::ApiError {
-    Code::BadRequest.because(format!("The body is not the expected JSON object: {}", excerpt(&error.to_string())))
+/// Confluent's Python client spells two parameters in its own way.
+fn standard_name(name: &str) -> &str {
+    match name {
+        "deleted_only" => "deletedOnly",
+        "reference_format" => "referenceFormat",
+        other => other,
+    }
 }
 
 fn route(method: &str, segments: &[&str], context: &Subject) -> Result<Option<Route>> {
@@ -203,5 +235,5 @@ fn route(method: &str, segments: &[&str], context: &Subject) -> Result<Option<Ro
 }
 
 fn parse_id<T: FromStr>(text: &str) -> Result<T> {
-    text.parse().map_err(|_| Code::SchemaNotFound.because(format!("Schema {} not found.", excerpt(text))))
+    text.parse().map_err(|_| Code::SchemaNotFound.because(format!("Schema {} not found", excerpt(text))))
 }

@@ -1,10 +1,12 @@
 //! Lists subjects and reads their versions.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::request::Selector;
-use super::response::SchemaResponse;
+use super::response::{NamedBy, try_page};
 use super::{ApiError, Call, Code, Operation, Result};
 use crate::registry::Version;
-use crate::registry::record::to_json;
+use crate::registry::record::{Key, to_json};
 use crate::registry::subject::Subject;
 
 /// Begins a `subjectPrefix` that applies in every context.
@@ -21,12 +23,13 @@ impl<'a> Call<'a> {
             !context.is_empty() && versions.any(|it| self.would_allow(Operation::Describe, &it.subject))
         };
         let others = self.registry.contexts().filter(is_visible).map(Subject::context_name);
-        self.page(&Vec::from_iter(["."].into_iter().chain(others)), to_json)
+        let prefix = self.request.parameter("contextPrefix").unwrap_or_default();
+        self.page(&Vec::from_iter(["."].into_iter().chain(others).filter(|it| it.starts_with(prefix))), to_json)
     }
 
     pub(super) fn list_subjects(&self) -> Result<String> {
         let default = if self.request.context.is_empty() { ALL_CONTEXTS } else { "" };
-        let mut versions = self.with_prefix(default, Operation::Describe);
+        let mut versions = self.with_prefixes(self.prefixes(default), Operation::Describe);
         versions.dedup_by_key(|it| &it.subject);
         if self.request.flag("deletedOnly") {
             versions.retain(|it| self.registry.live_versions(&it.subject).next().is_none());
@@ -34,28 +37,64 @@ impl<'a> Call<'a> {
         self.page(&versions, |it| to_json(&it.subject))
     }
 
-    pub(super) fn list_schemas(&self) -> Result<String> {
-        let mut versions = self.with_prefix("", Operation::Read);
+    pub(super) fn list_schemas(&mut self) -> Result<String> {
+        let prefixes = self.prefixes("");
+        let aliases = if self.request.flag("aliases") { self.aliases(&prefixes) } else { BTreeMap::new() };
+        let mut versions = self.with_prefixes(prefixes, Operation::Read);
+        if !aliases.is_empty() {
+            versions.extend(aliases.keys().flat_map(|it| self.registry.versions(it)).filter(self.deletion_filter()));
+            versions.sort_by_key(|it| (&it.subject, it.number));
+            versions.dedup_by_key(|it| (&it.subject, it.number));
+        }
         if self.request.flag("latestOnly") {
             let subjects = versions.chunk_by(|left, right| left.subject == right.subject);
             versions = subjects.filter_map(|it| it.last().copied()).collect();
         }
-        self.page(&versions, |it| to_json(&SchemaResponse::of(it)))
+        if let Some(name) = self.request.parameter("ruleType") {
+            versions.retain(|it| it.schema.definition.has_rule_of_type(name));
+        }
+        try_page(self.request, &versions, &mut |version| {
+            let mut response = self.response(version, NamedBy::Subject)?;
+            response.aliases = aliases.get(&version.subject);
+            Ok(to_json(&response))
+        })
     }
 
-    /// The versions that `subjectPrefix`, `deleted` and `deletedOnly` select, and on which the operation is allowed.
-    fn with_prefix(&self, default: &str, operation: Operation) -> Vec<&'a Version> {
-        let prefix = self.request.parameter("subjectPrefix").unwrap_or(default);
-        let prefixes = match prefix.strip_prefix(ALL_CONTEXTS).filter(|it| !it.starts_with(":.")) {
-            Some(prefix) => self.registry.contexts().map(|it| it.sibling(prefix)).collect(),
-            None => vec![self.request.context.sibling(prefix)],
+    /// The readable aliases with one of the prefixes, by the subject that they name.
+    fn aliases(&self, prefixes: &[Subject]) -> BTreeMap<Subject, Vec<&'a Subject>> {
+        let mut found: BTreeMap<Subject, Vec<&Subject>> = BTreeMap::new();
+        for alias in prefixes.iter().flat_map(|it| self.registry.with_setting(Key::Config, it)) {
+            if let Some(target) = self.registry.alias(alias)
+                && [alias, &target].iter().all(|it| self.would_allow(Operation::Read, it))
+            {
+                found.entry(target).or_default().push(alias);
+            }
+        }
+        found
+    }
+
+    /// `subjectPrefix` in each context that it selects.
+    fn prefixes(&self, default: &str) -> Vec<Subject> {
+        let prefix = self.request.parameters("subjectPrefix").next().unwrap_or(default);
+        let Some(prefix) = prefix.strip_prefix(ALL_CONTEXTS).filter(|it| !it.starts_with(":.")) else {
+            return vec![self.request.context.sibling(prefix)];
         };
+        let mut contexts = BTreeSet::from_iter(self.registry.contexts().cloned());
+        if self.request.flag("aliases") {
+            contexts.extend(self.registry.configured_contexts());
+        }
+        contexts.iter().map(|it| it.sibling(prefix)).collect()
+    }
+
+    /// The versions that the prefixes, `deleted` and `deletedOnly` select, and on which the operation is allowed.
+    fn with_prefixes(&self, prefixes: Vec<Subject>, operation: Operation) -> Vec<&'a Version> {
         let versions = prefixes.into_iter().flat_map(|it| self.registry.versions_with_prefix(it));
         versions.filter(self.deletion_filter()).filter(|it| self.would_allow(operation, &it.subject)).collect()
     }
 
     fn deletion_filter(&self) -> impl Fn(&&Version) -> bool + use<> {
-        let (also, only) = (self.request.flag("deleted"), self.request.flag("deletedOnly"));
+        let also = self.request.flag("deleted") || self.request.flag("deletedAsNegative");
+        let only = self.request.flag("deletedOnly");
         move |it| if it.is_deleted { also || only } else { !only }
     }
 
@@ -66,7 +105,9 @@ impl<'a> Call<'a> {
     }
 
     pub(super) fn list_versions(&self, subject: &Subject) -> Result<String> {
-        self.page(&self.selected_versions(subject)?, |it| it.number.to_string())
+        let negates = self.request.flag("deletedAsNegative");
+        let number = |it: &Version| if negates && it.is_deleted { -it.number } else { it.number };
+        self.page(&Vec::from_iter(self.selected_versions(subject)?.into_iter().map(number)), i32::to_string)
     }
 
     /// The latest version is a soft-deleted one only if the subject has no other.
@@ -85,7 +126,7 @@ impl<'a> Call<'a> {
     }
 
     pub(super) fn show_text(&mut self, subject: &Subject, selector: Selector) -> Result<String> {
-        Ok(self.text(self.select(subject, selector, self.request.flag("deleted"))?)?.into_owned())
+        Ok(self.formatted(self.select(subject, selector, self.request.flag("deleted"))?)?.into_owned().text)
     }
 
     pub(super) fn list_referrers(&self, subject: &Subject, selector: Selector) -> Result<String> {
@@ -98,11 +139,16 @@ impl<'a> Call<'a> {
     }
 
     pub(super) fn find_by_metadata(&mut self, subject: &Subject) -> Result<String> {
+        if self.request.parameters("key").count() != self.request.parameters("value").count() {
+            return Err(Code::BadRequest.because("Each parameter 'key' needs one 'value'."));
+        }
         let wanted = Vec::from_iter(self.request.parameters("key").zip(self.request.parameters("value")));
         let found = self.selected_versions(subject)?.into_iter().rfind(|it| {
             let properties = it.schema.definition.properties();
             wanted.iter().all(|(key, value)| properties[key] == *value)
         });
-        self.describe(found.ok_or_else(|| Code::SchemaNotFound.because("No version has this metadata."))?)
+        self.describe(
+            found.ok_or_else(|| Code::SchemaNotFound.because("Schema not found: no version has this metadata."))?,
+        )
     }
 }

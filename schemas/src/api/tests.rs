@@ -1,11 +1,14 @@
 //! The API on a registry whose log is in memory.
 
+mod formats;
 mod log;
+mod migration;
+mod options;
 mod real_schemas;
 
 use serde_json::{Value, json};
 
-use super::{Environment, Operation, Permissions, Request, respond};
+use super::{ApiError, Environment, Operation, Permissions, Request, respond};
 use crate::registry::{Record, Registry};
 
 #[derive(Default)]
@@ -37,12 +40,16 @@ impl Server {
 
     /// `line` is the method and the path. An error is its code.
     fn send(&mut self, line: &str, body: Value) -> Result<Value, u16> {
+        self.exchange(line, body).map_err(|it| it.code as u16)
+    }
+
+    fn exchange(&mut self, line: &str, body: Value) -> Result<Value, ApiError> {
         let (method, target) = line.split_once(' ').unwrap();
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let permissions = self.permissions.as_ref().map(|it| it as &dyn Permissions);
         let environment = Environment { permissions, cluster_id: "id", max_bytes: usize::MAX };
         let request = Request::parse(method, path, query, body.to_string().into_bytes());
-        let outcome = request.and_then(|it| respond(&self.registry, &it, &environment)).map_err(|it| it.code as u16)?;
+        let outcome = request.and_then(|it| respond(&self.registry, &it, &environment))?;
         outcome.records.into_iter().for_each(|record| self.append(record).unwrap());
         Ok(serde_json::from_str(&outcome.body).unwrap())
     }
@@ -265,7 +272,7 @@ fn no_list_alias_or_reference_reveals_a_hidden_subject() {
     server.register("Own", referring("Own", "Hidden")).unwrap();
     server.permissions = Some(OnlyPrefix("Own"));
     server.send("PUT /config/OwnAlias", json!({ "alias": "Hidden" })).unwrap();
-    for path in ["subjects", "schemas?subjectPrefix=:*:", "contexts"] {
+    for path in ["subjects", "schemas?subjectPrefix=:*:", "schemas?aliases=true", "contexts"] {
         assert_eq!(server.call(&format!("GET /{path}")).unwrap().as_array().unwrap().len(), 1, "{path}");
     }
     for path in

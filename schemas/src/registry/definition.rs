@@ -5,13 +5,17 @@ use std::sync::OnceLock;
 use md5::{Digest, Md5};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::Version;
+use super::{Version, digest};
+use crate::error::Error;
 use crate::protobuf::is_built_in;
 use crate::schema::{Format, Schema};
+
+/// The property of the metadata in which the registry stores the version's number.
+const VERSION_PROPERTY: &str = "confluent:version";
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Reference {
@@ -45,6 +49,16 @@ impl Annotation {
         let mut merged = Value::Null;
         layers.into_iter().flatten().for_each(|layer| merge(&mut merged, layer.value()));
         merged.as_object().is_some_and(|it| !it.is_empty()).then(|| Annotation::new(merged))
+    }
+
+    /// The metadata with [`VERSION_PROPERTY`] set, or removed.
+    pub(crate) fn with_version(metadata: Option<&Annotation>, number: Option<i32>) -> Annotation {
+        if let Some(unchanged) = metadata.filter(|it| number.is_none() && !it.text().contains(VERSION_PROPERTY)) {
+            return unchanged.clone();
+        }
+        let mut value = metadata.map(Annotation::value).unwrap_or_default();
+        merge(&mut value, json!({ "properties": { VERSION_PROPERTY: number.map(|it| it.to_string()) } }));
+        Annotation::new(value)
     }
 }
 
@@ -104,12 +118,24 @@ pub(crate) struct Definition {
 impl Definition {
     /// The GUID of a schema whose record has none.
     pub(crate) fn digest(&self) -> Uuid {
+        let mut md5 = self.bare_digest();
+        self.metadata.iter().for_each(|it| digest::add_metadata(&mut md5, &it.value()));
+        self.rule_set.iter().for_each(|it| digest::add_rule_set(&mut md5, &it.value()));
+        Uuid::from_bytes(md5.finalize().into())
+    }
+
+    /// The digest of release 0.1.0, which differs if there are annotations.
+    fn legacy_digest(&self) -> Option<Uuid> {
+        self.annotations().next()?;
+        Some(Uuid::from_bytes(self.annotations().fold(self.bare_digest(), Md5::chain_update).finalize().into()))
+    }
+
+    fn bare_digest(&self) -> Md5 {
         let mut digest = Md5::new_with_prefix(&self.text);
         for Reference { name, subject, version } in &self.references {
             digest = digest.chain_update(name).chain_update(subject).chain_update(version.to_be_bytes());
         }
-        self.annotations().for_each(|text| digest.update(text));
-        Uuid::from_bytes(digest.finalize().into())
+        digest
     }
 
     /// Whether both are equal, apart from the spelling of JSON.
@@ -129,14 +155,23 @@ impl Definition {
         self.metadata.as_ref().map(|it| it.value()["properties"].take()).unwrap_or_default()
     }
 
+    /// The value of [`VERSION_PROPERTY`].
+    pub(crate) fn version_property(&self) -> Option<String> {
+        self.properties().get(VERSION_PROPERTY).map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned))
+    }
+
+    pub(crate) fn has_rule_of_type(&self, name: &str) -> bool {
+        self.rule_set.as_ref().is_some_and(|it| digest::rules(&it.value()).any(|rule| rule["type"] == name))
+    }
+
     pub(crate) fn bytes(&self) -> usize {
         const REFERENCE_BYTES: usize = 192;
         let references = self.references.iter().map(|it| REFERENCE_BYTES + it.name.len() + it.subject.len());
         self.text.len() + references.chain(self.annotations().map(str::len)).sum::<usize>()
     }
 
-    /// Writes the members that records and responses have in common, with `text` as the schema.
-    pub(crate) fn write<M: SerializeMap>(&self, text: &str, out: &mut M) -> Result<(), M::Error> {
+    /// Writes the members that records and responses have in common.
+    pub(crate) fn write<M: SerializeMap>(&self, out: &mut M) -> Result<(), M::Error> {
         if self.format != Format::Avro {
             out.serialize_entry("schemaType", self.format.name())?;
         }
@@ -146,7 +181,7 @@ impl Definition {
         for (name, annotation) in [("metadata", &self.metadata), ("ruleSet", &self.rule_set)] {
             annotation.iter().try_for_each(|it| out.serialize_entry(name, it))?;
         }
-        out.serialize_entry("schema", text)
+        out.serialize_entry("schema", &self.text)
     }
 }
 
@@ -154,26 +189,68 @@ impl Definition {
 pub(crate) struct Stored {
     pub(crate) id: i32,
     pub(crate) guid: Uuid,
+    /// It also resolves, because release 0.1.0 or Confluent's registry may have returned it.
+    pub(super) other_guid: Option<Uuid>,
     pub(crate) digest: Uuid,
     pub(crate) definition: Definition,
-    /// Computed by the first lookup that needs them. `None` if the schema does not parse.
-    pub(crate) fingerprints: OnceLock<Option<Fingerprints>>,
+    /// Computed by the first lookup or audit that needs them. An error is the reason why the schema does not parse.
+    pub(crate) fingerprints: OnceLock<Result<Fingerprints, Error>>,
 }
 
 impl Stored {
-    pub(crate) fn new(id: i32, guid: Option<Uuid>, definition: Definition) -> Stored {
-        let digest = definition.digest();
-        Stored { id, guid: guid.unwrap_or(digest), digest, definition, fingerprints: OnceLock::new() }
+    /// `guid` and `md5` are the members of its record. Release 0.1.0 reads only the first, and Confluent's registry only the second.
+    pub(crate) fn new(id: i32, guid: Option<Uuid>, md5: Option<Uuid>, definition: Definition) -> Stored {
+        let (digest, legacy) = (definition.digest(), definition.legacy_digest());
+        let other_guid = match guid {
+            Some(_) if guid == legacy => Some(digest),
+            // It was chosen because the digests name another schema.
+            Some(guid) if guid != digest => None,
+            _ => legacy,
+        };
+        Stored {
+            id,
+            guid: guid.or(md5).unwrap_or(digest),
+            other_guid,
+            digest,
+            definition,
+            fingerprints: OnceLock::new(),
+        }
     }
+
+    /// The `guid` and the `md5` from which [`Stored::new`] recreates it. Not all registries accept these members, so the record
+    /// of an ordinary schema has neither.
+    pub(super) fn guid_members(&self) -> (Option<Uuid>, Option<Uuid>) {
+        if self.guid == self.digest {
+            return (self.other_guid.and(Some(self.guid)), None);
+        }
+        (self.other_guid.is_none_or(|it| it == self.digest).then_some(self.guid), Some(self.guid))
+    }
+
+    pub(crate) fn guids(&self) -> impl Iterator<Item = Uuid> + use<> {
+        [self.guid].into_iter().chain(self.other_guid)
+    }
+
+    pub(super) fn has_guid(&self, guid: Uuid) -> bool {
+        self.guids().any(|it| it == guid)
+    }
+}
+
+/// How closely two spellings of a schema must agree.
+#[derive(Clone, Copy)]
+pub(crate) enum Match {
+    /// A registration adds no version.
+    Strict,
+    /// A lookup finds the schema.
+    Lenient,
 }
 
 /// Hashes that are equal for different spellings of a schema.
 #[derive(Clone, Copy)]
 pub(crate) struct Fingerprints {
-    /// If this is equal, a registration adds no version.
-    pub(crate) strict: u128,
-    /// If this is equal, a lookup finds the schema.
-    pub(crate) lenient: u128,
+    strict: u128,
+    lenient: u128,
+    /// `None` for Avro without references. It may define referenced types in place, as generated classes do.
+    references: Option<u128>,
 }
 
 impl Fingerprints {
@@ -183,9 +260,21 @@ impl Fingerprints {
         let own = dependencies.iter().filter(|(name, _)| format != Format::Protobuf || !is_built_in(name));
         let mut references = Vec::from_iter(own.map(|(name, it)| (name, &it.subject, it.number)));
         references.sort();
-        let hash = |text: String| secure_hash(&format!("{format}{references:?}{text}"));
-        let lenient = hash(schema.lookup_key());
-        Fingerprints { strict: if format == Format::Protobuf { lenient } else { hash(schema.normalized()) }, lenient }
+        Fingerprints {
+            strict: secure_hash(&schema.registration_key()),
+            lenient: secure_hash(&schema.lookup_key()),
+            references: (format != Format::Avro || !references.is_empty())
+                .then(|| secure_hash(&format!("{references:?}"))),
+        }
+    }
+
+    /// Whether a request with these finds a stored schema of the same format.
+    pub(crate) fn finds(&self, stored: &Fingerprints, closeness: Match) -> bool {
+        let is_equal = match closeness {
+            Match::Strict => self.strict == stored.strict,
+            Match::Lenient => self.lenient == stored.lenient,
+        };
+        is_equal && (self.references.is_none() || self.references == stored.references)
     }
 }
 

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Value, json};
@@ -16,6 +17,7 @@ use super::subject::Subject;
 use crate::schema::Format;
 
 const HIGHEST_ID: &str = "__jackdaw_highest_id";
+const TENANT: &str = "default";
 
 /// A record to append. Without a value, it is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,12 +37,14 @@ pub(crate) enum Key {
     ClearSubject(Subject),
     /// Of a context.
     HighestId(Subject),
+    Context(Subject),
 }
 
 #[derive(Deserialize)]
 pub(super) struct StoredKey {
     keytype: String,
     subject: Option<String>,
+    context: Option<String>,
     version: Option<i32>,
     /// Redpanda's: the offset that the writer expected. At any other, the write had lost a race.
     pub(super) seq: Option<i64>,
@@ -57,7 +61,8 @@ impl StoredKey {
             "DELETE_SUBJECT" => Key::DeleteSubject(subject),
             "CLEAR_SUBJECT" => Key::ClearSubject(subject),
             "NOOP" if subject.unqualified() == HIGHEST_ID => Key::HighestId(subject.context()),
-            "NOOP" | "CONTEXT" => return Ok(None),
+            "NOOP" => return Ok(None),
+            "CONTEXT" => return Ok(self.context.as_deref().map(|it| Key::Context(Subject::of_context(it)))),
             other => return Err(format!("its keytype {other} is unknown")),
         }))
     }
@@ -70,6 +75,10 @@ impl Key {
             Key::Schema(subject, version) => {
                 let subject = to_json(subject);
                 return format!(r#"{{"keytype":"SCHEMA","subject":{subject},"version":{version},"magic":1}}"#).into();
+            }
+            Key::Context(context) => {
+                let name = to_json(&context.context_name());
+                return format!(r#"{{"keytype":"CONTEXT","tenant":"{TENANT}","context":{name},"magic":0}}"#).into();
             }
             Key::Config(subject) => ("CONFIG", subject),
             Key::Mode(subject) => ("MODE", subject),
@@ -113,6 +122,11 @@ impl Record {
         Key::DeleteSubject(subject.clone()).with_value(value.to_string())
     }
 
+    pub(crate) fn of_context(context: &Subject) -> Record {
+        let value = json!({ "tenant": TENANT, "context": context.context_name() });
+        Key::Context(context.clone()).with_value(value.to_string())
+    }
+
     pub(crate) fn of_highest_id(context: &Subject, id: i32) -> Record {
         Key::HighestId(context.clone()).with_value(json!({ "id": id }).to_string())
     }
@@ -120,15 +134,14 @@ impl Record {
 
 impl Serialize for Version {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
-        let (mut out, Stored { id, guid, digest, definition, .. }) = (out.serialize_map(None)?, &*self.schema);
+        let (mut out, Stored { id, definition, .. }) = (out.serialize_map(None)?, &*self.schema);
         out.serialize_entry("subject", &*self.subject)?;
         out.serialize_entry("version", &self.number)?;
         out.serialize_entry("id", id)?;
-        // Otherwise any registry can compute it, and not all accept the member.
-        if guid != digest || definition.annotations().next().is_some() {
-            out.serialize_entry("guid", guid)?;
-        }
-        definition.write(&definition.text, &mut out)?;
+        let (guid, md5) = self.schema.guid_members();
+        guid.iter().try_for_each(|it| out.serialize_entry("guid", it))?;
+        md5.iter().try_for_each(|it| out.serialize_entry("md5", &BASE64_STANDARD.encode(it.as_bytes())))?;
+        definition.write(&mut out)?;
         out.serialize_entry("deleted", &self.is_deleted)?;
         out.end()
     }
@@ -139,6 +152,7 @@ impl Serialize for Version {
 struct SchemaValue {
     id: i32,
     guid: Option<Uuid>,
+    md5: Option<String>,
     schema_type: Option<Format>,
     references: Option<Vec<Reference>>,
     metadata: Option<Annotation>,
@@ -156,8 +170,9 @@ pub(super) fn decode_version(subject: Subject, number: i32, value: &[u8]) -> ser
         metadata: value.metadata,
         rule_set: value.rule_set,
     };
-    let schema = Arc::new(Stored::new(value.id, value.guid, definition));
-    Ok(Version { subject, number, schema, is_deleted: value.deleted.unwrap_or(false) })
+    let md5 = value.md5.and_then(|it| Uuid::from_slice(&BASE64_STANDARD.decode(it).ok()?).ok());
+    let schema = Arc::new(Stored::new(value.id, value.guid, md5, definition));
+    Ok(Version { subject, number, schema, is_deleted: value.deleted.unwrap_or(false), timestamp_ms: None })
 }
 
 pub(super) fn decode_mode(value: &[u8]) -> serde_json::Result<Mode> {

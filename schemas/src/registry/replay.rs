@@ -16,10 +16,27 @@ type SkipReason = Box<dyn std::error::Error>;
 impl Registry {
     /// Applies the record at `offset`. An error is the reason why it was skipped; its id stays reserved.
     pub fn apply(&mut self, offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(), String> {
-        self.try_apply(offset, key, value).map_err(|reason| excerpt(&reason.to_string()))
+        self.apply_at(offset, None, key, value)
     }
 
-    fn try_apply(&mut self, offset: i64, spelling: &[u8], value: Option<&[u8]>) -> Result<(), SkipReason> {
+    /// Like [`Registry::apply`], with the record's timestamp.
+    pub fn apply_at(
+        &mut self,
+        offset: i64,
+        timestamp_ms: Option<i64>,
+        key: &[u8],
+        value: Option<&[u8]>,
+    ) -> Result<(), String> {
+        self.try_apply(offset, timestamp_ms, key, value).map_err(|reason| excerpt(&reason.to_string()))
+    }
+
+    fn try_apply(
+        &mut self,
+        offset: i64,
+        timestamp_ms: Option<i64>,
+        spelling: &[u8],
+        value: Option<&[u8]>,
+    ) -> Result<(), SkipReason> {
         let stored: StoredKey = serde_json::from_slice(spelling)?;
         let Some(key) = stored.key()? else { return Ok(()) };
         let Some(value) = value.filter(|it| !it.is_empty()) else {
@@ -28,7 +45,7 @@ impl Registry {
         };
         let applied = match stored.seq {
             Some(seq) if seq != offset => Err(format!("it was written for offset {seq}").into()),
-            _ => self.apply_value(&key, value),
+            _ => self.apply_value(&key, value, timestamp_ms),
         };
         match (&applied, &key) {
             (Ok(()), Key::Schema(..) | Key::Config(_) | Key::Mode(_)) => self.add_spelling(key, spelling),
@@ -41,9 +58,12 @@ impl Registry {
         applied
     }
 
-    fn apply_value(&mut self, key: &Key, value: &[u8]) -> Result<(), SkipReason> {
+    fn apply_value(&mut self, key: &Key, value: &[u8], timestamp_ms: Option<i64>) -> Result<(), SkipReason> {
         match key {
-            Key::Schema(subject, number) => self.put(record::decode_version(subject.clone(), *number, value)?)?,
+            Key::Schema(subject, number) => {
+                self.put(Version { timestamp_ms, ..record::decode_version(subject.clone(), *number, value)? })?;
+            }
+            Key::Context(context) => drop(self.declared_contexts.insert(context.clone())),
             Key::Config(_) => self.set(key, Some(Setting::Config(Arc::new(serde_json::from_slice(value)?)))),
             Key::Mode(_) => self.set(key, Some(Setting::Mode(record::decode_mode(value)?))),
             Key::DeleteSubject(subject) => {
@@ -71,6 +91,7 @@ impl Registry {
     fn apply_tombstone(&mut self, key: Key, spelling: &[u8]) {
         let existed = match &key {
             Key::Schema(subject, number) => self.remove(subject, *number),
+            Key::Context(context) => self.declared_contexts.remove(context).is_some(),
             _ => self.settings.contains_key(&key),
         };
         self.set(&key, None);
@@ -132,8 +153,8 @@ impl Registry {
         let Version { subject, number, schema, .. } = version;
         let entry = |hash| (hash, (subject.clone(), *number));
         update(&mut self.by_id, entry(hash(subject.context_prefix(), schema.id)));
-        update(&mut self.by_guid, entry(schema.guid.as_u128()));
-        if schema.digest != schema.guid {
+        schema.guids().for_each(|guid| update(&mut self.by_guid, entry(guid.as_u128())));
+        if !schema.has_guid(schema.digest) {
             update(&mut self.by_guid, entry(schema.digest.as_u128()));
         }
         for reference in &schema.definition.references {
@@ -182,7 +203,7 @@ impl Registry {
         others.chain([key.encode()]).map(|key| Record { key, value: None }).collect()
     }
 
-    /// The records without which compaction would change the state that another registry has left.
+    /// The records without which compaction would change the state that another registry has left, and missing CONTEXT records.
     pub fn repairs(&self) -> Vec<Record> {
         let is_at_risk = |(context, id): &(&Subject, &i32)| {
             self.reserved_ids.get(*context) < Some(id) && self.with_id((*context).clone(), **id).next().is_none()
@@ -190,6 +211,9 @@ impl Registry {
         let ids = self.highest_ids.iter().filter(is_at_risk).map(|(context, id)| Record::of_highest_id(context, *id));
         let orphans = self.orphans.values().take(REPAIRS_PER_WRITE).flatten();
         let mut records = Vec::from_iter(ids.chain(orphans.map(|key| Record { key: key.clone(), value: None })));
+        let undeclared = self.contexts().filter(|it| !it.is_empty() && !self.is_declared(it));
+        let in_use = undeclared.filter(|it| self.versions_with_prefix((*it).clone()).next().is_some());
+        records.extend(in_use.map(Record::of_context));
         // A skipped version must stay after the one that has its id.
         for (key, (skipped, is_overtaken)) in &self.conflicts {
             if *is_overtaken && !self.versions.contains_key(key) {
@@ -204,7 +228,8 @@ impl Registry {
     pub fn snapshot(&self) -> impl Iterator<Item = Record> {
         let ids = self.highest_ids.iter().map(|(context, id)| Record::of_highest_id(context, *id));
         let versions = self.by_id.iter().filter_map(|(_, key)| self.versions.get(key)).map(Record::of_version);
-        ids.chain(versions).chain(self.settings.iter().map(|(key, setting)| Record::of_setting(key, setting)))
+        let settings = self.settings.iter().map(|(key, setting)| Record::of_setting(key, setting));
+        ids.chain(self.declared_contexts.iter().map(Record::of_context)).chain(versions).chain(settings)
     }
 
     /// The records of [`Registry::snapshot`], one in each line, with a tab between the key and the value.

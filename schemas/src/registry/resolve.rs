@@ -37,7 +37,10 @@ impl Registry {
             }
             let (referrer, reference) = direct.get(&reference.name).copied().unwrap_or((referrer, reference));
             let (subject, number) = (referrer.sibling(&reference.subject), reference.version);
-            let target = self.version(&subject, number).ok_or_else(|| {
+            // Confluent's registry may have stored -1, for the latest version.
+            let target =
+                if number == -1 { self.live_versions(&subject).next_back() } else { self.version(&subject, number) };
+            let target = target.ok_or_else(|| {
                 let name = excerpt(&reference.name);
                 Error::invalid(format!("its reference {name} needs version {number} of {subject}, which is missing"))
             })?;
@@ -69,18 +72,16 @@ impl Registry {
         self.parse(&version.subject, &version.schema.definition, Purpose::Comparison, budget)
     }
 
-    /// `None` if the version does not parse.
-    pub(crate) fn fingerprints(&self, version: &Version, budget: &mut Budget) -> Result<Option<Fingerprints>, Error> {
+    /// The result is kept, unless it can change: the budget has ended, or a reference is missing.
+    pub(crate) fn fingerprints(&self, version: &Version, budget: &mut Budget) -> Result<Fingerprints, Error> {
         if let Some(known) = version.schema.fingerprints.get() {
-            return Ok(*known);
+            return known.clone();
         }
+        let dependencies = self.dependencies(&version.subject, &version.schema.definition)?;
         let fingerprints = match self.parse_version(version, budget) {
-            Ok(schema) => {
-                Some(Fingerprints::of(&schema, &self.dependencies(&version.subject, &version.schema.definition)?))
-            }
-            Err(Error::Invalid(_)) => None,
-            Err(error) => return Err(error),
+            Err(Error::TooExpensive) => return Err(Error::TooExpensive),
+            parsed => parsed.map(|schema| Fingerprints::of(&schema, &dependencies)),
         };
-        Ok(*version.schema.fingerprints.get_or_init(|| fingerprints))
+        version.schema.fingerprints.get_or_init(|| fingerprints).clone()
     }
 }

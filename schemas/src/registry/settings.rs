@@ -75,10 +75,12 @@ config! {
     /// The subject that requests for this one go to.
     alias: String,
     normalize: bool,
-    /// Only stored.
+    /// Only stored, so a request cannot enable it.
     validate_fields: bool,
-    /// Only stored.
+    /// Only stored, so a request cannot enable it.
     validate_rules: bool,
+    /// Whether the defaults and declarations of a new version must be valid; true if unset.
+    validate_new_schemas: bool,
     compatibility_level: Level,
     /// A property of the metadata. Only versions in which it is equal are compared.
     compatibility_group: String,

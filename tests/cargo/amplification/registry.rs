@@ -86,11 +86,25 @@ pub(crate) fn test(report: Report) -> Result<(), Failed> {
 
     let (long, zeros) = ("%1B".repeat(3_000), json!({ "tags": vec![0; 10 * ENTRIES] }));
     let references = vec![json!({ "name": "A", "subject": "1", "version": 1 }); ENTRIES];
-    let body = json!({ "schema": "\"int\"", "references": references, "metadata": zeros, "defaultMetadata": zeros, "mode": long });
+    let unknown = repeated(|n| format!(r#""m{n}":null"#), ",");
+    // A route rejects the members and parameters of others before it does any work.
     for route in ROUTES.split("; ") {
-        let body = if route.starts_with('P') { body.to_string() } else { String::new() };
-        let query = format!("?subject={long}&subjectPrefix={long}&verbose=true{}", "&key=a&value=b".repeat(40));
-        for request in [route.replace('$', &long), route.replace('$', "1") + &query] {
+        let body = match route {
+            "PUT /config/$" => format!(r#"{{"defaultMetadata":{zeros},{unknown}}}"#),
+            "PUT /mode/$" => json!({ "mode": long }).to_string(),
+            _ if route.starts_with('P') => {
+                json!({ "schema": "\"int\"", "references": references, "metadata": zeros }).to_string()
+            }
+            _ => String::new(),
+        };
+        let query = match route {
+            "GET /subjects/$/metadata" => "&key=a&value=b".repeat(40),
+            "GET /schemas" | "GET /subjects" | "GET /contexts/$/subjects" => format!("subjectPrefix={long}"),
+            _ if route.contains("ids/$") => format!("subject={long}"),
+            _ => "verbose=true".to_owned(),
+        };
+        let short = route.replace('$', "1");
+        for request in [route.replace('$', &long), format!("{short}?{query}"), format!("{short}?{long}={long}")] {
             let _ = probe.measure(route, &request, &body, body.len());
         }
     }

@@ -125,6 +125,50 @@ fn the_topic_of_another_registry_is_adopted_protected_and_released() {
 }
 
 #[test]
+fn doctor_counts_the_stored_schemas_that_do_not_parse() {
+    let mut broker = with_another_registry();
+    let batch = Batch::of([json!({ "id": 42, "schema": "\"Undefined\"" }).to_string()]);
+    requests::produce(
+        &mut broker.client(),
+        TOPIC,
+        0,
+        &batch.key(r#"{"keytype":"SCHEMA","subject":"bad","version":3}"#),
+    );
+    broker.stop();
+    broker.start_again_with(options());
+    broker.wait_for_log("has adopted _schemas");
+    let report = jackdaw(&broker, "doctor").expect(1).out;
+    assert!(["1 stored schema does not parse", "bad:3", "Undefined"].iter().all(|it| report.contains(it)), "{report}");
+    Registry::of(&broker.said()).call("DELETE /subjects/bad").unwrap();
+    jackdaw(&broker, "doctor").expect(0);
+}
+
+#[test]
+fn only_old_java_clients_get_responses_without_the_newer_members() {
+    let broker = options().start();
+    let (registry, body) = (Registry::of(&broker.said()), json!({ "schema": avro("A") }).to_string());
+    let members = |agent: &str, request: &str| {
+        let client = Registry { headers: format!("User-Agent: {agent}\r\n"), ..registry.clone() };
+        let response = client.try_call(request, &body).unwrap().unwrap();
+        Vec::from_iter(response.as_object().unwrap().keys().cloned()).join(" ")
+    };
+    for (request, old, new) in [
+        ("POST /subjects/a/versions", "id", "id guid subject version"),
+        ("POST /subjects/a", "subject version id schema", "subject version id guid schema ts"),
+        ("GET /subjects/a/versions/latest", "subject version id schema", "subject version id guid schema ts"),
+        ("GET /schemas/ids/1?fetchMaxId=false", "schema", "subject version guid schema ts deleted"),
+    ] {
+        assert_eq!(["Java/1.8.0_292", "shop Java/11.0.2"].map(|agent| members(agent, request)), [old; 2]);
+        let others = ["curl/8.0", "Java-http-client/17", "Java/17\r\nConfluent-Accept-Unknown-Properties: true"];
+        assert_eq!(others.map(|agent| members(agent, request)), [new; 3]);
+    }
+    assert_eq!(members("Java/17", "POST /subjects/a/versions?normalize=false"), "id guid subject version");
+    let rules = json!({ "ruleSet": { "domainRules": [{ "type": "ENCRYPT" }] } }).to_string();
+    registry.try_call("POST /subjects/a/versions", &rules).unwrap().unwrap();
+    assert_eq!(members("Java/17", "GET /subjects/a/versions/latest"), "subject version id ruleSet schema");
+}
+
+#[test]
 fn a_mirror_brings_a_registry_along_which_is_read_only_until_the_promotion() {
     let (source, target) = (with_another_registry(), options().start());
     let registry = Registry::of(&target.said());

@@ -78,6 +78,22 @@ fn only_the_acls_of_a_subject_give_access_to_it() {
 }
 
 #[test]
+fn a_writer_can_neither_skip_the_compatibility_check_nor_replace_a_version() {
+    let broker = start();
+    let (admin, bob) = (basic(&broker, "admin:a:b"), basic(&broker, "bob:hunter2"));
+    let mut command = Command::new(binary());
+    command.args(["acl", "add", "--allow-principal", "User:bob", "--operation", "write", "--subject", "a"]);
+    commands::run(command.args(["-b", &broker.address().to_string()]), "").expect(0);
+    assert_eq!(bob.register("a", &avro("A")), Ok(1));
+    let errors =
+        |body| [&bob, &admin].map(|it| it.try_call("POST /subjects/a/versions?force=true", body).unwrap().err());
+    assert_eq!(errors(r#"{"schema":"\"int\""}"#), [Some(40301), None]);
+    admin.call("DELETE /subjects/a").unwrap();
+    admin.try_call("PUT /mode", r#"{"mode":"IMPORT"}"#).unwrap().unwrap();
+    assert_eq!(errors(r#"{"schema":"\"long\"","id":7,"version":1}"#), [Some(40301), None]);
+}
+
+#[test]
 fn a_client_certificate_names_the_principal() {
     let (files, authority) = (Files::new(), Authority::new("test"));
     let settings = [LISTENER, AUTHORIZER, ("super.users", "User:CN=admin"), ("ssl.client.auth", "required")];

@@ -14,6 +14,7 @@ mod misuse;
 mod replication;
 mod safeguards;
 mod savings;
+mod schemas;
 mod storage;
 mod tiering;
 
@@ -45,6 +46,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("racks", balancer::racks, &[Source::Configs]),
     ("balancer", balancer::findings, &[Source::Controller, Source::Balancer]),
     (finding::MEMORY_CHECK, memory::budgets, &[Source::Stats, Source::Budgets]),
+    ("stored schemas", |facts| schemas::findings(&facts.schemas), &[Source::Stats, Source::Schemas]),
 ];
 
 fn object_store(facts: &Facts) -> Vec<Finding> {

@@ -52,6 +52,8 @@ impl Registry {
 
     /// The subjects with a prefix, in order. The prefix `:.NAME:` selects a context.
     pub async fn subjects(&self, prefix: Option<&str>, deleted: bool) -> Result<Vec<String>, RegistryError> {
+        // An empty one would select only the default context.
+        let prefix = prefix.filter(|it| !it.is_empty());
         let prefix = prefix.map(|prefix| format!("&subjectPrefix={}", encoded(prefix))).unwrap_or_default();
         let mut all: Vec<String> = self.call(Method::GET, format!("/subjects?deleted={deleted}{prefix}"), None).await?;
         all.sort_unstable();

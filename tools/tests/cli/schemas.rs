@@ -102,6 +102,10 @@ fn a_check_distinguishes_incompatible_from_not_checked() {
     let it = Project::new();
     it.ok("schema register orders v1.avsc");
     it.file("invalid.avsc", "{");
+    it.file("null.avsc", order(r#",{"name":"note","type":"string","default":null}"#));
+    for old in ["orders", "v1.avsc", "--allow-new new"] {
+        it.says(&format!("schema check {old} null.avsc"), 3, "default");
+    }
     for old in ["orders", "orders:1", "v1.avsc"] {
         it.says(&format!("schema check {old} v2.avsc"), 0, "is compatible");
         it.says(&format!("schema check {old} breaking.avsc"), 1, "READER_FIELD_MISSING_DEFAULT_VALUE");

@@ -128,6 +128,7 @@ impl Connection {
         let (body, _permit) = bodies.read(body).await?;
         let request =
             Request::parse(head.method.as_str(), head.uri.path(), head.uri.query().unwrap_or_default(), body)?;
+        let request = request.with_headers(&|name| head.headers.get(name)?.to_str().ok());
         bodies.response(requests.respond(request, Caller { principal, host: self.peer.ip() }).await?)
     }
 

@@ -12,13 +12,13 @@ const KEY: &str = r#"{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}"#;
 const REORDERED_KEY: &str = r#"{"subject":"a","version":1,"magic":1,"keytype":"SCHEMA"}"#;
 const VALUE: &str = r#"{"subject":"a","version":1,"id":1,"schema":"\"int\"","deleted":false}"#;
 
-fn raw(key: &str, value: Option<&str>) -> Record {
+pub(super) fn raw(key: &str, value: Option<&str>) -> Record {
     Record { key: key.into(), value: value.map(Vec::from) }
 }
 
 impl Server {
     /// Compacts the first `count` records, removes their tombstones, and reads the log again.
-    fn compact(&mut self, count: usize) {
+    pub(super) fn compact(&mut self, count: usize) {
         let (mut head, mut keys) = (std::mem::take(self).log, BTreeSet::new());
         let tail = head.split_off(count.min(head.len()));
         let kept =

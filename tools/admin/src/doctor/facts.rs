@@ -6,7 +6,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, escape, human};
 use jackdaw_protocol::mirror_state::MirrorState;
+use jackdaw_schemas::registry::audit::Audit;
 
+use super::schemas;
 use crate::clients::{self, Misused};
 use crate::groups::lag::GroupLag;
 use crate::mirrors::{self, Mirror};
@@ -78,6 +80,7 @@ pub(super) enum Source {
     Mirrors,
     Tiering,
     Balancer,
+    Schemas,
 }
 
 /// Everything that the checks know.
@@ -98,6 +101,7 @@ pub(super) struct Facts {
     /// The bytes per second that diskless topics replicate directly. Measured only if a broker reports a cause.
     pub(super) fallback_rate: u64,
     pub(super) balancer: Option<jackdaw_balancer::status::Status>,
+    pub(super) schemas: Audit,
     pub(super) unknown: Vec<(Source, Unknown)>,
 }
 
@@ -243,6 +247,9 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
             Err(error) => facts.add_unknown(Source::Balancer, vec![Unknown::new("the balancer", &error)]),
         }
     }
+
+    facts.schemas = schemas::gather(&survey, &with_stats).await;
+    facts.add_unknown(Source::Schemas, survey.take_unknown());
     Ok(facts)
 }
 

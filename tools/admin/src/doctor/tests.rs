@@ -352,7 +352,8 @@ fn a_check_without_its_facts_is_unknown() {
             "discarded records",
             "deletion hold",
             "ACL enforcement",
-            "memory budgets"
+            "memory budgets",
+            "stored schemas"
         ]
     );
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use jackdaw_admin::schemas::{self, comparable, readable};
 use jackdaw_client::registry::{Registry, Resolved, Selector, Verdict, Version, Versioned, optional};
-use jackdaw_schemas::{Budget, Format};
+use jackdaw_schemas::{Budget, Format, Schema};
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::schema_file::SchemaFile;
 use serde_json::json;
@@ -195,6 +195,8 @@ async fn check_subject(common: &Common, old: &Selector, args: &CheckArgs) -> Res
         return Err(CliError::Failed(text));
     }
     registry.resolve(&old.subject, &new).await?.parse().map_err(|error| CliError::Failed(error.to_string()))?;
+    // The registry's settings decide whether defaults and declarations must be valid.
+    optional(registry.check(old, &new, args.new.normalize).await)?;
     output::complain(&output::visible(&format!("{} is a new subject, so nothing was compared", old.subject)));
     Ok(Verdict { is_compatible: true, reasons: Vec::new() })
 }
@@ -205,6 +207,11 @@ fn check_files(old: &Path, args: &CheckArgs) -> Result<Verdict, CliError> {
     }
     let parse = |path: &Path| SchemaFile::read(path, args.new.schema_type)?.parse();
     let (old, new, level) = (parse(old)?, parse(&args.new.file)?, args.compatibility.unwrap_or(Level::Backward));
+    // Files have no validateNewSchemas, so a schema that is invalid already can still evolve.
+    let validate = |it: &Schema| it.check_defaults().and_then(|()| it.check_declarations());
+    if validate(&old).is_ok() {
+        validate(&new).map_err(|error| CliError::Failed(error.to_string()))?;
+    }
     let (mut reasons, mut budget) = (Vec::new(), Budget::for_comparisons());
     for (direction, name, reader, writer) in [(Level::Backward, "new", &new, &old), (Level::Forward, "old", &old, &new)]
     {
