@@ -77,6 +77,9 @@ fn versions_are_registered_shown_and_deleted() {
     assert_eq!(it.ok("schema register a/b?c v1.avsc"), "registered a/b?c version 1 with id 1\n");
     it.file("shown", it.ok("schema show a/b?c"));
     it.says("schema register a/b?c shown", 0, "already registered as a/b?c version 1");
+    it.says("schema register a/b?c shown --dry-run", 0, "already registered");
+    it.file("documented.avsc", order("").replacen('{', r#"{"doc":"An order","#, 1));
+    it.says("schema register a/b?c documented.avsc --dry-run", 0, "would register");
     assert_eq!(it.json("schema register a/b?c v2.avsc")["version"], 2);
     it.says("schema register a/b?c breaking.avsc --dry-run", 1, "price");
     it.says("schema register a/b?c breaking.avsc", 1, "price");

@@ -73,6 +73,10 @@ pub(super) async fn register(common: &Common, args: RegisterArgs) -> Result<(), 
     let lookup = async || match registry.lookup(&subject, &schema, new.normalize).await {
         // A principal may have the permission to write, but not to read.
         Err(error) if error.is_denied() && !dry_run => Ok(None),
+        Ok(Some(found)) if dry_run => {
+            let differs = differs(&registry, &subject, [&found.definition, &schema], new.normalize).await;
+            Ok((differs != Some(true)).then_some((found.id, found.version)))
+        }
         found => found.map(|found| found.map(|it| (it.id, it.version))),
     };
     let before = lookup().await?;
@@ -95,6 +99,15 @@ pub(super) async fn register(common: &Common, args: RegisterArgs) -> Result<(), 
     };
     let entry = json!({ "subject": subject, "version": version, "id": id, "existed": existed, "dry_run": dry_run });
     report(common, &line, &entry)
+}
+
+/// Whether a registration distinguishes two schemas that a lookup does not, as by a `doc`. `None` if one cannot be read.
+async fn differs(registry: &Registry, subject: &str, [stored, new]: [&Definition; 2], normalize: bool) -> Option<bool> {
+    let (stored, mut new) = (registry.resolve(subject, stored).await.ok()?, registry.resolve(subject, new).await.ok()?);
+    if normalize && let Some(text) = new.parse().ok()?.without_map_entries() {
+        new.text = text;
+    }
+    Some(stored.parse().ok()?.registration_key() != new.parse().ok()?.registration_key())
 }
 
 async fn validate(registry: &Registry, subject: &str, schema: &Definition, normalize: bool) -> Result<(), CliError> {
