@@ -9,6 +9,7 @@ target=${CARGO_TARGET_DIR:-$root/target}
 given_binary=${JACKDAW_BIN:-}
 # Tests use hard links to the binaries, because a later build with other options replaces cargo's own files.
 export JACKDAW_BIN=${given_binary:-$target/tested/debug/jackdaw}
+export JACKDAW_PROFILE='' # tests must not use the developer's profile
 release_binary=${given_binary:-$target/tested/release/jackdaw}
 release_parts=(instructions benchmarks chaos long-chaos short-chaos operator packages kubernetes)
 release_subsets=(idle memory secure-memory starvation) # they measure the broker's memory or speed
