@@ -11,9 +11,11 @@
 //! | `topics::list(&client)` | `TopicList`: all topics with record counts and sizes |
 //! | `topics::describe(&client, name)` | `TopicDetail`: one topic with its partitions |
 //! | `settings::describe(&client, Resource::Topic(name))` | `Vec<Setting>`; `Client::alter_configs` changes them |
+//! | `retention::warnings(&client, resource, set, unset)` | the changes of configs that may delete records |
 //! | `groups::list(&client)` | `GroupList`: names, types and states |
 //! | `groups::describe_all(&client)` | `Groups`: all groups with members, and lag in records and seconds |
 //! | `groups::describe(&client, name)` | `GroupLag`: the same for one group |
+//! | `groups::active_in(&client, topic)` | `GroupList`: the groups with members that read a topic |
 //! | `groups::reset::plan(&client, &request)`, `apply(&client, &plan)` | `Plan`, and the result for each partition |
 //! | `clients::list(&client)` | `Clients`: connections with their rates, and the brokers' misuse findings |
 //! | `mirrors::describe(&client, names)` | `Mirrors`: states, problems and lag; `mirrors::change::send` changes one |
@@ -58,6 +60,7 @@ mod offsets;
 pub mod quorum;
 pub mod rates;
 pub mod records;
+pub mod retention;
 pub mod schemas;
 pub mod settings;
 pub mod status;

@@ -113,6 +113,17 @@ pub fn in_words(key: &str, value: &str) -> Option<String> {
     (*unit == 1 && number >= SECOND || words.ends_with('d')).then_some(words)
 }
 
+/// A setting's value with its unit, if it has one: `30 ms`, `604800000 (7d)`.
+pub fn with_unit(key: &str, value: &str) -> String {
+    match (in_words(key, value), key.rsplit('.').next()) {
+        (Some(words), _) => format!("{value} ({words})"),
+        (None, Some(unit @ ("ms" | "bytes"))) if value.parse::<u64>().is_ok() => format!("{value} {unit}"),
+        (None, _) if value == "-1" && key.contains("retention.") => "-1 (no limit)".to_owned(),
+        (None, _) if value.is_empty() => "(empty)".to_owned(),
+        (None, _) => value.to_owned(),
+    }
+}
+
 /// A duration in its two largest units: `7d`, `1h 30m`, `2.5s`, `30ms`.
 pub fn duration(ms: i64) -> String {
     match ms {

@@ -19,7 +19,7 @@ use jackdaw_terminal::runtime;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cluster;
+use crate::{cluster, config};
 
 /// Kafka's number for a value set on the topic itself.
 pub(crate) const SOURCE_TOPIC: i8 = 1;
@@ -232,12 +232,12 @@ async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result
     let name = &args.name;
     let would = if args.dry_run { "would set" } else { "set" };
     if !args.configs.is_empty() || !args.delete_configs.is_empty() {
-        client.alter_configs((RESOURCE_TOPIC, name), &args.configs, &args.delete_configs, args.dry_run).await?;
+        config::alter::apply(client, (RESOURCE_TOPIC, name), &args.configs, &args.delete_configs, args.dry_run).await?;
         for (key, value) in &args.configs {
             let entry = json!({"topic": name, "config": key, "value": value, "result": would});
             report.done(format!("{would} {key}={value} on topic {name}"), entry)?;
         }
-        crate::config::alter::note_deleted_backups(&args.configs, report)?;
+        config::alter::note_deleted_backups(&args.configs, report)?;
         for key in &args.delete_configs {
             let entry = json!({"topic": name, "config": key, "value": null, "result": would});
             report.done(format!("{would} {key} back to its default on topic {name}"), entry)?;

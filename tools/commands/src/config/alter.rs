@@ -1,10 +1,11 @@
 //! `jackdaw config set` and `jackdaw config unset`.
 
 use clap::Args;
+use jackdaw_admin::{retention, settings};
 use jackdaw_client::{
     Client, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_GROUP, RESOURCE_TOPIC, human, resource_name,
 };
-use jackdaw_terminal::output::CliError;
+use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
 use jackdaw_terminal::secrets;
 use serde_json::json;
@@ -65,9 +66,37 @@ impl Resource {
     }
 }
 
+/// Alters configs, and warns on standard error of the changes that may delete records.
+pub(crate) async fn apply(
+    client: &Client,
+    (kind, name): (i8, &str),
+    set: &[(String, String)],
+    unset: &[String],
+    dry_run: bool,
+) -> Result<(), CliError> {
+    let described = match kind {
+        RESOURCE_TOPIC => Some(settings::Resource::Topic(name)),
+        // Only a single broker reports effective values.
+        RESOURCE_BROKER if name.is_empty() => {
+            client.nodes().await.unwrap_or_default().first().copied().map(settings::Resource::Broker)
+        }
+        RESOURCE_BROKER => name.parse().ok().map(settings::Resource::Broker),
+        _ => None,
+    };
+    let warnings = match described {
+        Some(of) => retention::warnings(client, of, set, unset).await,
+        None => Vec::new(),
+    };
+    client.alter_configs((kind, name), set, unset, dry_run).await?;
+    for warning in warnings {
+        output::complain(&format!("warning: {}: {warning}", resource_name(kind, name)));
+    }
+    Ok(())
+}
+
 pub(super) async fn set(client: &Client, args: &SetArgs, report: &mut Report) -> Result<(), CliError> {
     let (kind, name) = args.resource.kind_and_name();
-    client.alter_configs((kind, &name), &args.configs, &[], args.dry_run).await?;
+    apply(client, (kind, &name), &args.configs, &[], args.dry_run).await?;
     let (of, result) = (resource_name(kind, &name), if args.dry_run { "would set" } else { "set" });
     for (key, value) in &args.configs {
         let value = if secrets::is_secret(key) { "(hidden)" } else { value.as_str() };
@@ -93,7 +122,7 @@ pub(crate) fn note_deleted_backups(configs: &[(String, String)], report: &Report
 
 pub(super) async fn unset(client: &Client, args: &UnsetArgs, report: &mut Report) -> Result<(), CliError> {
     let (kind, name) = args.resource.kind_and_name();
-    client.alter_configs((kind, &name), &[], &args.keys, args.dry_run).await?;
+    apply(client, (kind, &name), &[], &args.keys, args.dry_run).await?;
     let (of, result) = (resource_name(kind, &name), if args.dry_run { "would unset" } else { "unset" });
     for key in &args.keys {
         report
