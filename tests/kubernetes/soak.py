@@ -420,7 +420,7 @@ def endpoints():
     responses = [registry_response(release, broker, "admin:secret") for broker in range(3)]
     check("each broker registers schemas over HTTPS", all(status == 200 for status, _ in responses), responses)
     check("the registry rejects a wrong password", registry_response(release, 0, "admin:wrong")[0] == 401)
-    check_console(release, {"user": "admin", "password": "secret", "mechanism": "PLAIN"}, "schemas", "notes-value")
+    check_console(release, {"user": "admin", "password": "secret", "mechanism": "Automatic"}, "schemas", "notes-value")
 
     certificate = issue_secret(release, "public", NODE_ADDRESSES, ["tls.crt", "tls.key"])
     release.pod().update_files()

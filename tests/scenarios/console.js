@@ -58,6 +58,7 @@ async function main() {
     await page.setViewportSize({ width: 375, height: 700 });
     await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
     await page.setViewportSize({ width: 1280, height: 800 });
+    await page.evaluate(() => scrollTo(0, 0));
     if (CONSOLE_SCREENSHOTS) await page.screenshot({ path: `${CONSOLE_SCREENSHOTS}/${name}.png`, fullPage: true });
     assert.equal(await page.evaluate(() => window.injected), undefined, name);
     assert.deepEqual(errors, [], name);
@@ -108,6 +109,29 @@ async function main() {
     await page.locator(".record summary").first().click();
     await see(`"id": 7,`);
   });
+  await check("search", async () => {
+    // One request scans less than this, so the script has to continue the search.
+    run(["produce", "archive", "-p", "0", "-z", "zstd"], `an old needle\n${`${"x".repeat(900_000)}\n`.repeat(80)}a new needle\n`);
+    await page.goto("/topics/archive/messages?term=none&from=offset&offset=81");
+    await see("No records match");
+    await page.getByLabel("Start from").selectOption("end");
+    await page.getByLabel("Value or header contains").fill("Needle");
+    await click("button", "Search");
+    await see("Searched 82 of 82 offsets");
+    assert.deepEqual(await page.locator(".record code").allTextContents(), ["a new needle", "an old needle"]);
+  });
+  let continuation;
+  await check("search-in-progress", async () => {
+    continuation = await new Promise((hold) => page.route(/resume=/, hold).then(() => page.reload()));
+    await see("Stop");
+  });
+  await check("search-stopped", async () => {
+    await click("button", "Stop");
+    await Promise.all([page.waitForEvent("requestfinished"), continuation.continue()]);
+    await see("Continue the search");
+    await page.unroute(/resume=/);
+  });
+  assert.equal(await page.locator(".record").count(), 1);
   await check("produce", async () => {
     await page.goto("/topics/notes/produce");
     await page.getByLabel("Key", { exact: true }).fill(MARKUP);
@@ -127,24 +151,27 @@ async function main() {
     assert.equal(await page.locator(".record.new pre code").textContent(), MARKUP);
     assert.equal(await page.locator("main script, main img").count(), 0);
   });
-  await check("subjects", async () => {
-    for (const [type, doc] of [["int", "A note"], ["long", MARKUP]]) {
-      const fields = [{ name: "text", type: "string" }, { name: "stars", type }];
-      run(["schema", "register", "notes-value", "-"], JSON.stringify({ type: "record", name: "Note", doc, fields }));
-    }
-    await click("link", "Schemas");
-    await see("AVRO");
-  });
+  const note = (type, doc) => {
+    const fields = [{ name: "text", type: "string" }, { name: "stars", type }];
+    return JSON.stringify({ type: "record", name: "Note", doc, fields }, null, 2);
+  };
+  await change("register", ["Schemas", "Register schema"], { subject: "notes-value", schema: note("int", "A note") }, "will create");
+  await change("new-version", ["notes-value", "New version"], { schema: note("long", MARKUP) }, /\+ +"type": "long"/);
+  await check("subjects", () => see("AVRO"));
   await check("subject", () => click("link", "notes-value").then(() => see("BACKWARD")));
   await check("schema-diff", () => click("link", "Compare with version 1").then(() => see(/\+ +"type": "long"/)));
   await check("encode", async () => {
     await page.goto("/topics/notes/produce");
-    await page.getByLabel("Format").selectOption("schema");
+    assert.equal(await page.getByLabel("Format").inputValue(), "schema");
+    await page.getByLabel("Null value").check();
+    assert.ok(await page.locator("[name=value]").isDisabled());
+    await page.getByLabel("Null value").uncheck();
     await fill({ value: JSON.stringify({ text: MARKUP, stars: 5 }) });
     await click("button", "Produce record");
     await see("Produced to partition");
   });
   await check("decode", () => click("link", "Open the record").then(() => see(`"stars": 5`)));
+  await check("decoded-list", () => click("link", "notes").then(() => see(`"stars":5`)));
   await check("groups", async () => {
     await click("link", "Groups");
     await see("billing");
@@ -163,6 +190,9 @@ async function main() {
     const [group] = JSON.parse(run(["group", "describe", GROUP, "--json"]));
     assert.deepEqual(group.offsets.map((partition) => partition.current_offset), [0, 0, 0]);
   });
+  await change("delete-group", ["Delete"], null, "no active members", { confirm: GROUP });
+  await change("delete-records", ["Topics", "orders", "Delete records"], { offset: "-10" }, "1 active group: billing", { confirm: "orders" });
+  await check("delete-active-topic", () => click("link", "Delete topic").then(() => see("1 active group: billing")));
   await check("clients", async () => {
     await click("link", "Clients");
     await see("User:ANONYMOUS");
@@ -173,7 +203,10 @@ async function main() {
   });
 
   async function fill(fields) {
-    for (const [name, value] of Object.entries(fields)) await page.locator(`[name=${name}]:visible`).fill(value);
+    for (const [name, value] of Object.entries(fields)) {
+      const field = page.locator(`[name=${name}]:visible`);
+      await ((await field.evaluate((it) => it.tagName)) === "SELECT" ? field.selectOption(value) : field.fill(value));
+    }
   }
   // Follows the links to a change, submits its form if it has one, checks the preview, and confirms it.
   async function change(name, links, form, expected, confirmation = {}) {
@@ -185,6 +218,7 @@ async function main() {
     await fill(confirmation);
     if (confirmation.password) await page.keyboard.press("Enter");
     else await page.locator(".preview button").click();
+    await check(`${name}-result`, () => page.locator(".notice.good").waitFor());
     await click("link", "Continue");
     await page.waitForLoadState();
   }
@@ -204,8 +238,9 @@ async function main() {
     await see("retention.ms: 2592000000 (30d)");
     await click("link", "Continue");
   });
-  await change("delete-topic", ["Delete"], null, "All records", { confirm: "drafts" });
-  await change("add-acl", ["Security", "Add ACL"], { name: MARKUP, principal: "User:alice" }, "first ACL");
+  await change("delete-topic", ["Delete topic"], null, "All records", { confirm: "drafts" });
+  await check("acl-form", () => page.goto("/security/acls/add"));
+  await change("add-acl", ["Security", "Add ACL"], { name: MARKUP, operation: "READ", principal: "User:alice" }, "first ACL");
   await check("acls", () => see(MARKUP));
   await change("delete-acl", ["Delete"], null, "last ACL", { confirm: MARKUP });
   await change("add-user", ["Users", "Add user"], { name: GROUP }, "SCRAM-SHA-512", { password: "pw", repeated: "pw" });

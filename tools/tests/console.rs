@@ -1,6 +1,8 @@
 //! The web console over HTTP. `tests/scenarios/console` is the test with a browser.
 
 mod changes;
+mod connections;
+mod deletions;
 mod large_state;
 mod messages;
 mod process;

@@ -6,7 +6,7 @@ pub mod find;
 pub mod lag;
 pub mod reset;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -117,7 +117,22 @@ pub async fn with_lag(client: &Client, listed: &[ListedGroup]) -> BTreeMap<Strin
     groups.into_iter().map(|group| (group.group.group.clone(), group)).collect()
 }
 
-async fn describe_listed(survey: &Survey<'_>, listed: &[ListedGroup], with_seconds: bool) -> Vec<GroupLag> {
+/// The groups that have members, and an offset, an assignment or a subscription in this topic.
+pub async fn active_in(client: &Client, topic: &str) -> Result<GroupList, ClientError> {
+    let survey = Survey::new(client);
+    let mut groups = listed(&survey, false).await?;
+    groups.retain(|group| group.state != "Empty");
+    let found = find_listed(&survey, &groups).await;
+    let is_active = |it: &&Found| {
+        let mut subscribed = it.group.members.iter().flat_map(|member| member.subscribed_topics.iter().flatten());
+        !it.group.members.is_empty() && (it.topics().contains(topic) || subscribed.any(|name| name == topic))
+    };
+    let active = BTreeSet::from_iter(found.iter().filter(is_active).map(|it| &it.group.group));
+    groups.retain(|group| active.contains(&group.group));
+    Ok(GroupList { groups, unknown: survey.take_unknown() })
+}
+
+async fn find_listed(survey: &Survey<'_>, listed: &[ListedGroup]) -> Vec<Found> {
     let mut by_coordinator: BTreeMap<i32, Vec<String>> = BTreeMap::new();
     for group in listed {
         by_coordinator.entry(group.coordinator).or_default().push(group.group.clone());
@@ -133,6 +148,11 @@ async fn describe_listed(survey: &Survey<'_>, listed: &[ListedGroup], with_secon
         }
     }
     survey.failed_many("the state of some groups", &errors);
+    found
+}
+
+async fn describe_listed(survey: &Survey<'_>, listed: &[ListedGroup], with_seconds: bool) -> Vec<GroupLag> {
+    let mut found = find_listed(survey, listed).await;
     found.sort_by(|one: &Found, other: &Found| one.group.group.cmp(&other.group.group));
     let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO, with_seconds, lag::MAX_UNCOMMITTED_ROWS).await;
     survey.failed_many("the lag in some partitions", &errors);

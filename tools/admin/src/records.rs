@@ -10,7 +10,7 @@ mod shortlist;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use jackdaw_client::consumer::range;
 use jackdaw_client::consumer::start::Start;
 use jackdaw_client::partitioner::partition_of_key;
@@ -18,7 +18,7 @@ use jackdaw_client::{Client, ClientError, READ_COMMITTED, human, topic_name};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::{FetchRequest, FetchResponse, ProduceRequest};
-use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_protocol::records::{self, BatchBuilder, Codec};
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -38,9 +38,15 @@ const PRODUCE_TIMEOUT_MS: i32 = 15_000;
 /// An offset for each partition.
 pub type Positions = BTreeMap<i32, i64>;
 
+/// Selects records by their complete contents. It is asynchronous, because it may need a record's schema.
+pub trait Filter: Sync {
+    /// Subtracts the bytes that it decodes from `budget`.
+    fn matches<'a>(&'a self, record: &'a records::Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, bool>;
+}
+
 /// Which records to read.
-#[derive(Debug, Clone)]
-pub struct Scan {
+#[derive(Clone)]
+pub struct Scan<'a> {
     /// All partitions if `None`.
     pub partition: Option<i32>,
     /// [`Start::End`] reads backward, the newest record first. Any other start reads forward.
@@ -51,6 +57,7 @@ pub struct Scan {
     pub after: Option<Positions>,
     /// Only records with exactly this key.
     pub key: Option<Vec<u8>>,
+    pub filter: Option<&'a dyn Filter>,
     pub limit: usize,
     /// How much is kept of a key, of a value, and of a record's headers together.
     pub max_field_bytes: usize,
@@ -89,12 +96,16 @@ pub struct Page {
     pub partitions: usize,
     /// Whether the budget was used up before every partition had been searched far enough.
     pub is_partial: bool,
+    /// The number of offsets between the start of this page and `next`.
+    pub offsets_scanned: i64,
+    /// The number of offsets from `next` to the end of the scan.
+    pub offsets_left: i64,
     /// Why some partitions could not be read.
     pub errors: Vec<String>,
 }
 
 /// Reads one page of a topic. It fails only if no partition can be read.
-pub async fn read(client: &Client, name: &str, scan: &Scan) -> Result<Page, ClientError> {
+pub async fn read(client: &Client, name: &str, scan: &Scan<'_>) -> Result<Page, ClientError> {
     let topic = client.topic(name).await?;
     let wanted: Vec<i32> = match scan.partition {
         Some(index) => topic.partition(index).map(|_| vec![index])?,
@@ -133,11 +144,13 @@ pub async fn read(client: &Client, name: &str, scan: &Scan) -> Result<Page, Clie
 }
 
 /// The records are the first ones of their lanes, so that consecutive pages neither skip nor repeat any.
-fn page_of(records: Vec<Record>, mut lanes: Vec<Lane>, scan: &Scan) -> Page {
-    let page = Page { records, is_partial: lanes.iter().any(|lane| lane.needs_more(scan)), ..Page::default() };
+fn page_of(records: Vec<Record>, mut lanes: Vec<Lane>, scan: &Scan<'_>) -> Page {
+    let mut page = Page { records, is_partial: lanes.iter().any(|lane| lane.needs_more(scan)), ..Page::default() };
     for lane in &mut lanes {
         let shown = page.records.iter().filter(|record| record.partition == lane.partition).count();
         lane.take(shown);
+        page.offsets_scanned = page.offsets_scanned.saturating_add(lane.offsets - lane.offsets_left());
+        page.offsets_left = page.offsets_left.saturating_add(lane.offsets_left());
     }
     // A partition that could not be read keeps its earlier position.
     let (mut next, mut ends) = (scan.resume.clone(), scan.after.clone().unwrap_or_default());
@@ -155,7 +168,7 @@ struct Reader<'a> {
     client: &'a Client,
     topic: &'a str,
     leader: i32,
-    scan: &'a Scan,
+    scan: &'a Scan<'a>,
     lanes: Vec<Lane>,
     shortlist: Shortlist,
 }
@@ -172,7 +185,9 @@ impl Reader<'_> {
                 break;
             }
             match fetch(self.client, self.leader, self.topic, &active).await {
-                Ok(response) => apply(response, self.topic, &mut active, self.scan, &mut budget, &mut self.shortlist),
+                Ok(response) => {
+                    apply(response, self.topic, &mut active, self.scan, &mut budget, &mut self.shortlist).await
+                }
                 Err(error) => active.iter_mut().for_each(|lane| lane.error = Some(error.clone())),
             }
         }
@@ -218,11 +233,11 @@ async fn fetch(client: &Client, leader: i32, topic: &str, lanes: &[&mut Lane]) -
     Ok(response)
 }
 
-fn apply(
+async fn apply(
     response: FetchResponse,
     topic: &str,
     lanes: &mut [&mut Lane],
-    scan: &Scan,
+    scan: &Scan<'_>,
     budget: &mut usize,
     shortlist: &mut Shortlist,
 ) {
@@ -239,7 +254,8 @@ fn apply(
         } else if *budget > 0 {
             let aborted = data.aborted_transactions.unwrap_or_default();
             let aborted: Vec<_> = aborted.iter().map(|it| (it.first_offset, it.producer_id.0)).collect();
-            if let Err(reason) = lane.on_records(data.records.unwrap_or_default(), &aborted, scan, budget, shortlist) {
+            let bytes = data.records.unwrap_or_default();
+            if let Err(reason) = lane.on_records(bytes, &aborted, scan, budget, shortlist).await {
                 let address = format!("the leader of {what}");
                 lane.error = Some(ClientError::Garbled { address, api: "Fetch", reason });
             }

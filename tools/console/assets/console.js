@@ -4,6 +4,8 @@
 const REFRESH_MS = 5000;
 const TAIL_MS = 1000;
 const TAIL_ROWS = 200;
+const SEARCH_ROWS = 50;
+const SEARCH_STEPS = 16;
 
 const one = (selector, root = document) => root.querySelector(selector);
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
@@ -89,6 +91,41 @@ for (const element of all("[data-when]")) {
   };
   field.addEventListener("change", update);
   update();
+}
+
+// After a long form, the preview or the error would be out of sight.
+for (const element of all("form > [role=alert], .preview").reverse()) element.scrollIntoView({ block: "nearest" });
+
+// A tombstone has no value.
+const tombstone = one("[name=tombstone]");
+if (tombstone) {
+  const update = () => (one("textarea[name=value]").disabled = tombstone.checked);
+  tombstone.addEventListener("change", update);
+  addEventListener("pageshow", update);
+}
+
+// One request scans only so much. A search follows its own link until it has a page of records, or is stopped.
+async function continueSearch(stop) {
+  for (const button of all("#stop, #tail")) button.addEventListener("click", () => (stop.hidden = true));
+  const list = one("#records");
+  for (let step = 1; step < SEARCH_STEPS && one("[data-partial]") && list.children.length < SEARCH_ROWS; step++) {
+    stop.hidden = false;
+    const page = await load(one("a[rel=next]").href, "document");
+    if (stop.hidden) return;
+    list.append(...one("#records", page).children);
+    one("#progress").replaceWith(one("#progress", page));
+    const known = all("#notices > *").map((notice) => notice.textContent);
+    one("#notices").append(...all("#notices > *", page).filter((notice) => !known.includes(notice.textContent)));
+    const count = list.children.length;
+    all("#records ~ *").forEach((element) => element.remove());
+    list.after(...all(count ? "#records ~ footer" : "#records ~ *", page));
+    one("#records ~ footer span")?.replaceChildren(count === 1 ? "1 record" : `${count} records`);
+  }
+}
+for (const stop of all("#stop")) {
+  continueSearch(stop)
+    .catch((error) => one("#progress")?.append(`. ${error.message}, so the search has stopped.`))
+    .finally(() => (stop.hidden = true));
 }
 
 // The live tail requests the records after the end offsets of the previous response.

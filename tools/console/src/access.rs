@@ -1,22 +1,26 @@
 //! What a browser has to present, and which credentials the console then uses with the cluster.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::path::Path;
 
 use jackdaw_client::registry::Settings;
 use jackdaw_client::{read_connection_with, read_properties};
 use jackdaw_security::client::{Entrance, Login};
 use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::{Mechanism, Secret};
-use jackdaw_terminal::registry::default_urls;
+use jackdaw_terminal::registry::{default_urls, properties_for};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
-use crate::Options;
+use crate::options::Options;
 
 const TOKEN_VARIABLE: &str = "JACKDAW_CONSOLE_TOKEN";
 const MIN_TOKEN_LENGTH: usize = 16;
+/// The choice of the sign-in form that tries several mechanisms.
+pub(crate) const AUTOMATIC: &str = "Automatic";
+/// PLAIN is last, because it sends the password itself.
 const PASSWORD_MECHANISMS: [Mechanism; 3] = [Mechanism::ScramSha256, Mechanism::ScramSha512, Mechanism::Plain];
 
 /// How the users of a console authenticate.
@@ -34,10 +38,12 @@ pub(crate) struct KafkaAuth {
     transport: Entrance,
     /// The choices of the sign-in form.
     pub(crate) mechanisms: Vec<Mechanism>,
+    /// Whether [`AUTOMATIC`] leaves out PLAIN, which would expose a mistyped SCRAM password on the network.
+    pub(crate) skips_plain: bool,
 }
 
 /// Everything that an [`Access`] is built from. It is read once, at startup, so that a restarted console needs neither the
-/// broker's environment nor files that were pipes or have changed since. It holds secrets.
+/// broker's environment nor files that were pipes or have changed since. Only TLS files are reread. It holds secrets.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct AccessInputs {
     token: Option<String>,
@@ -58,20 +64,39 @@ impl AccessInputs {
         Ok(files[path].clone())
     }
 
+    /// Rereads the TLS files, and returns the paths of those that have changed. A pipe or an unreadable file keeps its
+    /// contents.
+    pub(crate) fn reread_files(&mut self) -> Vec<String> {
+        let mut changed = Vec::new();
+        for (path, contents) in self.files.get_mut() {
+            if Path::new(path).is_file()
+                && let Ok(current) = std::fs::read(path)
+                && current != *contents
+            {
+                *contents = current;
+                changed.push(path.clone());
+            }
+        }
+        changed
+    }
+
     /// The Schema Registry that the options name.
     pub(crate) fn registry(&self, access: &Access) -> Result<Option<Settings>, String> {
         self.registry_urls.as_deref().map(|urls| self.registry_at(urls, access)).transpose()
     }
 
-    /// The registry of the environment or the properties. Those may be meant for other programs, so a mistake there does
-    /// not fail startup, and the passwords of users are not sent there.
-    pub(crate) fn default_registry(&self, access: &Access) -> Option<Settings> {
+    /// The registry URLs of the environment or the properties. Those may be meant for other programs, so a mistake there
+    /// does not fail startup, and the passwords of users are not sent there.
+    pub(crate) fn default_registry(&self, access: &Access) -> Option<String> {
         let urls = default_urls(&self.properties).filter(|_| !self.kafka_auth)?;
-        self.registry_at(&urls, access).inspect_err(|error| tracing::warn!("console: schemas are off: {error}")).ok()
+        self.registry_at(&urls, access)
+            .inspect_err(|error| tracing::warn!("console: schemas are off: {error}"))
+            .ok()?;
+        Some(urls)
     }
 
     fn registry_at(&self, urls: &str, access: &Access) -> Result<Settings, String> {
-        let mut properties = self.properties.clone();
+        let mut properties = properties_for(urls, &self.properties);
         if self.kafka_auth {
             // A session must not get the permissions of the console's credentials or of its certificate for Kafka.
             properties.retain(|key, _| !key.contains(".auth.") && !key.starts_with("ssl.keystore."));
@@ -138,29 +163,38 @@ impl Access {
 }
 
 impl KafkaAuth {
-    /// Takes the TLS settings and the mechanism from the client properties, and ignores their SASL credentials.
+    /// Takes the TLS settings and the mechanisms from the client properties, and ignores their SASL credentials.
     fn new(inputs: &AccessInputs) -> Result<KafkaAuth, String> {
         let mut properties = inputs.properties.clone();
         if let Some(protocol) = properties.get_mut("security.protocol") {
             *protocol = protocol.trim().to_ascii_uppercase().trim_start_matches("SASL_").to_owned();
         }
-        let mechanisms = match properties.get("sasl.mechanism").map(|name| name.trim()) {
-            None => PASSWORD_MECHANISMS.to_vec(),
-            Some(name) => {
-                vec![PASSWORD_MECHANISMS.into_iter().find(|known| known.name() == name).ok_or_else(|| {
-                    format!("sasl.mechanism={name}: signing in needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
-                })?]
+        let mut mechanisms = PASSWORD_MECHANISMS.to_vec();
+        let listed = properties.get("sasl.mechanism");
+        if let Some(list) = listed {
+            let names = BTreeSet::from_iter(list.split(',').map(str::trim));
+            mechanisms.retain(|known| names.contains(known.name()));
+            if mechanisms.len() < names.len() {
+                return Err(format!("sasl.mechanism={list}: signing in needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"));
             }
-        };
-        Ok(KafkaAuth { transport: inputs.entrance(&properties)?, mechanisms })
+        }
+        let transport = inputs.entrance(&properties)?;
+        Ok(KafkaAuth { skips_plain: listed.is_none() && transport.tls.is_none(), transport, mechanisms })
     }
 
-    /// The connection settings of a user, or `None` if the form does not offer that mechanism.
-    pub(crate) fn entrance(&self, mechanism: &str, user: &str, password: &str) -> Option<Entrance> {
-        let mechanism = self.mechanisms.iter().copied().find(|offered| offered.name() == mechanism)?;
-        let credentials =
-            Credentials::Password { mechanism, name: user.to_owned(), password: password.into(), is_token: false };
-        Some(Entrance { tls: self.transport.tls.clone(), login: Some(Login::With(credentials)) })
+    /// The credentials to try for a choice of the form, in order. Empty if the form does not offer it.
+    pub(crate) fn logins(&self, choice: &str, user: &str, password: &str) -> Vec<Login> {
+        let is_selected = |mechanism: &Mechanism| match choice {
+            AUTOMATIC => !self.skips_plain || *mechanism != Mechanism::Plain,
+            _ => mechanism.name() == choice,
+        };
+        let credentials = |mechanism| Credentials::Password {
+            mechanism,
+            name: user.to_owned(),
+            password: password.into(),
+            is_token: false,
+        };
+        self.mechanisms.iter().copied().filter(is_selected).map(credentials).map(Login::With).collect()
     }
 }
 

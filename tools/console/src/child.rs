@@ -18,6 +18,7 @@ use crate::access::{Access, AccessInputs};
 use crate::gate::{Gate, scans_within};
 use crate::origin::Hosts;
 use crate::server;
+use crate::transport::Reloader;
 
 /// The only argument of the process.
 pub const ARGUMENT: &str = "--embedded-console";
@@ -58,8 +59,8 @@ fn serve() -> Result<(), CliError> {
     let listener = io::stdout().as_fd().try_clone_to_owned().map_err(CliError::io("cannot use its socket"))?;
     let access = Access::new(&setup.access).map_err(CliError::Failed)?;
     let hosts = Hosts::new(&setup.listen, &setup.allow_host).map_err(CliError::Failed)?;
-    let registry = setup.access.registry(&access).map_err(CliError::Failed)?;
-    let mut gate = Gate::new(access, registry, hosts, setup.bootstrap, setup.port, setup.read_only);
+    let reloader = Reloader::new(setup.access).map_err(CliError::Failed)?;
+    let mut gate = Gate::new(access, reloader, hosts, setup.bootstrap, setup.port, setup.read_only);
     gate.scans = Semaphore::new(scans_within(setup.memory_bytes));
     runtime::block_on(Box::pin(server::serve(listener, gate)))
 }

@@ -8,7 +8,6 @@ use axum::http::header::{CACHE_CONTROL, COOKIE, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
-use jackdaw_client::registry::Settings;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -16,6 +15,7 @@ use crate::access::Access;
 use crate::origin::Hosts;
 use crate::sessions::Sessions;
 use crate::show::Text;
+use crate::transport::Reloader;
 use crate::viewer::Viewer;
 use crate::visit::{Problem, Visit};
 
@@ -50,7 +50,7 @@ pub(crate) fn scans_within(memory_bytes: u64) -> usize {
 pub(crate) struct Gate {
     pub(crate) access: Access,
     pub(crate) bootstrap: Vec<String>,
-    pub(crate) registry: Option<Settings>,
+    pub(crate) reloader: Arc<Reloader>,
     pub(crate) read_only: bool,
     /// The viewer of all requests, unless sessions bring their own credentials.
     pub(crate) shared: Option<Arc<Viewer>>,
@@ -68,22 +68,20 @@ pub(crate) struct Gate {
 impl Gate {
     pub(crate) fn new(
         access: Access,
-        registry: Option<Settings>,
+        reloader: Arc<Reloader>,
         hosts: Hosts,
         bootstrap: Vec<String>,
         port: u16,
         read_only: bool,
     ) -> Gate {
         let shared = match &access {
-            Access::Open(entrance) | Access::Token(_, entrance) => {
-                Some(Viewer::new(&bootstrap, entrance.clone(), registry.clone()))
-            }
+            Access::Open(_) | Access::Token(..) => Some(Viewer::new(&bootstrap, &reloader, None)),
             Access::Kafka(_) => None,
         };
         Gate {
             access,
             bootstrap,
-            registry,
+            reloader,
             read_only,
             shared,
             sign_ins: Arc::new(Semaphore::new(CONCURRENT_SIGN_INS)),
@@ -164,7 +162,7 @@ pub(crate) async fn authenticate(State(gate): State<Arc<Gate>>, mut request: Req
         let target = request.uri().path_and_query().filter(|_| is_safe).map_or("/", |target| target.as_str());
         return Redirect::to(&format!("/sign-in?next={}", target.url())).into_response();
     };
-    let visit = Visit { gate, viewer, uri: request.uri().clone() };
+    let visit = Visit { gate, registry: viewer.registry(), viewer, uri: request.uri().clone() };
     if visit.gate.read_only && !is_safe {
         return visit.problem(&Problem::read_only());
     }

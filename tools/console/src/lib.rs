@@ -17,6 +17,7 @@
 //!   response's security headers.
 //! - Connections, cached results and history belong to one set of credentials (`viewer.rs`). Nothing is read
 //!   while the console is unused.
+//! - When a TLS file changes, each viewer reconnects, and keeps its session and history (`transport.rs`).
 //! - A GET creates no topic and joins no group.
 //! - An administrative change writes only after `Change::confirm` has matched its effect with the preview
 //!   (`pages/change.rs`). No page contains a password.
@@ -31,10 +32,12 @@
 mod access;
 mod assets;
 pub mod child;
+mod contents;
 mod decoding;
 pub mod embedded;
 mod gate;
 mod history;
+mod options;
 mod origin;
 mod pages;
 mod payload;
@@ -43,6 +46,7 @@ mod sessions;
 mod show;
 mod supervisor;
 pub mod top;
+mod transport;
 mod viewer;
 mod visit;
 
@@ -58,8 +62,10 @@ use jackdaw_terminal::stop::Stop;
 use self::access::{Access, AccessInputs};
 use self::child::Setup;
 use self::gate::Gate;
+pub use self::options::Options;
 use self::origin::Hosts;
 pub use self::supervisor::{Supervision, Supervisor};
+use self::transport::Reloader;
 
 /// Serve a web console for a cluster
 ///
@@ -88,23 +94,6 @@ pub struct ConsoleArgs {
     schema_registry: Option<String>,
     #[command(flatten)]
     connect: ConnectArgs,
-}
-
-/// How a console is served. With only `listen` set, it connects without TLS or credentials.
-#[derive(Debug, Clone, Default)]
-pub struct Options {
-    /// `HOST:PORT`.
-    pub listen: String,
-    pub read_only: bool,
-    pub token_file: Option<PathBuf>,
-    pub kafka_auth: bool,
-    pub allow_host: Vec<String>,
-    /// Kafka client properties.
-    pub command_config: Option<PathBuf>,
-    /// The URLs of a Schema Registry.
-    pub schema_registry: Option<String>,
-    /// What precedes the names of these options on the command line, for error messages.
-    pub flag_prefix: &'static str,
 }
 
 /// A console whose port is bound. Binding is a step of its own, so that a mistake is reported before a broker starts.
@@ -181,11 +170,13 @@ async fn execute(args: ConsoleArgs) -> Result<(), CliError> {
         flag_prefix: "--",
     };
     let mut stop = Stop::listen().map_err(CliError::io("cannot handle signals"))?;
-    let console = Console::bind(&options)?;
+    let mut console = Console::bind(&options)?;
     let ready = format!("ready: console for {} at {}", bootstrap_server.join(","), console.url());
-    let registry = console.inputs.registry(&console.access).map_err(CliError::Usage)?;
-    let registry = registry.or_else(|| console.inputs.default_registry(&console.access));
-    let gate = Gate::new(console.access, registry, console.hosts, bootstrap_server, console.address.port(), read_only);
+    if console.inputs.registry_urls.is_none() {
+        console.inputs.registry_urls = console.inputs.default_registry(&console.access);
+    }
+    let reloader = Reloader::new(console.inputs).map_err(CliError::Usage)?;
+    let gate = Gate::new(console.access, reloader, console.hosts, bootstrap_server, console.address.port(), read_only);
     output::line(&ready)?;
     tokio::select! {
         result = server::serve(console.listener.into(), gate) => result,

@@ -14,6 +14,7 @@ mod mirrors;
 mod overview;
 mod produce;
 mod quotas;
+mod register;
 mod reset;
 mod schemas;
 mod security;
@@ -22,6 +23,7 @@ mod sign_in;
 mod table;
 mod topic_changes;
 mod topics;
+mod trim;
 mod users;
 
 use std::sync::Arc;
@@ -74,6 +76,9 @@ pub(crate) fn router(gate: Arc<Gate>) -> Router {
         .route("/topics/@new", change::route(|it| Box::pin(topic_changes::create(it))))
         .route("/topics/{topic}/alter", change::route(|it| Box::pin(topic_changes::alter(it))))
         .route("/topics/{topic}/delete", change::route(|it| Box::pin(topic_changes::delete(it))))
+        .route("/topics/{topic}/trim", change::route(|it| Box::pin(trim::trim(it))))
+        .route("/schemas/register", change::route(|it| Box::pin(register::register(it))))
+        .route("/groups/delete", change::route(|it| Box::pin(groups::delete(it))))
         .route("/security/acls/add", change::route(|it| Box::pin(acls::add(it))))
         .route("/security/acls/delete", change::route(|it| Box::pin(acls::delete(it))))
         .route("/security/users/set", change::route(|it| Box::pin(users::set(it))))

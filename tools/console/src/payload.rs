@@ -15,7 +15,7 @@ const HEX_LINE: usize = 16;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Encoding {
-    /// JSON if the bytes are JSON, else text if they are text, else hex.
+    /// Decoded if a schema id resolves, else JSON if the bytes are JSON, else text if they are text, else hex.
     #[default]
     Auto,
     Text,

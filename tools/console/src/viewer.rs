@@ -11,13 +11,14 @@ use jackdaw_admin::mirrors::{self, Mirrors};
 use jackdaw_admin::rates::{self, Rates};
 use jackdaw_admin::status::{self, Status};
 use jackdaw_admin::topics::{self, TopicList};
-use jackdaw_client::registry::{Registry, Settings};
+use jackdaw_client::registry::Registry;
 use jackdaw_client::{Client, ClientError, human};
 use jackdaw_security::client::{Entrance, Login};
 use jackdaw_security::sasl::client::Credentials;
 use tokio::sync::{Mutex, OnceCell};
 
 use crate::history::{History, Series, Subject};
+use crate::transport::{Reloader, Transport};
 
 const TRAFFIC_PERIOD: Duration = Duration::from_secs(2);
 const LAG_PERIOD: Duration = Duration::from_secs(4);
@@ -33,10 +34,12 @@ type Shared<T> = Result<Arc<T>, ClientError>;
 
 pub(crate) struct Viewer {
     bootstrap: Vec<String>,
-    entrance: Entrance,
-    pub(crate) registry: Option<Registry>,
-    client: OnceCell<Arc<Client>>,
-    record_client: OnceCell<Arc<Client>>,
+    reloader: Arc<Reloader>,
+    /// The credentials of a session, which replace the console's.
+    login: Option<Login>,
+    /// The SASL user name.
+    user: Option<String>,
+    connections: parking_lot::Mutex<Arc<Connections>>,
     status: Cached<Status>,
     topics: Cached<TopicList>,
     groups: Cached<Groups>,
@@ -45,6 +48,27 @@ pub(crate) struct Viewer {
     diagnosis: Cached<Diagnosis>,
     /// `None` while nothing is sampled.
     sampled: parking_lot::Mutex<Option<Sampled>>,
+}
+
+/// The clients for one version of the TLS files.
+struct Connections {
+    transport: Arc<Transport>,
+    entrance: Entrance,
+    registry: Option<Arc<Registry>>,
+    client: OnceCell<Arc<Client>>,
+    record_client: OnceCell<Arc<Client>>,
+}
+
+impl Connections {
+    fn new(transport: Arc<Transport>, login: Option<&Login>) -> Arc<Connections> {
+        let (mut entrance, mut registry) = (transport.entrance.clone(), transport.registry.clone());
+        if login.is_some() {
+            entrance.login = login.cloned();
+            registry = registry.map(|settings| settings.with_login(login));
+        }
+        let registry = registry.map(|settings| Arc::new(Registry::new(settings, REGISTRY_TIMEOUT)));
+        Arc::new(Connections { transport, entrance, registry, client: OnceCell::new(), record_client: OnceCell::new() })
+    }
 }
 
 struct Sampled {
@@ -79,13 +103,18 @@ fn reuse_after(started: Instant) -> Duration {
 }
 
 impl Viewer {
-    pub(crate) fn new(bootstrap: &[String], entrance: Entrance, registry: Option<Settings>) -> Arc<Viewer> {
+    pub(crate) fn new(bootstrap: &[String], reloader: &Arc<Reloader>, login: Option<Login>) -> Arc<Viewer> {
+        let connections = Connections::new(reloader.current(), login.as_ref());
+        let user = match &connections.entrance.login {
+            Some(Login::With(Credentials::Password { name, .. })) => Some(name.clone()),
+            _ => None,
+        };
         Arc::new(Viewer {
             bootstrap: bootstrap.to_vec(),
-            entrance,
-            registry: registry.map(|settings| Registry::new(settings, REGISTRY_TIMEOUT)),
-            client: OnceCell::new(),
-            record_client: OnceCell::new(),
+            reloader: Arc::clone(reloader),
+            login,
+            user,
+            connections: parking_lot::Mutex::new(connections),
             status: Cached::new(),
             topics: Cached::new(),
             groups: Cached::new(),
@@ -98,25 +127,36 @@ impl Viewer {
 
     /// The SASL user name.
     pub(crate) fn user(&self) -> Option<&str> {
-        match &self.entrance.login {
-            Some(Login::With(Credentials::Password { name, .. })) => Some(name),
-            _ => None,
+        self.user.as_deref()
+    }
+
+    fn connections(&self) -> Arc<Connections> {
+        let (mut connections, transport) = (self.connections.lock(), self.reloader.current());
+        if !Arc::ptr_eq(&connections.transport, &transport) {
+            *connections = Connections::new(transport, self.login.as_ref());
         }
+        Arc::clone(&connections)
+    }
+
+    pub(crate) fn registry(&self) -> Option<Arc<Registry>> {
+        self.connections().registry.clone()
     }
 
     /// Connects on first use, so that a console can start before its cluster.
     pub(crate) async fn client(&self) -> Shared<Client> {
-        self.connect(&self.client).await
+        let connections = self.connections();
+        self.connect(&connections.client, &connections.entrance).await
     }
 
     /// The client for scans and writes. Responses arrive in order, so on a shared connection a write that waits for a
     /// follower would make its leader seem dead.
     pub(crate) async fn record_client(&self) -> Shared<Client> {
-        self.connect(&self.record_client).await
+        let connections = self.connections();
+        self.connect(&connections.record_client, &connections.entrance).await
     }
 
-    async fn connect(&self, client: &OnceCell<Arc<Client>>) -> Shared<Client> {
-        let connect = || async { Client::connect_by(&self.bootstrap, self.entrance.clone()).await.map(Arc::new) };
+    async fn connect(&self, client: &OnceCell<Arc<Client>>, entrance: &Entrance) -> Shared<Client> {
+        let connect = || async { Client::connect_by(&self.bootstrap, entrance.clone()).await.map(Arc::new) };
         client.get_or_try_init(connect).await.cloned()
     }
 

@@ -32,6 +32,8 @@ const SECTIONS: [(&str, &str, char); 10] = [
 pub(crate) struct Visit {
     pub(crate) gate: Arc<Gate>,
     pub(crate) viewer: Arc<Viewer>,
+    /// With the viewer's credentials.
+    pub(crate) registry: Option<Arc<Registry>>,
     pub(crate) uri: Uri,
 }
 
@@ -88,13 +90,13 @@ impl Visit {
     }
 
     pub(crate) fn has_registry(&self) -> bool {
-        self.viewer.registry.is_some()
+        self.registry.is_some()
     }
 
     pub(crate) fn registry(&self) -> Result<&Registry, Problem> {
         let detail = "This console has no Schema Registry. Start it with --schema-registry URL, or in a broker with \
                       --console-schema-registry URL.";
-        self.viewer.registry.as_ref().ok_or_else(|| Problem::not_found(detail))
+        self.registry.as_deref().ok_or_else(|| Problem::not_found(detail))
     }
 
     pub(crate) fn problem(&self, problem: &Problem) -> Response {
@@ -103,9 +105,16 @@ impl Visit {
 
     /// The URL of this request with one parameter replaced. A new order or filter starts at the first page.
     pub(crate) fn link_with(&self, name: &str, value: &str) -> String {
-        let is_kept = |pair: &&str| pair.split_once('=').is_some_and(|(key, _)| key != name && key != "page");
-        let kept = self.uri.query().unwrap_or_default().split('&').filter(is_kept);
-        format!("?{}{name}={}", kept.map(|pair| format!("{pair}&")).collect::<String>(), value.url())
+        self.link_with_all(&[(name, value)])
+    }
+
+    /// Like [`Visit::link_with`], for several parameters.
+    pub(crate) fn link_with_all(&self, replaced: &[(&str, &str)]) -> String {
+        let is_replaced = |key: &str| key == "page" || replaced.iter().any(|(name, _)| *name == key);
+        let is_kept = |pair: &&str| pair.split_once('=').is_some_and(|(key, _)| !is_replaced(key));
+        let kept = self.uri.query().unwrap_or_default().split('&').filter(is_kept).map(str::to_owned);
+        let added = replaced.iter().map(|(name, value)| format!("{name}={}", value.url()));
+        format!("?{}", Vec::from_iter(kept.chain(added)).join("&"))
     }
 }
 
@@ -172,7 +181,7 @@ impl From<RegistryError> for Problem {
         let (status, title) = match &error {
             _ if error.is_not_found() => (StatusCode::NOT_FOUND, "Not found"),
             _ if error.is_denied() => (StatusCode::FORBIDDEN, "Not authorized"),
-            RegistryError::Schema(_) | RegistryError::Rejected { status: 422, .. } => {
+            RegistryError::Schema(_) | RegistryError::Rejected { status: 409 | 422, .. } => {
                 (StatusCode::BAD_REQUEST, "Invalid request")
             }
             RegistryError::Unavailable { .. } | RegistryError::Connect(_) => {

@@ -23,7 +23,8 @@ impl Console {
     }
 
     pub(super) fn confirm(&self, path: &str, preview: &str, form: Form<'_>) -> Response {
-        self.post(path, &[form, &[("digest", digest(preview))]].concat())
+        let state = between(preview, "name=\"state\" value=\"", "\"").concat();
+        self.post(path, &[form, &[("digest", digest(preview)), ("state", &state)]].concat())
     }
 
     /// The target of the first Delete link of a list.
@@ -35,7 +36,7 @@ impl Console {
 
 impl Response {
     #[track_caller]
-    fn assert(&self, status: u16, text: &str) -> &Response {
+    pub(super) fn assert(&self, status: u16, text: &str) -> &Response {
         assert!(self.status == status && self.body.contains(text), "{}: {}", self.status, self.body);
         self
     }
@@ -83,7 +84,7 @@ fn a_topic_is_created_and_altered_only_as_previewed() {
 
 /// Asserts that the button of this name submits the field that the user can edit, and no copy of it.
 #[track_caller]
-fn assert_submits(page: &str, button: &str, field: &str) {
+pub(super) fn assert_submits(page: &str, button: &str, field: &str) {
     let [button, field] = [button, field].map(|name| format!(" name=\"{name}\""));
     assert_eq!(page.matches(&field).count(), 1, "{page}");
     assert!(between(page, "<form", "</form>").iter().any(|it| it.contains(&button) && it.contains(&field)), "{page}");
@@ -183,4 +184,64 @@ fn the_only_broker_cannot_be_drained() {
     let console = Console::start(&broker, &[]);
     console.get("/brokers/1/drain").assert(400, "cannot be drained");
     console.get("/brokers/9/drain").assert(400, "no broker 9");
+}
+
+#[test]
+fn every_form_applies_only_its_corrected_fields_and_repeats_them_with_units() {
+    let options =
+        Options::new().set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let broker = options.set("super.users", "User:ANONYMOUS").start();
+    let console = Console::start(&broker, &[]);
+    let user = [("name", "eve"), ("password", "pw"), ("repeated", "pw"), ("mechanism", "Both")];
+    let quota = [("ip", "127.0.0.2"), ("key", "connection_creation_rate"), ("limit", "1")];
+    for (path, form, correction, result) in [
+        ("/topics/@new", &[("name", "t"), ("configs", "")][..], "retention.bytes=900", "900 bytes"),
+        ("/topics/t/alter", &[("configs", "retention.ms=1")], "retention.ms=-1", "-1 (no limit)"),
+        ("/topics/t/alter", &[("partitions", "70")], "7", "7"),
+        ("/security/acls/add", &ACL, "User:carol", "User:carol"),
+        ("/security/users/set", &user, "SCRAM-SHA-512", "SCRAM-SHA-512"),
+        ("/security/quotas/set", &quota, "100", "100 connections/s"),
+    ] {
+        let (preview, (last, others)) = (console.preview(path, form), form.split_last().unwrap());
+        assert_submits(&preview, "digest", last.0);
+        let corrected = [others, &[(last.0, correction)]].concat();
+        let second = console.confirm(path, &preview, &corrected);
+        second.assert(400, "Nothing was changed");
+        console.confirm(path, &second.body, &corrected).assert(200, "notice good").assert(200, &format!(">{result}<"));
+    }
+}
+
+#[test]
+fn no_field_is_ignored_and_an_acl_has_no_default_operation() {
+    let broker = Broker::shared();
+    let (console, path) = (Console::start(&broker, &[]), "/security/acls/add");
+    assert!(console.page(path).contains("<select name=\"operation\"><option value=\"\">"));
+    for (index, value, error) in [(4, "", "Select an operation"), (0, "CLUSTER", "cannot be limited to a name")] {
+        let mut acl = ACL;
+        acl[index].1 = value;
+        console.post(path, &acl).assert(400, error);
+    }
+    let twice = [("name", "console-twice"), ("configs", "retention.ms=30d\nretention.ms=30")];
+    console.post("/topics/@new", &twice).assert(400, "more than one line");
+}
+
+#[test]
+fn the_commands_share_the_warning_of_deleted_records_on_standard_error() {
+    let broker = Broker::start();
+    let line = |arguments: &str| run(&broker, &Vec::from_iter(arguments.split(' ')), "");
+    line("topic create t");
+    assert_eq!(line("topic alter t -c retention.ms=7 --dry-run").out, "would set retention.ms=7 on topic t\n");
+    for (arguments, warning) in [
+        ("topic alter t -d retention.ms -c retention.hold.groups=billing -c segment.ms=1h", ""),
+        ("topic alter t -c retention.ms=7 --dry-run", "topic t: changing retention.ms from 604800000 (7d) to 7 ms may"),
+        ("topic alter t -c retention.ms=7 --json", "to 7 ms may delete existing records"),
+        ("topic alter t -c retention.ms=30d", ""),
+        ("config set --topic t retention.bytes=5", "from -1 (no limit) to 5 bytes"),
+        ("config unset --topic t retention.ms", "(30d) to its default"),
+        ("config set --all-brokers log.retention.ms=30d --dry-run", ""),
+        ("config set --all-brokers log.retention.ms=30", "(7d) to 30 ms"),
+    ] {
+        let err = line(arguments).err;
+        assert!(err.contains(warning) && err.is_empty() == warning.is_empty(), "{arguments}: {err}");
+    }
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::*;
 
 /// A broker on which the group `healthy` has a lag of 2.
-fn start(options: Options) -> Broker {
+pub(super) fn start(options: Options) -> Broker {
     let broker = options.set("group.initial.rebalance.delay.ms", 0).set("offsets.topic.num.partitions", 1).start();
     let mut client = broker.client();
     requests::create_topic(&mut client, "orders", 1);
@@ -23,7 +23,7 @@ fn start(options: Options) -> Broker {
 }
 
 /// Joins as the only member, and assigns the first partitions of these topics.
-fn assign(broker: &Broker, group: &str, topics: &[(String, i32)]) {
+pub(super) fn assign(broker: &Broker, group: &str, topics: &[(String, i32)]) {
     let mut bytes = [&[0, 0][..], &(topics.len() as i32).to_be_bytes()].concat();
     for (name, count) in topics {
         bytes.extend([&(name.len() as i16).to_be_bytes()[..], name.as_bytes(), &count.to_be_bytes()].concat());

@@ -40,6 +40,11 @@ fn pages_neither_skip_nor_repeat_records_in_either_direction() {
     }
     assert_eq!(all_values(&console, "console-pages", "?key=k3&from=beginning"), numbered((3..300).step_by(7)));
     assert_eq!(all_values(&console, "console-pages", "?key=k0"), numbered((0..300).step_by(7).rev()));
+    for query in ["?term=V1", "?term=v1&from=beginning"] {
+        let mut all = all_values(&console, "console-pages", query);
+        all.sort();
+        assert_eq!(all, numbered(100..200), "{query}");
+    }
     assert!(all_values(&console, "console-pages", "?key=k").is_empty());
     assert!(console.page("/topics/console-pages/messages?from=time&time=soon").contains("Time: neither a time"));
     assert_eq!(console.get("/topics/console-pages/messages?partition=3").status, 404);
@@ -107,4 +112,38 @@ fn pages_keep_the_order_of_each_partition_if_timestamps_do_not_ascend() {
         all.sort_by_key(|value| value.as_bytes()[1]);
         assert_eq!(all, numbered(0..300));
     }
+}
+
+#[test]
+fn a_search_finds_any_part_of_a_value_or_a_header() {
+    let broker = Broker::shared();
+    run(&broker, &["produce", "console-search"], &format!("long {}Äpfel\n", "x".repeat(50_000)));
+    let console = Console::start(&broker, &[]);
+    console.post("/topics/console-search/produce", &[("key", "k1"), ("value", "short"), ("headers", "trace: a7f")]);
+    for (term, expected) in [("äPFEL", "long"), ("trace", "short"), ("7f", "short"), ("o", "shortlong"), ("k1", "")] {
+        assert_eq!(all_values(&console, "console-search", &format!("?term={}", encoded(term))).concat(), expected);
+    }
+    assert_eq!(all_values(&console, "console-search", "?term=o&key=k1"), ["short"]);
+    assert_eq!(all_values(&console, "console-search", "?term=c3+84&view=hex").len(), 1);
+    assert!(console.page("/topics/console-search/messages?term=z&view=hex").contains("not a hex digit"));
+}
+
+#[test]
+fn a_search_reports_its_progress_and_continues_after_its_limit() {
+    let broker = Broker::shared();
+    let (mut client, mut batch) = (broker.client(), BatchBuilder::new(Codec::Zstd));
+    run(&broker, &["produce", "console-bound"], "needle\n");
+    batch.push(now_ms(), None, Some(&vec![b'x'; 1 << 20]), &[]);
+    let batch = batch.build();
+    for _ in 0..70 {
+        assert_eq!(requests::produce_bytes(&mut client, "console-bound", 0, batch.clone()).error_code, 0);
+    }
+    let (console, path) = (Console::start(&broker, &[]), "/topics/console-bound/messages");
+    let mut page = console.page(&format!("{path}?term=needle"));
+    let scanned: u32 = between(&page, "Searched ", " of 71 offsets")[0].parse().unwrap();
+    assert!((1..=64).contains(&scanned) && page.contains("Continue the search"), "{page}");
+    while let Some(next) = between(&page, "rel=\"next\" href=\"", "\"").pop() {
+        page = console.page(&format!("{path}{}", next.replace("&#38;", "&")));
+    }
+    assert!(values(&page) == ["needle"] && page.contains("Searched 71 of 71 offsets"), "{page}");
 }

@@ -4,6 +4,7 @@ use jackdaw_test_support::{Options, ports};
 
 use super::*;
 
+const REGISTER: &str = "/schemas/register";
 const V1: &str = r#"{"type":"record","name":"Order","fields":[{"name":"note","type":"string"}]}"#;
 
 fn free_url() -> String {
@@ -54,7 +55,15 @@ fn the_form_encodes_and_the_record_views_decode() {
 
     let read_only = Console::start(&broker, &["--schema-registry", &url, "--read-only"]);
     assert_eq!(produce(&read_only, r#"{"note":""}"#).status, 403);
-    assert!(!read_only.page("/topics/t/messages").contains("note"));
+    assert!(!read_only.page("/topics/t/messages?view=text").contains("note"));
+    let automatic = read_only.page("/topics/t/messages");
+    assert!(
+        automatic.contains("note") && automatic.contains("00 63") && !automatic.contains("schema 99"),
+        "{automatic}"
+    );
+    assert!(read_only.page("/topics/t/messages/0/2").contains("note"));
+    let found = read_only.page(&format!("/topics/t/messages?term={}", encoded(r#""note": "<u>""#)));
+    assert_eq!(between(&found, "data-label=\"offset\">", "<"), ["1"]);
     let list = read_only.page("/topics/t/messages?view=schema");
     for text in ["note", "plain", "Not decoded: schema 99", "too large for this page"] {
         assert!(list.contains(text) && !list.contains("<u>"), "{text}");
@@ -88,5 +97,65 @@ fn each_session_has_only_its_users_permissions_in_the_registry() {
         assert_eq!(console.page("/schemas").contains("t-value"), is_allowed);
         assert_eq!(console.get("/schemas/detail?name=t-value").status, if is_allowed { 200 } else { 403 });
         assert_eq!(console.page("/topics/t/messages?view=schema").contains("note"), is_allowed);
+        assert_eq!(console.page("/topics/t/messages").contains("note"), is_allowed);
+        assert_eq!(console.page("/topics/t/messages?term=note").contains("<h3>Value"), is_allowed);
+        let form = [("subject", "u-value"), ("type", "AVRO"), ("schema", V1)];
+        assert_eq!(console.post(REGISTER, &form).status, if is_allowed { 200 } else { 403 });
+    }
+}
+
+#[test]
+fn the_produce_form_selects_the_subjects_of_its_topic() {
+    let url = free_url();
+    let broker = Options::new().set("schema.registry.listener", &url).start();
+    run(&broker, &["topic", "create", "t"], "");
+    let console = Console::start(&broker, &["--schema-registry", &url]);
+    for (subject, selection) in [("t-value", "value=\"schema\" selected"), ("t-key", "value=\"t-key\"")] {
+        assert!(!console.page("/topics/t/produce").contains(selection));
+        register(&broker, &url, subject, V1);
+        assert!(console.page("/topics/t/produce").contains(selection));
+    }
+}
+
+#[test]
+fn records_and_the_produce_form_work_while_the_registry_does_not_respond() {
+    let (broker, silent) = (Broker::shared(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    run(&broker, &["produce", "console-outage"], &"\0\0\0\0\x01tea\n".repeat(20));
+    let console = Console::start(&broker, &["--schema-registry", &format!("http://{}", silent.local_addr().unwrap())]);
+    let page = console.page("/topics/console-outage/messages?term=tea");
+    assert!(page.contains("searched without their schema") && page.matches("<h3>Value").count() == 20, "{page}");
+    console.get("/topics/console-outage/produce").assert(200, "Cannot check whether this topic has a schema");
+}
+
+#[test]
+fn a_schema_is_registered_only_as_previewed() {
+    let url = free_url();
+    let broker = Options::new().set("schema.registry.listener", &url).start();
+    let console = Console::start(&broker, &["--schema-registry", &url]);
+    let form = |schema| [("subject", "<u>"), ("type", "AVRO"), ("schema", schema)];
+    let v2 = V1.replace("\"fields", &format!("\"doc\":\"</textarea><u>{}\",\"fields", "long".repeat(10_000)));
+    console.post(REGISTER, &form("{")).assert(400, "not valid AVRO");
+    let corrected = console.confirm(REGISTER, &console.preview(REGISTER, &form(&v2)), &form(V1));
+    corrected.assert(400, "out of date");
+    assert!(console.page("/schemas").contains("No subjects yet"));
+    console.confirm(REGISTER, &corrected.body, &form(V1)).assert(200, "version 1 with id 1");
+    console.post(REGISTER, &form(V1)).assert(400, "as version 1");
+    console.post(REGISTER, &form("\"int\"")).assert(400, "incompatible");
+
+    let preview = console.preview(REGISTER, &form(&v2));
+    assert!(matches!(between(&preview, "<code class=\"good\">", "<")[..], [line] if line.contains("long")));
+    let done = console.confirm(REGISTER, &preview, &form(&v2));
+    let next = console.page(&format!("{REGISTER}?subject={}", encoded("<u>")));
+    assert!(between(&next, "<textarea", "</textarea>")[0].contains("longlong"));
+    assert!([&preview, &done.assert(200, "version 2 with id 2").body, &next].iter().all(|it| !it.contains("<u>")));
+    assert!(!Console::start(&broker, &["--schema-registry", &url, "--read-only"]).page("/schemas").contains(REGISTER));
+
+    for (subject, format, schema, references) in [
+        ("avro", "AVRO", r#"{"type":"array","items":"Order"}"#, "Order=<u>:1"),
+        ("json", "JSON", r#"{"type":"object"}"#, ""),
+        ("protobuf", "PROTOBUF", "syntax = \"proto3\";\r\nmessage Order { string note = 1; }", ""),
+    ] {
+        let form = [("subject", subject), ("type", format), ("schema", schema), ("references", references)];
+        console.confirm(REGISTER, &console.preview(REGISTER, &form), &form).assert(200, "version 1 with id");
     }
 }

@@ -27,7 +27,7 @@ const PAGES: [&str; 20] = [
     "/security/users",
     "/security/quotas",
 ];
-const CHANGES: [&str; 13] = [
+const CHANGES: [&str; 16] = [
     "/balance/pause",
     "/balance/resume",
     "/brokers/1/drain",
@@ -35,6 +35,9 @@ const CHANGES: [&str; 13] = [
     "/topics/@new",
     "/topics/absent/alter",
     "/topics/absent/delete",
+    "/topics/absent/trim",
+    "/groups/delete?name=absent",
+    "/schemas/register",
     "/security/acls/add",
     "/security/acls/delete",
     "/security/users/set",
@@ -105,6 +108,9 @@ fn foreign_hosts_and_origins_are_rejected() {
 
     let post = |headers: &[&str]| console.send("POST", "/topics/console-origins/produce", headers, "value=x").status;
     assert_eq!(post(&[host]), 403);
+    for path in CHANGES {
+        assert_eq!(console.send("POST", path, &[host, "Origin: http://other.test"], "").status, 403, "{path}");
+    }
     for origin in ["null", "http://other.test", "http://localhost:8081", "https://proxy.test:444"] {
         assert_eq!(post(&[host, &format!("Origin: {origin}")]), 403, "{origin}");
     }
@@ -139,7 +145,7 @@ fn a_read_only_console_neither_offers_nor_accepts_changes() {
     assert!(page.contains("only") && !page.contains("/produce"));
     for path in ["/topics", "/topics/console-read-only", "/brokers/1", "/balance", "/security/users"] {
         let page = console.page(path);
-        for action in ["@new", "alter", "delete", "drain", "pause", "set"] {
+        for action in ["@new", "alter", "trim", "delete", "drain", "pause", "set"] {
             assert!(!page.contains(&format!("/{action}\"")), "{path}: {action}");
         }
     }
@@ -167,6 +173,7 @@ fn on_a_secured_broker_each_session_has_its_users_permissions() {
     run(&broker, &["produce", "salaries"], "confidential\n");
     run(&broker, &["produce", "news"], "public\n");
     run(&broker, &["acl", "add", "--allow-principal", "User:bob", "--operation", "read", "--topic", "news"], "");
+    run(&broker, &["group", "reset", "readers", "news", "--offset", "0", "--yes"], "");
     let (mut alice, mut bob) = (Console::of(&broker), Console::of(&broker));
     assert_eq!(alice.get("/topics").status, 303);
     let form = |user, password| [("user", user), ("password", password), ("mechanism", "PLAIN")];
@@ -193,6 +200,8 @@ fn on_a_secured_broker_each_session_has_its_users_permissions() {
     for (path, form) in [
         ("/topics/@new", &[("name", "more")][..]),
         ("/topics/news/alter", &[("partitions", "9")]),
+        ("/topics/news/trim", &[("offset", "end"), ("confirm", "news")]),
+        ("/groups/delete?name=readers", &[("confirm", "readers")]),
         ("/topics/news/delete", &[("confirm", "news")]),
         ("/security/acls/add", &changes::ACL),
         ("/security/users/set", &[("name", "eve"), ("mechanism", "Both"), ("password", "pw-e"), ("repeated", "pw-e")]),
@@ -217,7 +226,7 @@ fn markup_and_hidden_characters_in_records_stay_text() {
     let form = [("key", text), ("value", text), ("headers", &format!("{text}: {text}"))];
     assert_eq!(console.post("/topics/console-markup/produce", &form).status, 303);
     let pages = [
-        console.page(&format!("/topics/console-markup/messages?key={}", encoded(text))),
+        console.page(&format!("/topics/console-markup/messages?key={0}&term={0}", encoded(text))),
         console.page("/topics/console-markup/messages/0/0?view=text"),
         console.post("/topics/console-markup/produce", &[("value", text), ("partition", text)]).body,
         console.get(&format!("/topics/{}", encoded(text))).body,

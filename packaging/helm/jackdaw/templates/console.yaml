@@ -8,6 +8,9 @@ metadata:
 data:
   command.properties: |
     security.protocol={{ include "jackdaw.protocol" . }}
+    {{- if .Values.auth.secretName }}
+    sasl.mechanism=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
+    {{- end }}
     {{- if .Values.tls.secretName }}
     ssl.truststore.location=/etc/jackdaw/tls/ca.crt
     {{- end }}

@@ -1,4 +1,4 @@
-//! The scan of one partition, without IO: where to fetch next, and the offsets that matched so far.
+//! The scan of one partition, without IO of its own: where to fetch next, and the offsets that matched so far.
 //!
 //! Fetch only reads forward. A backward scan therefore fetches a window of offsets below the part that it has scanned,
 //! and retries with a smaller window if one response does not cover it.
@@ -27,6 +27,8 @@ pub(super) struct Lane {
     pub(super) partition: i32,
     /// The last stable offset.
     pub(super) end: i64,
+    /// The number of offsets that were unscanned at first.
+    pub(super) offsets: i64,
     /// The number of responses that had records for this lane.
     pub(super) fetches: u32,
     /// The size of the largest batch so far. A smaller fetch size would return one batch at a time.
@@ -44,16 +46,18 @@ pub(super) struct Lane {
 }
 
 impl Lane {
-    pub(super) fn new(partition: i32, offsets: Range<i64>, scan: &Scan) -> Lane {
+    pub(super) fn new(partition: i32, offsets: Range<i64>, scan: &Scan<'_>) -> Lane {
         let is_backward = scan.start == Start::End;
         let resume = scan.resume.get(&partition).filter(|_| is_backward);
+        let unscanned = offsets.start..resume.map_or(offsets.end, |resume| offsets.end.min(*resume));
         Lane {
             partition,
             end: offsets.end,
+            offsets: unscanned.end.saturating_sub(unscanned.start).max(0),
             fetches: 0,
             largest_batch: 0,
             error: None,
-            unscanned: offsets.start..resume.map_or(offsets.end, |resume| offsets.end.min(*resume)),
+            unscanned,
             is_backward,
             window: scan.limit.max(1) as i64,
             found: VecDeque::new(),
@@ -67,7 +71,7 @@ impl Lane {
     }
 
     /// Whether another fetch could change the page.
-    pub(super) fn needs_more(&self, scan: &Scan) -> bool {
+    pub(super) fn needs_more(&self, scan: &Scan<'_>) -> bool {
         self.error.is_none() && !self.unscanned.is_empty() && self.found.len() < scan.limit
     }
 
@@ -98,6 +102,14 @@ impl Lane {
         }
     }
 
+    /// The number of offsets that are left for later pages.
+    pub(super) fn offsets_left(&self) -> i64 {
+        match self.is_backward {
+            true => self.resume_at().saturating_sub(self.unscanned.start).max(0),
+            false => self.unscanned.end.saturating_sub(self.resume_at()).max(0),
+        }
+    }
+
     /// No partition of the response had any records.
     pub(super) fn on_empty_response(&mut self) {
         self.empty_responses += 1;
@@ -108,11 +120,11 @@ impl Lane {
     }
 
     /// Scans the batches of a fetch from [`Lane::fetch_offset`], and charges their size to `budget`.
-    pub(super) fn on_records(
+    pub(super) async fn on_records(
         &mut self,
         bytes: Bytes,
         aborted: &[(i64, i64)],
-        scan: &Scan,
+        scan: &Scan<'_>,
         budget: &mut usize,
         shortlist: &mut Shortlist,
     ) -> Result<(), String> {
@@ -123,7 +135,7 @@ impl Lane {
         self.largest_batch = batches.iter().map(Batch::size_in_bytes).fold(self.largest_batch, usize::max);
         let (from, covered_to) = (self.fetch_offset(), last.header().last_offset().saturating_add(1));
         if !self.is_backward {
-            return self.scan_forward(&batches, aborted, scan, budget, shortlist);
+            return self.scan_forward(&batches, aborted, scan, budget, shortlist).await;
         }
         if covered_to < self.unscanned.end {
             let uncovered = self.unscanned.end - covered_to.max(from);
@@ -137,7 +149,7 @@ impl Lane {
         for (batch, is_admitted) in batches.iter().zip(admitted).rev() {
             let base_offset = batch.header().base_offset();
             if is_admitted && base_offset < self.unscanned.end {
-                self.scan_batch(batch, scan, budget, shortlist)?;
+                self.scan_batch(batch, scan, budget, shortlist).await?;
             }
             if self.found.len() >= scan.limit {
                 return Ok(());
@@ -152,18 +164,18 @@ impl Lane {
         Ok(())
     }
 
-    fn scan_forward(
+    async fn scan_forward(
         &mut self,
         batches: &[Batch],
         aborted: &[(i64, i64)],
-        scan: &Scan,
+        scan: &Scan<'_>,
         budget: &mut usize,
         shortlist: &mut Shortlist,
     ) -> Result<(), String> {
         let mut committed = Committed::new(aborted);
         for batch in batches {
             if committed.admits(batch) {
-                self.scan_batch(batch, scan, budget, shortlist)?;
+                self.scan_batch(batch, scan, budget, shortlist).await?;
             }
             if self.found.len() >= scan.limit {
                 break;
@@ -178,10 +190,10 @@ impl Lane {
     }
 
     /// Adds the matching records of a batch up to the limit, and counts the offsets up to the last one as scanned.
-    fn scan_batch(
+    async fn scan_batch(
         &mut self,
         batch: &Batch,
-        scan: &Scan,
+        scan: &Scan<'_>,
         budget: &mut usize,
         shortlist: &mut Shortlist,
     ) -> Result<(), String> {
@@ -194,13 +206,19 @@ impl Lane {
         for record in &decoded {
             let record = record.map_err(|error| corrupt(&error))?;
             let has_key = scan.key.as_deref().is_none_or(|key| record.key == Some(key));
-            if !has_key || !self.unscanned.contains(&decoded.offset(&record)) {
+            let is_full = !self.is_backward && matches.len() >= wanted;
+            if is_full || !has_key || !self.unscanned.contains(&decoded.offset(&record)) {
+                continue;
+            }
+            if let Some(filter) = scan.filter
+                && !filter.matches(&record, budget).await
+            {
                 continue;
             }
             if self.is_backward {
                 matches.push_front(record);
                 matches.truncate(wanted);
-            } else if matches.len() < wanted {
+            } else {
                 matches.push_back(record);
             }
         }

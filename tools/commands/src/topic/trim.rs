@@ -104,24 +104,13 @@ pub(super) async fn trim(client: &Client, args: &TrimArgs, report: &mut Report) 
 /// Deletes at one leader; gives how many offsets are gone.
 async fn delete(client: &Client, leader: i32, due: &[&Trimmed<'_>], report: &mut Report) -> Result<i64, CliError> {
     let Some(first) = due.first() else { return Ok(0) };
-    let partition =
-        |it: &&Trimmed<'_>| DeleteRecordsPartition::default().with_partition_index(it.partition).with_offset(it.after);
-    let topic = DeleteRecordsTopic::default()
-        .with_name(topic_name(first.topic))
-        .with_partitions(due.iter().map(partition).collect());
-    let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
-    let answer = client.broker(leader).await?.send(&request).await?;
+    let offsets = Vec::from_iter(due.iter().map(|it| (it.partition, it.after)));
     let mut deleted = 0;
-    for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
-        let Some(it) = due.iter().find(|it| it.partition == result.partition_index) else { continue };
-        let incomplete = why_incomplete(result.error_code);
-        if it.after <= it.before && incomplete.is_none() {
-            continue;
-        }
-        let why = incomplete.or((result.error_code == ResponseError::PolicyViolation.code()).then_some(
-            "its cleanup.policy does not include delete, so only compaction removes records, or it is a mirror topic",
-        ));
-        match ClientError::check(format!("{}[{}]", it.topic, it.partition), result.error_code, why) {
+    for (partition, result) in delete_records(client, leader, first.topic, &offsets).await? {
+        let Some(it) = due.iter().find(|it| it.partition == partition) else { continue };
+        let is_incomplete = matches!(&result, Err(ClientError::Kafka { code, .. }) if why_incomplete(*code).is_some());
+        match result {
+            _ if it.after <= it.before && !is_incomplete => {}
             Ok(()) => {
                 deleted += it.after - it.before;
                 report.entry(it)?;
@@ -130,6 +119,31 @@ async fn delete(client: &Client, leader: i32, due: &[&Trimmed<'_>], report: &mut
         }
     }
     Ok(deleted)
+}
+
+/// Deletes the records before an offset in each of these partitions of one leader, and returns each partition's result.
+pub async fn delete_records(
+    client: &Client,
+    leader: i32,
+    name: &str,
+    offsets: &[(i32, i64)],
+) -> Result<Vec<(i32, Result<(), ClientError>)>, ClientError> {
+    let partition = |&(index, offset): &(i32, i64)| {
+        DeleteRecordsPartition::default().with_partition_index(index).with_offset(offset)
+    };
+    let topic = DeleteRecordsTopic::default()
+        .with_name(topic_name(name))
+        .with_partitions(offsets.iter().map(partition).collect());
+    let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+    let response = client.broker(leader).await?.send(&request).await?;
+    let results = response.topics.iter().flat_map(|topic| &topic.partitions).map(|result| {
+        let (index, code) = (result.partition_index, result.error_code);
+        let why = why_incomplete(code).or((code == ResponseError::PolicyViolation.code()).then_some(
+            "its cleanup.policy does not include delete, so only compaction removes records, or it is a mirror topic",
+        ));
+        (index, ClientError::check(format!("{name}[{index}]"), code, why))
+    });
+    Ok(results.collect())
 }
 
 /// Explains an error after which the leader may have deleted the records, although they can still become readable again.

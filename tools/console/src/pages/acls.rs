@@ -43,7 +43,11 @@ pub(super) async fn add(change: &mut Change) -> Applied {
         Field::text("name", "Name", "* for all. Empty for the cluster."),
         Field::choice("pattern", "Pattern", PatternType::ALL.iter().map(|it| it.name()).collect()),
         Field::choice("permission", "Permission", vec![Permission::Allow.name(), Permission::Deny.name()]),
-        Field::choice("operation", "Operation", Operation::ALL.iter().map(|it| it.name()).collect()),
+        Field::choice(
+            "operation",
+            "Operation",
+            [""].into_iter().chain(Operation::ALL.iter().map(|it| it.name())).collect(),
+        ),
         Field::text("principal", "Principal", "User:alice, or User:* for all."),
         Field::text("host", "Host", "An IP address. Empty for all."),
     ];
@@ -141,6 +145,11 @@ fn parse([kind, name, pattern, permission, operation, principal, host]: [&str; 7
 /// Fills in the defaults of a new ACL, and rejects one that could match no request.
 fn validated(mut acl: Acl) -> Result<Acl, Halt> {
     if acl.resource_type == ResourceType::Cluster {
+        if !["", WILDCARD, CLUSTER].contains(&acl.resource.as_str()) {
+            return Err(invalid(
+                "An ACL of the cluster cannot be limited to a name. Remove it, or select another resource.",
+            ));
+        }
         (acl.resource, acl.pattern) = (CLUSTER.to_owned(), PatternType::Literal);
     }
     if acl.host.is_empty() {

@@ -4,6 +4,7 @@
 //! validates, passes its effect to [`Change::confirm`], and only then writes. `confirm` succeeds only for a POST with
 //! the digest of that same effect and the same fields. So the console stores no previews, and one that is out of date is
 //! shown again. The fields and the confirmation are one form, so that a field that was edited after the preview is submitted.
+//! The result repeats the confirmed rows.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -16,6 +17,7 @@ use axum::extract::{Form, Path, Query};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, MethodRouter, on};
+use jackdaw_client::registry::RegistryError;
 use jackdaw_client::{Client, ClientError};
 
 use super::listing::Listing;
@@ -43,7 +45,10 @@ pub(super) struct Field {
     name: &'static str,
     label: &'static str,
     hint: &'static str,
-    is_multiline: bool,
+    /// The height of the control.
+    lines: usize,
+    max_bytes: usize,
+    /// An empty one makes the user select another.
     options: Vec<&'static str>,
 }
 
@@ -55,6 +60,8 @@ pub(super) struct Effect {
     pub(super) headings: &'static [&'static str],
     pub(super) rows: Vec<Row>,
     pub(super) warnings: Vec<String>,
+    /// The CSS classes and lines of a comparison.
+    pub(super) diff: Vec<(&'static str, String)>,
     /// What the confirmation depends on without showing it. [`Change::previewed_state`] returns it.
     pub(super) state: String,
     /// For a deletion, the name that the user must enter.
@@ -73,7 +80,7 @@ struct Preview {
 #[derive(Template)]
 #[template(path = "change.html")]
 pub(super) struct Change {
-    visit: Visit,
+    pub(super) visit: Visit,
     listing: Listing,
     /// From the path and the query: the subject of the change, or the initial values of the form.
     parameters: Values,
@@ -84,6 +91,7 @@ pub(super) struct Change {
     back_link: String,
     fields: Vec<Field>,
     preview: Option<Preview>,
+    confirmed: Option<Table>,
     error: Option<String>,
     done: Option<String>,
 }
@@ -107,6 +115,7 @@ pub(super) fn route(action: Action) -> MethodRouter {
             back_link: String::new(),
             fields: Vec::new(),
             preview: None,
+            confirmed: None,
             error: None,
             done: None,
         };
@@ -136,8 +145,8 @@ impl Change {
     pub(super) fn form(&mut self, title: &'static str, back: (&str, &str), fields: Vec<Field>) -> Result<(), Halt> {
         (self.title, self.fields) = (title, fields);
         (self.back_label, self.back_link) = (back.0.to_owned(), back.1.to_owned());
-        if let Some(field) = self.fields.iter().find(|field| self.value_of(field).len() > MAX_FIELD_BYTES) {
-            return Err(invalid(format!("{}: the limit is {MAX_FIELD_BYTES} bytes.", field.label)));
+        if let Some(field) = self.fields.iter().find(|field| self.value_of(field).len() > field.max_bytes) {
+            return Err(invalid(format!("{}: the limit is {} bytes.", field.label, field.max_bytes)));
         }
         if self.posted.is_none() && !self.fields.is_empty() { Err(Halt::NeedsInput) } else { Ok(()) }
     }
@@ -156,6 +165,15 @@ impl Change {
         self.parameters.get(name).map_or("", String::as_str)
     }
 
+    pub(super) fn is_posted(&self) -> bool {
+        self.posted.is_some()
+    }
+
+    /// Sets the initial value of a field.
+    pub(super) fn prefill(&mut self, name: &str, value: String) {
+        self.parameters.insert(name.to_owned(), value);
+    }
+
     /// A submitted field, without surrounding spaces.
     pub(super) fn value(&self, name: &str) -> &str {
         self.posted_value(name).trim()
@@ -165,9 +183,9 @@ impl Change {
         self.posted_value("password")
     }
 
-    /// [`Effect::state`] of the preview that this request confirms.
+    /// [`Effect::state`] of the preview that this request confirms. Empty if it requests a new preview.
     pub(super) fn previewed_state(&self) -> &str {
-        self.posted_value("state")
+        if self.value("digest").is_empty() { "" } else { self.posted_value("state") }
     }
 
     fn posted_value(&self, name: &str) -> &str {
@@ -186,9 +204,12 @@ impl Change {
     /// Succeeds if the user has confirmed exactly this effect. Otherwise the page shows it.
     pub(super) fn confirm(&mut self, mut effect: Effect) -> Result<(), Halt> {
         let values = Vec::from_iter(self.fields.iter().map(|field| self.value(field.name)));
-        let digest = digest((self.title, values, &effect.rows, &effect.warnings, &effect.state));
-        let Some(halt) = self.check_confirmation(&effect, &digest) else { return Ok(()) };
+        let digest = digest((self.title, values, &effect.rows, &effect.warnings, &effect.diff, &effect.state));
         let (headings, rows) = (effect.headings, std::mem::take(&mut effect.rows));
+        let Some(halt) = self.check_confirmation(&effect, &digest) else {
+            self.confirmed = (!rows.is_empty()).then_some(Table { headings, rows, pager: None });
+            return Ok(());
+        };
         // A link to another page would lose the values of a form.
         let table = match self.fields.is_empty() {
             true => Table::paged(&self.visit, &self.listing, headings, rows),
@@ -218,11 +239,16 @@ impl Change {
 
 impl Field {
     pub(super) fn text(name: &'static str, label: &'static str, hint: &'static str) -> Field {
-        Field { name, label, hint, is_multiline: false, options: Vec::new() }
+        Field { name, label, hint, lines: 1, max_bytes: MAX_FIELD_BYTES, options: Vec::new() }
     }
 
     pub(super) fn lines(name: &'static str, label: &'static str, hint: &'static str) -> Field {
-        Field { is_multiline: true, ..Field::text(name, label, hint) }
+        Field { lines: 3, ..Field::text(name, label, hint) }
+    }
+
+    /// A long text, which is not sent in a Kafka request.
+    pub(super) fn document(name: &'static str, label: &'static str, max_bytes: usize) -> Field {
+        Field { lines: 14, max_bytes, ..Field::text(name, label, "") }
     }
 
     pub(super) fn choice(name: &'static str, label: &'static str, options: Vec<&'static str>) -> Field {
@@ -262,5 +288,17 @@ pub(super) fn failed_after(applied: &str, error: ClientError) -> Halt {
 impl From<ClientError> for Halt {
     fn from(error: ClientError) -> Halt {
         failed_after("", error)
+    }
+}
+
+impl From<Problem> for Halt {
+    fn from(problem: Problem) -> Halt {
+        Halt::Failed(problem)
+    }
+}
+
+impl From<RegistryError> for Halt {
+    fn from(error: RegistryError) -> Halt {
+        Halt::Failed(error.into())
     }
 }

@@ -40,7 +40,7 @@ pub(super) async fn drain(change: &mut Change) -> Applied {
             "Broker {id} will be cordoned, so that it gets no new replicas. {count} will move, which copies {}.",
             moves::total_size(&planned)
         ),
-        headings: &["Topic", "Partition", "Replicas now", "Replicas afterwards"],
+        headings: &["Topic", "Partition", "Replicas before", "Replicas after"],
         rows: planned.iter().map(row).collect(),
         warnings: found.into_iter().map(sentence).chain((!planned.is_empty()).then(|| warning.to_owned())).collect(),
         state,

@@ -1,4 +1,4 @@
-//! The list of groups, and a group's members and lag.
+//! The list of groups, a group's members and lag, and its deletion.
 
 use std::collections::BTreeSet;
 
@@ -6,12 +6,15 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::Query;
 use jackdaw_admin::groups;
-use jackdaw_admin::groups::find::Member;
+use jackdaw_admin::groups::find::{Member, has_members};
 use jackdaw_admin::groups::lag::{GroupLag, PartitionLag};
+use jackdaw_commands::group::delete::delete_one;
 use serde::Deserialize;
 
 use super::brokers::State;
+use super::change::{Applied, Change, Effect, invalid};
 use super::listing::{Column, Listing, Pager, Unknowns, sort_descending};
+use super::table::Row;
 use crate::show::{Number, Text};
 use crate::visit::{Outcome, Problem, Visit};
 
@@ -57,7 +60,7 @@ pub(super) struct GroupTable<'a> {
 #[template(path = "group.html")]
 struct Group<'a> {
     it: &'a GroupLag,
-    can_reset: bool,
+    can_change: bool,
     was_reset: bool,
     /// Each with the number of its partitions.
     members: Vec<(&'a Member, usize)>,
@@ -132,7 +135,7 @@ pub(super) async fn detail(
     let client_of = |partition: &PartitionLag| partition.member_index.map(|index| members[index].client.as_str());
     let group = Group {
         it: &it,
-        can_reset: !visit.gate.read_only,
+        can_change: !visit.gate.read_only,
         was_reset: done.reset,
         members: members.iter().take(MAX_MEMBERS).map(|it| (it, it.partitions.values().map(Vec::len).sum())).collect(),
         partitions: partitions.into_iter().map(|partition| (partition, client_of(partition))).collect(),
@@ -140,4 +143,29 @@ pub(super) async fn detail(
         unknowns: Unknowns::new(&it.unknown),
     };
     visit.page(&name, &group)
+}
+
+pub(super) async fn delete(change: &mut Change) -> Applied {
+    change.form("Delete group", ("Groups", "/groups"), Vec::new())?;
+    let name = change.parameter("name").to_owned();
+    let found = describe(&change.visit, &name).await?;
+    if let Some(reason) = has_members(&found.group) {
+        return Err(invalid(format!("{}.", reason.shown())));
+    }
+    let row =
+        |it: &PartitionLag| Some(Row::new(&[&it.topic, &it.partition.to_string(), &it.current_offset?.to_string()]));
+    let warning = "Its offsets will be deleted. Consumers that use this group again will start where their reset policy \
+                   selects, and may skip records or read them again.";
+    change.confirm(Effect {
+        summary: format!("Group {} has no active members. Lag: {}.", name.shown(), found.lag().grouped()),
+        headings: &["Topic", "Partition", "Offset"],
+        rows: found.offsets.iter().filter_map(row).collect(),
+        warnings: vec![warning.to_owned()],
+        name_to_confirm: Some(name.clone()),
+        ..Effect::default()
+    })?;
+    let client = change.client().await?;
+    delete_one(&client, &name).await?;
+    change.visit.viewer.forget_groups().await;
+    Ok(format!("Deleted group {}.", name.shown()))
 }

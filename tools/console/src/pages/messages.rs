@@ -8,7 +8,7 @@ use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use bytes::Bytes;
-use jackdaw_admin::records::{self, Field, MAX_PARTITIONS, Page, Positions, Record, Scan};
+use jackdaw_admin::records::{self, Field, Filter, MAX_PARTITIONS, Page, Positions, Record, Scan};
 use jackdaw_client::consumer::start::{self, Start};
 use jackdaw_client::registry::Part;
 use jackdaw_terminal::timestamp;
@@ -16,6 +16,7 @@ use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::topics::Heading;
+use crate::contents::{Contents, Term};
 use crate::decoding::Decoding;
 use crate::payload::{self, Encoding, Payload};
 use crate::show::{Number, Text};
@@ -44,9 +45,13 @@ pub(super) struct Search {
     time: String,
     partition: String,
     key: String,
+    /// A part of the value or of a header.
+    term: String,
     view: Encoding,
     /// The continuation of the previous page.
     resume: String,
+    /// The number of offsets that the previous pages have scanned.
+    scanned: i64,
     /// The end offsets that the live tail has seen.
     after: Option<String>,
 }
@@ -68,6 +73,10 @@ struct Browser<'a> {
     notices: Vec<(&'static str, String)>,
     ends: String,
     next: Option<String>,
+    /// For a search, the number of offsets that it has scanned, and their total.
+    progress: Option<(i64, i64)>,
+    /// Whether the scan ended at its limit of bytes or time.
+    is_partial: bool,
     is_newest_first: bool,
     is_valid: bool,
     /// Whether the list would have any record of the topic.
@@ -163,11 +172,11 @@ pub(super) fn parse_start(choice: &str, offset: &str, time: &str) -> Result<Star
 }
 
 /// `0-17.1-4` for offset 17 in partition 0 and offset 4 in partition 1.
-fn positions_text(positions: &Positions) -> String {
+pub(super) fn positions_text(positions: &Positions) -> String {
     positions.iter().map(|(partition, offset)| format!("{partition}-{offset}")).collect::<Vec<_>>().join(".")
 }
 
-fn parse_positions(text: &str) -> Result<Positions, String> {
+pub(super) fn parse_positions(text: &str) -> Result<Positions, String> {
     let position = |pair: &str| {
         let (partition, offset) = pair.split_once('-')?;
         Some((partition.parse().ok()?, offset.parse().ok().filter(|offset: &i64| *offset >= 0)?))
@@ -177,7 +186,7 @@ fn parse_positions(text: &str) -> Result<Positions, String> {
 }
 
 impl Search {
-    fn scan(&self) -> Result<Scan, String> {
+    fn scan(&self, max_field_bytes: usize) -> Result<Scan<'static>, String> {
         // Keys are typed as they are shown.
         let encoding = if self.view == Encoding::Hex { Encoding::Hex } else { Encoding::Text };
         let key = Some(self.key.as_str()).filter(|key| !key.is_empty()).map(|key| payload::parse(key, encoding));
@@ -187,18 +196,20 @@ impl Search {
             resume: parse_positions(&self.resume)?,
             after: self.after.as_deref().map(parse_positions).transpose()?,
             key: key.transpose().map_err(|error| format!("Key: {error}."))?,
+            filter: None,
             limit: PAGE_RECORDS,
-            max_field_bytes: bytes_to_read(self.view, LISTED_BYTES),
+            max_field_bytes,
         })
     }
 }
 
-fn bytes_to_read(view: Encoding, shown: usize) -> usize {
-    if view == Encoding::Schema { shown * DECODED_FACTOR } else { shown }
+fn bytes_to_read(decoding: Option<&Decoding<'_>>, shown: usize) -> usize {
+    if decoding.is_some() { shown * DECODED_FACTOR } else { shown }
 }
 
 fn decoding(visit: &Visit, view: Encoding, shown: usize) -> Result<Option<Decoding<'_>>, Problem> {
-    (view == Encoding::Schema).then(|| Ok(Decoding::new(visit.registry()?, shown))).transpose()
+    let decodes = view == Encoding::Schema || view == Encoding::Auto && visit.has_registry();
+    decodes.then(|| Ok(Decoding::new(visit.registry()?, view, shown))).transpose()
 }
 
 fn views(visit: &Visit, selected: Encoding) -> Vec<Choice> {
@@ -209,13 +220,13 @@ fn views(visit: &Visit, selected: Encoding) -> Vec<Choice> {
         .collect()
 }
 
-async fn read(visit: &Visit, topic: &str, scan: &Scan) -> Result<Page, Problem> {
+async fn read(visit: &Visit, topic: &str, scan: &Scan<'_>) -> Result<Page, Problem> {
     let client = visit.viewer.record_client().await?;
     let _permit = visit.gate.scans.acquire().await;
     Ok(records::read(&client, topic, scan).await?)
 }
 
-fn notices(page: &Page, scan: &Scan) -> Vec<(&'static str, String)> {
+fn notices(page: &Page, scan: &Scan<'_>) -> Vec<(&'static str, String)> {
     let mut notices: Vec<_> =
         page.errors.iter().take(3).map(|error| ("warn", format!("Records are missing: {error}"))).collect();
     if scan.partition.is_none() && page.partitions > MAX_PARTITIONS {
@@ -229,7 +240,7 @@ fn notices(page: &Page, scan: &Scan) -> Vec<(&'static str, String)> {
     }
     if scan.after.is_some() && page.next.is_some() {
         notices.push(("", "Records arrive faster than the live tail can show them, so it skips some.".to_owned()));
-    } else if page.is_partial {
+    } else if page.is_partial && scan.key.is_none() && scan.filter.is_none() {
         notices.push((
             "",
             "The scan reached its limit before it had searched everything. The next page continues it.".to_owned(),
@@ -244,15 +255,27 @@ pub(super) async fn browse(
     Query(search): Query<Search>,
 ) -> Outcome {
     let mut decoding = decoding(&visit, search.view, LISTED_BYTES)?;
-    let scan = search.scan();
+    let term = Term::parse(&search.term, search.view).map_err(|error| format!("Value or header: {error}."));
+    let (scan, contents) = match term {
+        Ok(term) => (
+            search.scan(bytes_to_read(decoding.as_ref(), LISTED_BYTES)),
+            term.map(|term| Contents::new(term, decoding.take())),
+        ),
+        Err(error) => (Err(error), None),
+    };
+    let is_search = contents.is_some() || !search.key.is_empty();
     let (page, mut notices) = match &scan {
         Ok(scan) => {
-            let page = read(&visit, &topic, scan).await?;
-            let notices = notices(&page, scan);
+            let scan = Scan { filter: contents.as_ref().map(|it| it as &dyn Filter), ..scan.clone() };
+            let page = read(&visit, &topic, &scan).await?;
+            let notices = notices(&page, &scan);
             (page, notices)
         }
         Err(error) => (Page::default(), vec![("bad", error.clone())]),
     };
+    let (mut decoding, undecoded) = contents.map_or((decoding, None), Contents::finish);
+    notices
+        .extend(undecoded.map(|reason| ("warn", format!("Some values were searched without their schema: {reason}"))));
     let mut records = Vec::new();
     for record in &page.records {
         records.push(Shown::new(&topic, record, search.view, &mut decoding).await);
@@ -260,19 +283,22 @@ pub(super) async fn browse(
     if let Some(reason) = records.iter().flat_map(Shown::fields).find_map(|(_, field)| field.failure.as_ref()) {
         notices.push(("warn", format!("Some records are not decoded. The first one: {reason}")));
     }
-    let scan = scan.ok();
+    let (scan, scanned) = (scan.ok(), search.scanned.max(0).saturating_add(page.offsets_scanned));
+    let link = |next| visit.link_with_all(&[("resume", &positions_text(next)), ("scanned", &scanned.to_string())]);
     let browser = Browser {
         heading: Heading::new(&visit, &topic, "messages"),
         views: views(&visit, search.view),
         records,
         notices,
         ends: positions_text(&page.ends),
-        next: page.next.as_ref().map(|next| visit.link_with("resume", &positions_text(next))),
+        next: page.next.as_ref().map(link),
+        progress: is_search.then_some((scanned, scanned.saturating_add(page.offsets_left))),
+        is_partial: page.is_partial,
         is_newest_first: scan.as_ref().is_some_and(|scan| scan.start == Start::End),
         is_valid: scan.is_some(),
         is_unfiltered: scan.as_ref().is_some_and(|scan| {
             matches!(scan.start, Start::End | Start::Beginning)
-                && scan.key.is_none()
+                && !is_search
                 && scan.partition.is_none()
                 && scan.resume.is_empty()
         }),
@@ -287,7 +313,16 @@ async fn read_one(
     max_field_bytes: usize,
 ) -> Result<Record, Problem> {
     let (start, resume) = (Start::Offset(*offset), Positions::new());
-    let scan = Scan { partition: Some(*partition), start, resume, after: None, key: None, limit: 1, max_field_bytes };
+    let scan = Scan {
+        partition: Some(*partition),
+        start,
+        resume,
+        after: None,
+        key: None,
+        filter: None,
+        limit: 1,
+        max_field_bytes,
+    };
     let record = read(visit, topic, &scan).await?.records.pop().filter(|record| record.offset == *offset);
     record.ok_or_else(|| {
         Problem::not_found(format!(
@@ -303,7 +338,8 @@ pub(super) async fn one(
     Query(View { view }): Query<View>,
 ) -> Outcome {
     let mut decoding = decoding(&visit, view, DETAILED_BYTES)?;
-    let record = read_one(&visit, &path, bytes_to_read(view, DETAILED_BYTES)).await?;
+    let max_field_bytes = bytes_to_read(decoding.as_ref(), DETAILED_BYTES);
+    let record = read_one(&visit, &path, max_field_bytes).await?;
     let record = Shown::new(&path.0, &record, view, &mut decoding).await;
     let views = views(&visit, view);
     visit.page(&format!("Offset {} of {}", path.2, path.0), &Detail { topic: &path.0, record, views })

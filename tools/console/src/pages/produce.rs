@@ -5,10 +5,12 @@ use axum::Extension;
 use axum::extract::{Form, Path, Query};
 use axum::response::{IntoResponse, Redirect};
 use jackdaw_admin::records::{self, NewRecord};
+use jackdaw_client::registry::optional;
 use serde::Deserialize;
 
 use super::messages::{self, parse_partition};
 use super::topics::Heading;
+use crate::decoding::{OPTIONAL_TIMEOUT, no_response};
 use crate::payload::{self, Encoding};
 use crate::show::Text;
 use crate::visit::{Outcome, Problem, Visit};
@@ -37,12 +39,27 @@ struct Produce<'a> {
     heading: Heading<'a>,
     draft: &'a Draft,
     has_registry: bool,
+    /// Why it is unknown whether the topic has a schema.
+    unknown_schema: Option<String>,
     error: Option<String>,
     /// The path, partition and offset of the record that was just written.
     written: Option<(String, i32, i64)>,
 }
 
 impl Draft {
+    /// Selects the subjects `TOPIC-value` and `TOPIC-key`, if they exist.
+    async fn select_schemas(&mut self, visit: &Visit, topic: &str) -> Result<(), String> {
+        let Some(registry) = &visit.registry else { return Ok(()) };
+        for (part, field) in [("value", &mut self.value_schema), ("key", &mut self.key_schema)] {
+            let subject = format!("{topic}-{part}");
+            let versions = tokio::time::timeout(OPTIONAL_TIMEOUT, registry.versions(&subject, false)).await;
+            if optional(versions.map_err(|_| no_response())?).map_err(|error| error.to_string())?.is_some() {
+                *field = subject;
+            }
+        }
+        Ok(())
+    }
+
     /// Replaces the JSON of the record with its encoding.
     async fn encode(&self, visit: &Visit, topic: &str, record: &mut NewRecord) -> Result<(), Problem> {
         let default = format!("{topic}-value");
@@ -87,8 +104,7 @@ fn given(text: &str) -> Option<&str> {
 
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Written {
-    #[serde(default)]
-    encoding: Encoding,
+    encoding: Option<Encoding>,
     partition: Option<i32>,
     offset: Option<i64>,
 }
@@ -104,8 +120,11 @@ pub(super) async fn form(
     visit.viewer.client().await?.topic(&topic).await?;
     let written = partition.zip(offset).map(|(index, offset)| (messages::link(&topic, index, offset), index, offset));
     let heading = Heading::new(&visit, &topic, "produce");
-    let draft = &Draft { encoding, ..Draft::default() };
-    visit.page(&topic, &Produce { heading, draft, has_registry: visit.has_registry(), error: None, written })
+    let (mut draft, has_registry) = (Draft::default(), visit.has_registry());
+    let unknown_schema = draft.select_schemas(&visit, &topic).await.err();
+    let default = if draft.value_schema.is_empty() { Encoding::Text } else { Encoding::Schema };
+    draft.encoding = encoding.unwrap_or(default);
+    visit.page(&topic, &Produce { heading, draft: &draft, has_registry, unknown_schema, error: None, written })
 }
 
 pub(super) async fn submit(
@@ -125,8 +144,8 @@ pub(super) async fn submit(
         }
         Err(problem) => {
             let heading = Heading::new(&visit, &topic, "produce");
-            let has_registry = visit.has_registry();
-            let page = Produce { heading, draft: &draft, has_registry, error: Some(problem.detail), written: None };
+            let (has_registry, error) = (visit.has_registry(), Some(problem.detail));
+            let page = Produce { heading, draft: &draft, has_registry, unknown_schema: None, error, written: None };
             Ok((problem.status, visit.page(&topic, &page)?).into_response())
         }
     }

@@ -90,7 +90,7 @@ async fn alter(change: &mut Change, entity: &Entity, key: &str, after: Option<f6
     }
     change.confirm(Effect {
         summary: "Each broker enforces a quota separately. Where none is set, a less specific one applies.".to_owned(),
-        headings: &["Entity", "Quota", "Now", "Afterwards"],
+        headings: &["Entity", "Quota", "Before", "After"],
         rows: vec![Row::new(&[&subject, key, &limit_text(key, before), &limit_text(key, after)])],
         name_to_confirm: after.is_none().then(|| name.unwrap_or("default").to_owned()),
         ..Effect::default()
@@ -107,6 +107,9 @@ fn names(entity: &Entity) -> Vec<(&str, Option<&str>)> {
 fn limit_text(key: &str, limit: Option<f64>) -> String {
     match limit {
         Some(limit) if key.ends_with("byte_rate") => format!("{limit} ({})", limit.throughput()),
+        Some(limit) if key == "request_percentage" => format!("{limit} % of a thread"),
+        Some(limit) if key == "controller_mutation_rate" => format!("{limit} partitions/s"),
+        Some(limit) if key == "connection_creation_rate" => format!("{limit} connections/s"),
         Some(limit) => limit.to_string(),
         None => "not set".to_owned(),
     }

@@ -22,6 +22,7 @@ const MAX_DIFF_LINES: usize = 5_000;
 #[template(path = "subjects.html")]
 struct Subjects<'a> {
     q: &'a str,
+    can_change: bool,
     total: usize,
     rows: Vec<(String, Option<Latest>)>,
     pager: Pager,
@@ -45,7 +46,7 @@ pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Que
         let Ok(found) = timeout_at(deadline, registry.version(name, Version::Latest, false)).await else { break };
         *latest = found.ok().map(|it| Latest { format: it.definition.format.name(), version: it.version, id: it.id });
     }
-    visit.page("Schemas", &Subjects { q: &listing.q, total, rows, pager })
+    visit.page("Schemas", &Subjects { q: &listing.q, can_change: !visit.gate.read_only, total, rows, pager })
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -61,6 +62,7 @@ pub(super) struct Selection {
 #[template(path = "subject.html")]
 struct Subject<'a> {
     name: &'a str,
+    can_change: bool,
     shown: &'a Versioned,
     versions: Vec<i32>,
     previous: Option<i32>,
@@ -98,12 +100,23 @@ pub(super) async fn detail(Extension(visit): Extension<Visit>, Query(selection):
     }
     let previous = versions.iter().copied().rfind(|it| *it < shown.version);
     let references = schema.references.iter().map(|it| it.in_context_of(&name)).collect();
-    let page =
-        Subject { name: &name, shown: &shown, versions, previous, compare, level, mode, references, sections, diff };
+    let page = Subject {
+        name: &name,
+        can_change: !visit.gate.read_only,
+        shown: &shown,
+        versions,
+        previous,
+        compare,
+        level,
+        mode,
+        references,
+        sections,
+        diff,
+    };
     visit.page(&name, &page)
 }
 
-fn diff_lines(hunks: Vec<Hunk>) -> Vec<(&'static str, String)> {
+pub(super) fn diff_lines(hunks: Vec<Hunk>) -> Vec<(&'static str, String)> {
     let classified = |line: String| match line.chars().next() {
         Some('+') => ("good", line),
         Some('-') => ("bad", line),

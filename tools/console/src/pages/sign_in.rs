@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use jackdaw_client::ClientError;
 use serde::Deserialize;
 
-use crate::access::{Access, is_same_secret};
+use crate::access::{AUTOMATIC, Access, is_same_secret};
 use crate::gate::Gate;
 use crate::show::Text;
 use crate::viewer::Viewer;
@@ -19,6 +19,8 @@ use crate::visit::{Outcome, html};
 
 /// How long a failed attempt keeps its permit, which limits the rate of guesses.
 const FAILURE_DELAY: Duration = Duration::from_secs(1);
+const PLAIN_NOT_TRIED: &str = "The cluster rejected this user name or password with SCRAM. For a PLAIN user, select \
+                               PLAIN, which sends the password unencrypted.";
 
 #[derive(Deserialize, Default)]
 #[serde(default)]
@@ -97,25 +99,39 @@ async fn authenticate(gate: &Gate, attempt: &Attempt) -> Result<Arc<Viewer>, (St
             viewer.ok_or((StatusCode::FORBIDDEN, "The token is not correct."))
         }
         Access::Kafka(kafka) => {
-            let rejected = (StatusCode::FORBIDDEN, "The cluster rejected this user name, password or mechanism.");
-            let entrance = kafka.entrance(&attempt.mechanism, &attempt.user, &attempt.password).ok_or(rejected)?;
-            let registry = gate.registry.clone().map(|settings| settings.with_login(entrance.login.as_ref()));
-            let viewer = Viewer::new(&gate.bootstrap, entrance, registry);
-            let Err(error) = viewer.client().await else { return Ok(viewer) };
-            let reason: String = error.to_string().shown().chars().take(400).collect();
-            tracing::info!("console: a sign-in failed: {reason}");
-            Err(match error {
-                ClientError::NoEntry { .. } => rejected,
-                _ => (StatusCode::BAD_GATEWAY, "Cannot connect to the cluster. The console's log has the reason."),
+            let mut errors = Vec::new();
+            let is_rejection = |error: &ClientError| matches!(error, ClientError::NoEntry { .. });
+            for login in kafka.logins(&attempt.mechanism, &attempt.user, &attempt.password) {
+                let viewer = Viewer::new(&gate.bootstrap, &gate.reloader, Some(login));
+                let Err(error) = viewer.client().await else { return Ok(viewer) };
+                errors.push(error);
+                if !errors.iter().all(is_rejection) {
+                    break;
+                }
+            }
+            for error in &errors {
+                let reason: String = error.to_string().shown().chars().take(400).collect();
+                tracing::info!("console: a sign-in failed: {reason}");
+            }
+            Err(if !errors.iter().all(is_rejection) {
+                (StatusCode::BAD_GATEWAY, "Cannot connect to the cluster. The console's log has the reason.")
+            } else if kafka.skips_plain && attempt.mechanism == AUTOMATIC {
+                (StatusCode::FORBIDDEN, PLAIN_NOT_TRIED)
+            } else {
+                (StatusCode::FORBIDDEN, "The cluster rejected this user name, password or mechanism.")
             })
         }
     }
 }
 
 fn render(gate: &Gate, target: &Target, attempt: &Attempt, error: Option<&'static str>) -> Outcome {
-    let mechanisms = match &gate.access {
-        Access::Kafka(kafka) => kafka.mechanisms.iter().map(|it| (it.name(), it.name() == attempt.mechanism)).collect(),
+    let mut choices = match &gate.access {
+        Access::Kafka(kafka) => kafka.mechanisms.iter().map(|it| it.name()).collect(),
         _ => Vec::new(),
     };
+    if choices.len() > 1 {
+        choices.insert(0, AUTOMATIC);
+    }
+    let mechanisms = choices.into_iter().map(|name| (name, name == attempt.mechanism)).collect();
     html(&SignIn { next: target.path(), user: &attempt.user, mechanisms, error })
 }

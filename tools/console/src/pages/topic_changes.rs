@@ -1,9 +1,12 @@
 //! Creates, alters and deletes a topic.
 
+use jackdaw_admin::groups;
+use jackdaw_admin::retention::may_delete_records;
 use jackdaw_admin::settings::{self, Resource, Setting};
 use jackdaw_admin::topics::{self, id_text};
+use jackdaw_client::human::{self, with_unit};
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
-use jackdaw_client::{RESOURCE_TOPIC, human};
+use jackdaw_client::{Client, RESOURCE_TOPIC};
 use jackdaw_commands::topic::create_partitions;
 
 use super::change::{Applied, Change, Effect, Field, Halt, failed_after, invalid};
@@ -12,6 +15,7 @@ use crate::show::{Number, Text};
 
 const CONFIGS_HINT: &str = "KEY=VALUE on each line, such as retention.ms=7d.";
 const DEFAULT: &str = "the broker's default";
+const MAX_NAMED_GROUPS: usize = 20;
 
 pub(super) async fn create(change: &mut Change) -> Applied {
     let fields = vec![
@@ -75,7 +79,7 @@ pub(super) async fn alter(change: &mut Change) -> Applied {
     }
     let mut effect = Effect {
         summary: format!("The cluster has validated these changes to topic {name}."),
-        headings: &["Setting", "Now", "Afterwards"],
+        headings: &["Setting", "Before", "After"],
         state: id_text(topic.id),
         ..Effect::default()
     };
@@ -112,11 +116,13 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
         return Err(invalid(format!("Topic {name} is internal, so the console does not delete it.")));
     }
     let contents = topics::describe(&client, &name).await?.summary;
+    let mut warnings = vec!["All records of the topic will be deleted, and so will its committed offsets.".to_owned()];
+    warnings.extend(group_warnings(&client, &name).await);
     change.confirm(Effect {
         summary: format!("Records: {}. Size: {}.", contents.records.grouped(), contents.bytes.size()),
         headings: &["Topic", "Id", "Partitions"],
         rows: vec![Row::new(&[&name, &id_text(topic.id), &topic.partitions.len().grouped()])],
-        warnings: vec!["All records of the topic will be deleted, and so will its committed offsets.".to_owned()],
+        warnings,
         name_to_confirm: Some(name.clone()),
         ..Effect::default()
     })?;
@@ -130,6 +136,22 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
     Ok(format!("Deleted topic {name}."))
 }
 
+/// Names the active groups of a topic, for the preview of a deletion.
+pub(super) async fn group_warnings(client: &Client, topic: &str) -> Vec<String> {
+    let (active, is_complete) =
+        groups::active_in(client, topic).await.map_or((Vec::new(), false), |it| (it.groups, it.unknown.is_empty()));
+    let mut warnings = Vec::new();
+    if !active.is_empty() {
+        let names = Vec::from_iter(active.iter().take(MAX_NAMED_GROUPS).map(|it| it.group.brief())).join(", ");
+        let more = if active.len() > MAX_NAMED_GROUPS { ", and others" } else { "" };
+        warnings.push(format!("This topic has {}: {names}{more}.", active.len().counted("active group")));
+    }
+    if !is_complete {
+        warnings.push("Some groups could not be checked, and may be reading this topic.".to_owned());
+    }
+    warnings
+}
+
 /// Adds the change of one setting to a preview. Without a value, the setting returns to its default.
 fn add_setting(effect: &mut Effect, current: &[Setting], key: &str, after: Option<&str>) -> Result<(), Halt> {
     let setting = current.iter().find(|setting| setting.key == key);
@@ -139,45 +161,22 @@ fn add_setting(effect: &mut Effect, current: &[Setting], key: &str, after: Optio
     let before = setting.and_then(|setting| setting.value.as_deref());
     let shown = |value: Option<&str>| with_unit(key, value.unwrap_or(DEFAULT));
     effect.rows.push(Row::new(&[key, &shown(before), &shown(after)]));
-    if may_delete_records(key, before.unwrap_or_default(), after) {
+    if may_delete_records(key, Some(before.unwrap_or_default()), after) {
         effect.warnings.push(format!("With this change of {key}, existing records may be deleted at once."));
     }
     Ok(())
 }
 
-/// `after` is `None` for the default, whose value is unknown here.
-fn may_delete_records(key: &str, before: &str, after: Option<&str>) -> bool {
-    // A negative limit is none.
-    let limit = |value: &str| value.trim().parse::<i64>().map_or(0, |it| u64::try_from(it).unwrap_or(u64::MAX));
-    let has_more = |list: &str, other: &str| {
-        list.split(',').map(str::trim).any(|entry| !entry.is_empty() && !other.split(',').any(|it| it.trim() == entry))
-    };
-    match key {
-        "retention.ms"
-        | "retention.bytes"
-        | "retention.hold.max.ms"
-        | "retention.hold.max.bytes"
-        | "delete.retention.ms"
-        | "max.compaction.lag.ms"
-        | "min.compaction.lag.ms" => after.is_none_or(|after| limit(after) < limit(before)),
-        "cleanup.policy" => after.is_none_or(|after| has_more(after, before)),
-        "retention.hold.groups" => has_more(before, after.unwrap_or_default()),
-        "remote.storage.enable" => before == "true" && after != Some("true"),
-        _ => false,
-    }
-}
-
-fn with_unit(key: &str, value: &str) -> String {
-    let is_amount = value.parse::<u64>().is_ok();
-    match (human::in_words(key, value), key.rsplit('.').next()) {
-        (Some(words), _) => format!("{value} ({words})"),
-        (None, Some(unit @ ("ms" | "bytes"))) if is_amount => format!("{value} {unit}"),
-        (None, _) => value.to_owned(),
-    }
-}
-
 fn configs(text: &str) -> Result<Vec<(String, String)>, Halt> {
-    text.lines().filter(|line| !line.trim().is_empty()).map(|line| human::setting(line).map_err(invalid)).collect()
+    let mut configs: Vec<(String, String)> = Vec::new();
+    for line in text.lines().filter(|line| !line.trim().is_empty()) {
+        let (key, value) = human::setting(line).map_err(invalid)?;
+        if configs.iter().any(|(earlier, _)| *earlier == key) {
+            return Err(invalid(format!("The setting {key} has more than one line. Keep only one.")));
+        }
+        configs.push((key, value));
+    }
+    Ok(configs)
 }
 
 /// `None` for an empty field.
