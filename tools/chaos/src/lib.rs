@@ -17,6 +17,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use jackdaw_log_tools::bucket::AuditBucket;
+pub use run::external;
 
 /// Run fault-injection tests and check client histories for anomalies
 #[derive(Debug, Args)]

@@ -9,7 +9,7 @@
 //! 5. `faults`: the schedule, and how each fault is injected, verified and healed. `admin` sends the admin requests for this.
 //! 6. `report`: the replica comparison, the availability timeline and the verdict.
 //!
-//! `operator` is the run of `--operator`, which has its own clusters and checker.
+//! `operator` is the run of `--operator`, which has its own clusters and checker. `external` lends the workloads to the simulator.
 //!
 //! With `--tiered`, `--diskless` or `--backup`, the store is a mock in the harness, which each node reaches on its own
 //! 127.0.0.1. The final check of the bucket is that of `log verify --remote` (`tools/src/log/audit.rs`): it judges by
@@ -17,6 +17,7 @@
 
 mod admin;
 mod environment;
+pub mod external;
 mod faults;
 mod operator;
 mod random_config;

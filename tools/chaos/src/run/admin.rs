@@ -292,6 +292,46 @@ impl Admin {
         })
         .await
     }
+
+    /// What any node still misses, or any leader.
+    pub(super) async fn missing(&mut self) -> Option<String> {
+        let views = match self.views().await {
+            Ok(views) => views,
+            Err(error) => return Some(error.to_string()),
+        };
+        let incomplete = (1..).zip(&views).find_map(|(node, view)| {
+            let why = incomplete(view, views.len())?;
+            Some(format!("node {node} reports: {why}"))
+        });
+        if incomplete.is_some() {
+            return incomplete;
+        }
+        let topics = views.into_iter().next().map(|view| view.topics).unwrap_or_default();
+        for topic in topics.values() {
+            if let Err(error) = self.all_lead(topic).await {
+                return Some(error.to_string());
+            }
+        }
+        None
+    }
+}
+
+fn incomplete(view: &View, nodes: usize) -> Option<String> {
+    if view.brokers.len() < nodes {
+        return Some(format!("only brokers {:?} are available", view.brokers));
+    }
+    view.topics.iter().find_map(|(name, topic)| {
+        topic.partitions.iter().find_map(|(index, partition)| {
+            let (is, all) = (&partition.in_sync, &partition.replicas);
+            if partition.leader < 0 {
+                Some(format!("{name}-{index} has no leader"))
+            } else if is.len() < all.len() {
+                Some(format!("{name}-{index} is under-replicated: ISR {is:?}, replicas {all:?}"))
+            } else {
+                None
+            }
+        })
+    })
 }
 
 async fn ask_quorum(client: &mut ChaosClient) -> Result<(i32, Vec<Voter>), ClientError> {

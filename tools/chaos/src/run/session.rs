@@ -31,10 +31,10 @@ use super::workloads::transactional_producer::TRANSACTION;
 use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka, share_group};
 use super::{RunArgs, RunError};
 
-const TOPIC: &str = "chaos";
+pub(super) const TOPIC: &str = "chaos";
 /// What transactions write, and where it is copied to.
-const SOURCES: (&str, i32) = ("transactions", 3);
-const COPIES: (&str, i32) = ("copies", 2);
+pub(super) const SOURCES: (&str, i32) = ("transactions", 3);
+pub(super) const COPIES: (&str, i32) = ("copies", 2);
 /// How long a whole cluster may take to start, or to be in order again after the last fault.
 const START: Duration = Duration::from_secs(180);
 /// How often it is looked whether sends are acknowledged again.
@@ -127,7 +127,7 @@ pub(super) async fn run(args: &RunArgs, means: &Means, audit: AuditBucket) -> Re
     verdict::judge(args, seed, &out, &nemesis, &recorder, ended)
 }
 
-fn keys_of((topic, partitions): (&str, i32)) -> Vec<Key> {
+pub(super) fn keys_of((topic, partitions): (&str, i32)) -> Vec<Key> {
     let key = |partition| Key { name: key_name(topic, partition), topic: topic.to_owned(), partition };
     (0..partitions).map(key).collect()
 }
@@ -219,15 +219,7 @@ async fn finish(
     ended: &mut Ended,
 ) -> Result<consumer::Read, RunError> {
     ended.complaints.append(&mut nemesis.each_is_of_use().await);
-    ended.complaints.append(&mut final_phase::transactions_end(nemesis, &load.sources).await?);
-    let ends = final_phase::ends(nemesis, load).await?;
-    ended.complaints.extend(final_phase::catch_up(&ends, load, recorder, workload.number()).await);
-    if load.groups.share_members > 0 {
-        let process = recorder.process(workload.number(), Some(share_group::GROUP));
-        ended.complaints.extend(share_group::catch_up(&ends, load, &process, final_phase::CATCH_UP).await);
-    }
-    workload.stop(LAST_OPERATIONS).await;
-    ended.complaints.append(&mut final_phase::transactions_end(nemesis, &load.copies).await?);
+    let ends = stop_consumers(&mut nemesis.admin, workload, load, recorder, ended).await?;
     if !load.copies.is_empty() {
         // Copies were acknowledged since the first time, and so were offsets. Coordinators may write markers again now, past which
         // nobody reads.
@@ -235,13 +227,44 @@ async fn finish(
         ended.complaints.extend(final_phase::catch_up(&ends, load, recorder, workload.number()).await);
     }
     ended.complaints.append(&mut nemesis.complaints);
+    read_all(&mut nemesis.admin, workload, load, recorder, ended).await
+}
+
+/// Stops the groups once they have caught up, and returns the end offsets that they had to reach.
+pub(super) async fn stop_consumers(
+    admin: &mut Admin,
+    workload: &mut Workload,
+    load: &Load,
+    recorder: &Recorder,
+    ended: &mut Ended,
+) -> Result<Vec<(String, i64)>, RunError> {
+    ended.complaints.append(&mut final_phase::transactions_end(admin, &load.sources).await?);
+    let ends = final_phase::ends(admin, load).await?;
+    ended.complaints.extend(final_phase::catch_up(&ends, load, recorder, workload.number()).await);
+    if load.groups.share_members > 0 {
+        let process = recorder.process(workload.number(), Some(share_group::GROUP));
+        ended.complaints.extend(share_group::catch_up(&ends, load, &process, final_phase::CATCH_UP).await);
+    }
+    workload.stop(LAST_OPERATIONS).await;
+    ended.complaints.append(&mut final_phase::transactions_end(admin, &load.copies).await?);
+    Ok(ends)
+}
+
+/// The final read, which completes the history.
+pub(super) async fn read_all(
+    admin: &mut Admin,
+    workload: &mut Workload,
+    load: &Load,
+    recorder: &Recorder,
+    ended: &mut Ended,
+) -> Result<consumer::Read, RunError> {
     recorder.mark(Mark::Final, "");
-    let topics = nemesis.admin.topics_within(START).await.map_err(RunError::Client)?;
+    let topics = admin.topics_within(START).await.map_err(RunError::Client)?;
     let mut ends = BTreeMap::new();
     // Some node may not have heard yet that what was made for a moment is deleted.
     let is_kept = |name: &String| !name.starts_with("of-use-");
     for (name, topic) in topics.iter().filter(|(name, _)| is_kept(name)) {
-        for (index, end) in nemesis.admin.ends(topic, READ_COMMITTED, START).await? {
+        for (index, end) in admin.ends(topic, READ_COMMITTED, START).await? {
             ends.insert(key_name(name, index), end);
             let replicas = topic.partitions.get(&index).map(|partition| partition.replicas.clone()).unwrap_or_default();
             let replicas = replicas.into_iter().filter_map(|id| usize::try_from(id).ok()).collect();

@@ -9,6 +9,7 @@ use jackdaw_client::{READ_COMMITTED, READ_UNCOMMITTED};
 
 use super::nemesis::Nemesis;
 use super::schedule::{Fault, Kind};
+use crate::run::admin::Admin;
 use crate::run::report::timeline::{Happened, millis};
 use crate::run::workloads::consumer::{self, Consumer};
 use crate::run::workloads::history::Recorder;
@@ -99,16 +100,16 @@ fn behind(names: &[String], ends: &[(String, i64)], committed: &BTreeMap<String,
 }
 
 /// Waits until no transaction is open in these partitions, whose writers have all ended; those that hang are returned.
-pub(crate) async fn transactions_end(nemesis: &mut Nemesis, keys: &[Key]) -> Result<Vec<String>, RunError> {
+pub(crate) async fn transactions_end(admin: &mut Admin, keys: &[Key]) -> Result<Vec<String>, RunError> {
     let deadline = Instant::now() + HANGING;
     loop {
         let mut open = Vec::new();
-        for (name, topic) in &nemesis.admin.topics_within(CATCH_UP).await? {
+        for (name, topic) in &admin.topics_within(CATCH_UP).await? {
             if !keys.iter().any(|key| key.topic == *name) {
                 continue;
             }
-            let all = nemesis.admin.ends(topic, READ_UNCOMMITTED, CATCH_UP).await?;
-            let stable = nemesis.admin.ends(topic, READ_COMMITTED, CATCH_UP).await?;
+            let all = admin.ends(topic, READ_UNCOMMITTED, CATCH_UP).await?;
+            let stable = admin.ends(topic, READ_COMMITTED, CATCH_UP).await?;
             let hangs = |(index, end): (i32, i64)| {
                 let stable = stable.get(&index).copied().unwrap_or(0);
                 (stable < end).then(|| format!("hanging transaction: the last stable offset of {name}-{index} is {stable} and its high watermark is {end}"))
@@ -123,11 +124,11 @@ pub(crate) async fn transactions_end(nemesis: &mut Nemesis, keys: &[Key]) -> Res
 }
 
 /// Where the partitions end that groups read.
-pub(crate) async fn ends(nemesis: &mut Nemesis, load: &Load) -> Result<Vec<(String, i64)>, RunError> {
+pub(crate) async fn ends(admin: &mut Admin, load: &Load) -> Result<Vec<(String, i64)>, RunError> {
     let mut ends = Vec::new();
-    for (name, topic) in &nemesis.admin.topics_within(CATCH_UP).await? {
+    for (name, topic) in &admin.topics_within(CATCH_UP).await? {
         if load.keys.iter().chain(&load.sources).any(|key| key.topic == *name) {
-            let found = nemesis.admin.ends(topic, READ_COMMITTED, CATCH_UP).await?;
+            let found = admin.ends(topic, READ_COMMITTED, CATCH_UP).await?;
             ends.extend(found.into_iter().map(|(partition, end)| (key_name(name, partition), end)));
         }
     }

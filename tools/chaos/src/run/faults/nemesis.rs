@@ -9,7 +9,7 @@ use rustix::process::Signal;
 use super::multi_step::{Missed, Undo};
 use super::schedule::{Fault, Kind};
 use crate::run::RunError;
-use crate::run::admin::{Admin, View};
+use crate::run::admin::Admin;
 use crate::run::environment::links::Links;
 use crate::run::environment::node::{Node, Plan, SNAPSHOT_BYTES, Target};
 use crate::run::environment::store::ObjectStore;
@@ -483,7 +483,7 @@ impl Nemesis {
     pub(crate) async fn settle(&mut self, patience: Duration) -> Result<Duration, String> {
         let started = Instant::now();
         loop {
-            let missing = self.missing().await;
+            let missing = self.admin.missing().await;
             match missing {
                 None => return Ok(started.elapsed()),
                 Some(missing) if started.elapsed() > patience => return Err(missing),
@@ -491,46 +491,6 @@ impl Nemesis {
             }
         }
     }
-
-    /// What any node still misses, or any leader.
-    async fn missing(&mut self) -> Option<String> {
-        let views = match self.admin.views().await {
-            Ok(views) => views,
-            Err(error) => return Some(error.to_string()),
-        };
-        let incomplete = (1..).zip(&views).find_map(|(node, view)| {
-            let why = incomplete(view, self.nodes.len())?;
-            Some(format!("node {node} reports: {why}"))
-        });
-        if incomplete.is_some() {
-            return incomplete;
-        }
-        let topics = views.into_iter().next().map(|view| view.topics).unwrap_or_default();
-        for topic in topics.values() {
-            if let Err(error) = self.admin.all_lead(topic).await {
-                return Some(error.to_string());
-            }
-        }
-        None
-    }
-}
-
-fn incomplete(view: &View, nodes: usize) -> Option<String> {
-    if view.brokers.len() < nodes {
-        return Some(format!("only brokers {:?} are available", view.brokers));
-    }
-    view.topics.iter().find_map(|(name, topic)| {
-        topic.partitions.iter().find_map(|(index, partition)| {
-            let (is, all) = (&partition.in_sync, &partition.replicas);
-            if partition.leader < 0 {
-                Some(format!("{name}-{index} has no leader"))
-            } else if is.len() < all.len() {
-                Some(format!("{name}-{index} is under-replicated: ISR {is:?}, replicas {all:?}"))
-            } else {
-                None
-            }
-        })
-    })
 }
 
 #[cfg(test)]

@@ -83,7 +83,8 @@ pub(crate) fn judge(
     ended: Ended,
 ) -> Result<bool, RunError> {
     let Ended { faults, mut complaints, ends, kinds: wanted, left_out, bucket, diskless, restores } = ended;
-    let replicas = compare_replicas(nemesis, &ends, bucket.as_ref().filter(|_| args.drawn.tiered), out)?;
+    let dir_with = |id: usize, name: &str| nemesis.nodes.get(id - 1).map(|node| node.data_with(name));
+    let replicas = compare_replicas(&dir_with, &ends, bucket.as_ref().filter(|_| args.drawn.tiered), out)?;
     let target = match &nemesis.plan.target {
         Target::Jackdaw(_) => "Jackdaw",
         Target::Kafka(_) => "Apache Kafka",
@@ -132,8 +133,9 @@ pub(crate) fn judge(
     Ok(verdict.well)
 }
 
-fn compare_replicas(
-    nemesis: &Nemesis,
+/// `dir_with` returns the log directory in which a node has a partition.
+pub(crate) fn compare_replicas(
+    dir_with: &dyn Fn(usize, &str) -> Option<PathBuf>,
     ends: &[(String, i64, Vec<usize>)],
     tiered: Option<&Contents>,
     out: &Path,
@@ -141,11 +143,7 @@ fn compare_replicas(
     let mut replicas = Comparison::default();
     // The table's replicas remove aborted records and tombstones at different times; its restores are checked instead.
     for (name, end, nodes) in ends.iter().filter(|(name, ..)| *name != key_name(table::TOPIC, 0)) {
-        let data: Vec<_> = nodes
-            .iter()
-            .filter_map(|id| nemesis.nodes.get(id - 1))
-            .map(|node| (node.id, node.data_with(name)))
-            .collect();
+        let data: Vec<_> = nodes.iter().filter_map(|id| Some((*id, dir_with(*id, name)?))).collect();
         let compared: Vec<_> = data.iter().map(|(node, data)| Replica { node: *node, data }).collect();
         let before = replicas.differences.len();
         if *name == key_name(compacted_topic::TOPIC, 0) {
@@ -164,7 +162,7 @@ fn compare_replicas(
 }
 
 /// What a broker said when it panicked, if it did: whatever it caught, it is a fault of its own.
-fn panics(log: &Path, node: usize) -> Option<String> {
+pub(crate) fn panics(log: &Path, node: usize) -> Option<String> {
     let mut lines = BufReader::new(File::open(log).ok()?).split(b'\n').map_while(Result::ok);
     let text = |line: Vec<u8>| String::from_utf8_lossy(&line).trim().to_owned();
     let is_panic = |line: &Vec<u8>| line.windows(11).any(|part| part == b"panicked at");
@@ -211,7 +209,7 @@ fn late(fault: &Happened, within: u64) -> Option<String> {
     }
 }
 
-fn check(history: &Path) -> Result<Report, RunError> {
+pub(crate) fn check(history: &Path) -> Result<Report, RunError> {
     let file = File::open(history).map_err(|error| RunError::system(&history.display().to_string(), error))?;
     let history = jackdaw_checker::read(BufReader::with_capacity(1 << 20, file));
     let nanos = |time: Duration| i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);

@@ -16,7 +16,7 @@ pub(crate) const ATTEMPT: Duration = Duration::from_secs(3);
 const CONNECT: Duration = Duration::from_secs(1);
 
 /// Connections to the cluster, made when they are needed.
-pub(crate) struct ChaosClient {
+pub struct ChaosClient {
     bootstrap: Vec<String>,
     random: StdRng,
     client: Option<Client>,
@@ -26,13 +26,13 @@ pub(crate) struct ChaosClient {
 
 impl ChaosClient {
     /// One that is given a single broker asks no other: what it hears is what that one says.
-    pub(crate) fn new(bootstrap: &[String], seed: u64) -> ChaosClient {
+    pub fn new(bootstrap: &[String], seed: u64) -> ChaosClient {
         let random = StdRng::seed_from_u64(seed);
         ChaosClient { bootstrap: bootstrap.to_vec(), random, client: None, epochs: BTreeMap::new() }
     }
 
     /// The client of now; connected first if there is none. Whom it asks first is drawn by lot: the last one may be frozen.
-    pub(crate) async fn get(&mut self) -> Result<&Client, ClientError> {
+    pub async fn get(&mut self) -> Result<&Client, ClientError> {
         if self.client.is_none() {
             self.bootstrap.shuffle(&mut self.random);
             let connecting = tokio::time::timeout(CONNECT, Client::connect(&self.bootstrap)).await;
@@ -61,7 +61,7 @@ impl ChaosClient {
     }
 
     /// Drops all connections, and what is known of leaders.
-    pub(crate) fn forget(&mut self) {
+    pub fn forget(&mut self) {
         self.client = None;
     }
 }
@@ -71,6 +71,6 @@ pub(crate) fn late(after: Duration) -> ClientError {
 }
 
 /// Bounds an attempt.
-pub(crate) async fn attempt<T>(work: impl Future<Output = Result<T, ClientError>>) -> Result<T, ClientError> {
+pub async fn attempt<T>(work: impl Future<Output = Result<T, ClientError>>) -> Result<T, ClientError> {
     tokio::time::timeout(ATTEMPT, work).await.unwrap_or_else(|_| Err(late(ATTEMPT)))
 }
