@@ -11,7 +11,7 @@ given_binary=${JACKDAW_BIN:-}
 export JACKDAW_BIN=${given_binary:-$target/tested/debug/jackdaw}
 export JACKDAW_PROFILE='' # tests must not use the developer's profile
 release_binary=${given_binary:-$target/tested/release/jackdaw}
-release_parts=(instructions benchmarks chaos long-chaos short-chaos operator packages kubernetes)
+release_parts=(instructions benchmarks chaos long-chaos short-chaos operator simulate packages kubernetes)
 release_subsets=(idle memory secure-memory starvation) # they measure the broker's memory or speed
 
 # For commands that pause brokers with SIGSTOP. In an orphaned process group, as under nohup or CI, the exit of a process in another
@@ -38,6 +38,8 @@ compile_tests() { # NAME...
     tests/runner/list_programs.py executables >"$scratch/programs"
 }
 compile_release() { cargo build --release -p jackdaw && link_binary release; }
+# With jackdaw, the libraries have the features of the release build, and are not compiled again.
+compile_simulation() { cargo build --release -p jackdaw -p jackdaw-simulation -p jackdaw-simulation-preload; }
 
 build_broker() { [[ -n $given_binary ]] || build build-broker compile_broker; }
 build_tests() { (($# == 0)) || build build-tests compile_tests "$@"; } # NAME...

@@ -13,7 +13,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     gate) wanted+=(python3 node npm javac mvn) ;;
     programs) wanted+=(python3 curl) ;;
     model) wanted+=(python3) ;;
-    operator) wanted+=(python3) ;;
+    operator | simulate) wanted+=(python3) ;;
     scripts) wanted+=(python3 shellcheck javac mvn) ;;
     examples) wanted+=(python3 javac mvn) ;;
     instructions) wanted+=(python3 valgrind) ;;

@@ -22,7 +22,7 @@ is_loss() { # KIND NAME of something that failed
     cargo:test-storage | cargo:test-unit-storage | cargo:test-crash | cargo:test-disks | cargo:test-sim | cargo:test-dump_log)
       [[ ! -e $scratch/hung-$2 ]] || grep -q '^test .* FAILED$' "$log" ;;
     cargo:*) reports_loss "$log" || failed_tests "$log" | grep -qE '^(upgrade|simulation)::' ;;
-    chaos:* | operator:* | short:*) reports_loss "$log" ;;
+    chaos:* | operator:* | short:* | simulation:*) reports_loss "$log" ;;
     client:* | scenario:*)
       reports_loss "$log" || check_failed INTEGRITY "$log" || { check_failed READBACK "$log" && ! check_failed TRANSFER "$log"; } ;;
     *) return 1 ;;

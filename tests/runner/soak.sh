@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced by ../run. Schedules the soak tier.
 
-soak_stages=(faults availability operator clients kubernetes profiles kafka) # one at a time, because clients and Kafka's tests have short timeouts
+soak_stages=(faults availability simulation operator clients kubernetes profiles kafka) # one at a time, because clients and Kafka's tests have short timeouts
 mapfile -t soak_clients < <(names_in soak clients)
 mapfile -t soak_scenarios < <(names_in soak scenarios)
 mapfile -t soak_suites < <(names_in soak suites)
@@ -25,6 +25,7 @@ soak_tier() { # [STAGE...]
 }
 soak_faults_stage() { lanes soak_program_lane soak_chaos_lane; }
 soak_availability_stage() { on_release programs availability; within 900 programs starvation; }
+soak_simulation_stage() { within $((2 * 3600)) on_release simulate 0 2000; }
 soak_operator_stage() { on_release operator {0..180..20}+20; }
 soak_clients_stage() { lanes soak_client_lane soak_example_lane; }
 soak_kubernetes_stage() { on_release kubernetes; }

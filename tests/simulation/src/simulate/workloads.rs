@@ -1,0 +1,142 @@
+//! The workloads that the chaos run lacks without librdkafka: pipelining producers, and DeleteRecords. Each runs until its first finding.
+
+use std::time::Duration;
+
+use jackdaw_chaos::external::{ChaosClient, DATA_LOSS, attempt};
+use jackdaw_client::topics::NewTopic;
+use jackdaw_client::{Client, ClientError, topic_name};
+use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use jackdaw_protocol::messages::produce_response::PartitionProduceResponse;
+use jackdaw_protocol::messages::{DeleteRecordsRequest, InitProducerIdRequest, ProduceRequest, ResponseError};
+use jackdaw_protocol::records::{BatchBuilder, Codec};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::plan::Setup;
+
+/// Its replicas delete their segments at different times, so they are not compared.
+pub(crate) const TRIMMED: &str = "trimmed";
+const PIPELINED: &str = "pipelined";
+const IN_FLIGHT: i32 = 5;
+const PAUSE: Duration = Duration::from_millis(100);
+const TIMEOUT_MS: u16 = 2_000;
+
+pub(crate) struct Workloads(JoinSet<String>);
+
+impl Workloads {
+    pub(crate) fn start(bootstrap: &[String], seed: u64, setup: &Setup) -> Workloads {
+        let mut tasks = JoinSet::new();
+        if setup.pipelining {
+            tasks.spawn_local(pipeline(ChaosClient::new(bootstrap, seed)));
+        }
+        if setup.deleting_records {
+            tasks.spawn_local(delete_records(ChaosClient::new(bootstrap, seed)));
+        }
+        Workloads(tasks)
+    }
+
+    pub(crate) fn stop(mut self) -> Vec<String> {
+        let ended = std::iter::from_fn(|| self.0.try_join_next());
+        ended.map(|finding| finding.unwrap_or_else(|panic| panic.to_string())).collect()
+    }
+}
+
+async fn retry<T>(client: &mut ChaosClient, mut request: impl AsyncFnMut(&Client) -> Result<T, ClientError>) -> T {
+    loop {
+        match attempt(async { request(client.get().await?).await }).await {
+            Ok(response) => return response,
+            Err(_) => client.forget(),
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+async fn create(client: &Client, name: &str) -> Result<(), ClientError> {
+    let topic = NewTopic { partitions: Some(1), replication_factor: Some(3), ..NewTopic::named(name) };
+    match client.controller().await?.create_topic(&topic, TIMEOUT_MS.into()).await {
+        Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => Ok(()),
+        result => result,
+    }
+}
+
+/// Sends a record in each batch, at a steady pace and before it reads any response.
+async fn produce(
+    client: &Client,
+    topic: &str,
+    batches: impl IntoIterator<Item = BatchBuilder>,
+) -> Result<Vec<PartitionProduceResponse>, ClientError> {
+    let connection = client.broker(client.leader(topic, 0).await?).await?;
+    let (mut in_flight, mut responses) = (Vec::new(), Vec::new());
+    for mut batch in batches {
+        batch.push(jiff::Timestamp::now().as_millisecond(), None, Some(b"value".as_slice()), &[]);
+        let bytes = batch.build();
+        let data = PartitionProduceData::default().with_records(Some(bytes.clone()));
+        let data = TopicProduceData::default().with_name(topic_name(topic)).with_partition_data(vec![data]);
+        let request = ProduceRequest::default().with_acks(-1).with_timeout_ms(TIMEOUT_MS.into());
+        in_flight.push(connection.start(&request.with_topic_data(vec![data]), [bytes]).await?);
+        sleep(PAUSE).await;
+    }
+    for request in in_flight {
+        let response = request.wait(Duration::from_millis(TIMEOUT_MS.into())).await?;
+        responses.extend(response.responses.into_iter().flat_map(|topic| topic.partition_responses));
+    }
+    Ok(responses)
+}
+
+/// One new producer after the other sends its first batches. The oldest unacknowledged one is never out of order.
+async fn pipeline(mut client: ChaosClient) -> String {
+    retry(&mut client, async |client| create(client, PIPELINED).await).await;
+    let mut last_offset = -1;
+    loop {
+        let id = retry(&mut client, async |client| {
+            let response =
+                client.any().await?.send(&InitProducerIdRequest::default().with_transactional_id(None)).await?;
+            ClientError::check("producer id", response.error_code, None).map(|()| response.producer_id.0)
+        });
+        let (id, mut oldest) = (id.await, 0);
+        let finding = retry(&mut client, async |client| {
+            let batches = (oldest..IN_FLIGHT).map(|sequence| BatchBuilder::new(Codec::None).producer(id, 0, sequence));
+            for response in produce(client, PIPELINED, batches).await? {
+                if response.error_code == ResponseError::OutOfOrderSequenceNumber.code() {
+                    return Ok(Some("is out of order".to_owned()));
+                }
+                ClientError::check("produce", response.error_code, None)?;
+                if response.base_offset != last_offset + 1 {
+                    return Ok(Some(format!("has offset {} after {last_offset}", response.base_offset)));
+                }
+                (oldest, last_offset) = (oldest + 1, response.base_offset);
+            }
+            Ok(None)
+        });
+        if let Some(finding) = finding.await {
+            return format!("{DATA_LOSS} batch {oldest} of producer {id} in {PIPELINED}-0 {finding}");
+        }
+    }
+}
+
+/// Deletes each record that it has produced. No later leader has a log start offset below an acknowledged deletion.
+async fn delete_records(mut client: ChaosClient) -> String {
+    retry(&mut client, async |client| create(client, TRIMMED).await).await;
+    let mut deleted_before = 0;
+    loop {
+        let returned_from = retry(&mut client, async |client| {
+            let appended = produce(client, TRIMMED, [BatchBuilder::new(Codec::None)]).await?.remove(0);
+            ClientError::check("produce", appended.error_code, None)?;
+            if appended.log_start_offset < deleted_before {
+                return Ok(Some(appended.log_start_offset));
+            }
+            let partition = DeleteRecordsPartition::default().with_offset(appended.base_offset + 1);
+            let topic = DeleteRecordsTopic::default().with_name(topic_name(TRIMMED)).with_partitions(vec![partition]);
+            let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS.into());
+            let response = client.broker(client.leader(TRIMMED, 0).await?).await?.send(&request).await?;
+            ClientError::check("delete records", response.topics[0].partitions[0].error_code, None)?;
+            deleted_before = appended.base_offset + 1;
+            Ok(None)
+        });
+        if let Some(start) = returned_from.await {
+            return format!("deleted records have returned: {TRIMMED}-0 starts at {start} instead of {deleted_before}");
+        }
+        sleep(3 * PAUSE).await;
+    }
+}
