@@ -106,7 +106,7 @@ pub fn in_words(key: &str, value: &str) -> Option<String> {
         let units = [(1_i64 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
         let (size, unit) = units.into_iter().find(|(size, _)| number >= *size)?;
         let about = if number % size == 0 { "" } else { "about " };
-        return Some(format!("{about}{}{unit}", number / size));
+        return Some(format!("{about}{}{unit}", number.saturating_add(size / 2) / size));
     }
     let (_, unit) = DURATIONS.iter().find(|(ending, _)| key.ends_with(ending))?;
     let words = duration(number.checked_mul(*unit)?);

@@ -43,6 +43,7 @@ fn numbers_are_told_in_words() {
     let words = [("retention.ms", "604800000"), ("segment.bytes", "1073741824"), ("x.bytes", "1048588")];
     let told = words.map(|(key, value)| in_words(key, value).unwrap());
     assert_eq!(told, ["7d", "1GiB", "about 1MiB"]);
+    assert_eq!(in_words("x.bytes", "2147483639").unwrap(), "about 2GiB");
     assert_eq!((in_words("retention.ms", "-1"), in_words("partitions", "5000")), (None, None));
     let told = [30, 2500, 90 * MINUTE, 3 * DAY, DAY + 5 * SECOND].map(duration);
     assert_eq!(told, ["30ms", "2.5s", "1h 30m", "3d", "1d"]);
