@@ -137,8 +137,8 @@ const SHARE_PARTITIONS: &[Step] = &[
     ("consuming", Linear, |it| it.run(&format!("consume TOPIC --share-group workers -n {}", 2 * it.size))),
     ("describing", Linear, |it| it.run("group describe workers")),
     ("a scrape", Linear, |it| drop(it.scrape())),
-    ("recovery", Linear, Nodes::crash),
     ("deleting the group", Linear, |it| it.run("group delete workers --yes")),
+    ("recovery", Linear, Nodes::crash),
 ];
 
 const BALANCED_PARTITIONS: &[Step] = &[

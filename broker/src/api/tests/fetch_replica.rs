@@ -248,6 +248,9 @@ async fn follower_below_the_removal_offset_starts_over_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn electable_replica_never_starts_over() {
     let leader = leader_after_removal().await;
+    // With a smaller minimum, the leader would confirm its ISR, which clears the ELR.
+    let configs = Configs::from([("min.insync.replicas".to_owned(), "3".to_owned())]);
+    leader.broker().topics.change(|_| (vec![Record::TopicConfigsChanged { id: TOPIC, configs }], ())).unwrap();
     lead_with(&leader, &[11], &[12]);
     for id in [11, 12] {
         assert_eq!(removal_tags(&leader, id, 2).await, (true, false), "broker {id}");
