@@ -226,6 +226,10 @@ fn backups_move_to_a_new_bucket_and_to_one_that_is_emptied_while_the_cluster_run
     follow_advice(&live, "claim-bucket", "--yes").expect(0);
     wait_restorable(&bucket, "everything", is_complete);
 
+    // A task reports its last error, which has the previous token, until its next attempt.
+    until("the end of the advice", || {
+        (!attempt(&live, &["doctor", "--json"]).out.contains("claim-bucket")).then_some(())
+    });
     std::fs::rename(bucket.cluster_dir(), trash.path().join("objects")).unwrap();
     follow_advice(&live, "claim-bucket", "--yes").expect(0);
     wait_restorable(&bucket, "everything", is_complete);
