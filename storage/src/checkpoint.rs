@@ -11,6 +11,9 @@
 use std::collections::HashMap;
 use std::fmt::Write as _;
 
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
+use base64::{Engine as _, alphabet};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::epochs::{Epoch, Epochs};
@@ -41,22 +44,33 @@ pub(crate) type Offsets = HashMap<(String, i32), i64>;
 
 const VERSION: &str = "0";
 
+/// The contents of [`CLEAN_SHUTDOWN`] and [`PREVIOUS_EPOCH`].
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Mark {
+    #[serde(skip_deserializing)]
+    version: u8,
+    broker_epoch: i64,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    incarnation_id: Option<Uuid>,
+}
+
 /// What the mark of a clean stop says: the epoch that the broker had (KIP-966).
 pub(crate) fn encode_clean_shutdown(broker_epoch: i64) -> Vec<u8> {
-    format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}").into_bytes()
+    serde_json::to_vec(&Mark { version: 0, broker_epoch, incarnation_id: None }).expect("plain data")
 }
 
 /// The same mark in [`PREVIOUS_EPOCH`], with the incarnation id of the startup that has followed.
 pub(crate) fn encode_startup(broker_epoch: i64, incarnation: Uuid) -> Vec<u8> {
-    format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch},\"incarnationId\":\"{incarnation}\"}}").into_bytes()
+    serde_json::to_vec(&Mark { version: 0, broker_epoch, incarnation_id: Some(incarnation) }).expect("plain data")
 }
 
 /// The broker epoch in the mark of a clean stop, -1 if it has none: Kafka before 3.8, and our first releases, left none.
 pub(crate) fn decode_clean_shutdown(bytes: &[u8]) -> i64 {
-    let text = std::str::from_utf8(bytes).unwrap_or_default();
-    let value = text.split_once("\"brokerEpoch\"").and_then(|(_, rest)| rest.trim_start().strip_prefix(':'));
-    let digits = value.and_then(|value| value.split([',', '}']).next()).unwrap_or_default();
-    digits.trim().parse().ok().filter(|epoch| *epoch >= 0).unwrap_or(-1)
+    // Each member is parsed alone, so that a mark that is truncated or corrupt elsewhere keeps its epoch.
+    let mut members = std::str::from_utf8(bytes).unwrap_or_default().split(['{', ',', '}']);
+    let mark = members.find_map(|member| serde_json::from_str::<Mark>(&format!("{{{member}}}")).ok());
+    mark.map_or(-1, |mark| mark.broker_epoch.max(-1))
 }
 
 fn encode_lines(lines: &[String]) -> Vec<u8> {
@@ -212,27 +226,17 @@ pub(crate) fn decode_meta(bytes: &[u8], fresh_id: Uuid) -> Result<Meta, String> 
     Ok(Meta { cluster_id, node_id, directory_id })
 }
 
-const BASE64_URL: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+/// Ignores the four unused bits of an id's last character, which may be set in an id that an operator has invented.
+const BASE64_URL: GeneralPurpose =
+    GeneralPurpose::new(&alphabet::URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 /// An id as Kafka prints it: base64url without padding, 22 characters.
 pub(crate) fn encode_uuid(id: Uuid) -> String {
-    let bits = id.as_u128();
-    // 128 bits are 21 whole characters and 2 bits, which stand at the top of the 22nd.
-    let shift = |i: u32| if i < 21 { bits >> (122 - 6 * i) } else { bits << 4 };
-    (0..22).map(|i| char::from(BASE64_URL[(shift(i) & 63) as usize])).collect()
+    BASE64_URL.encode(id)
 }
 
 pub(crate) fn decode_uuid(text: &str) -> Option<Uuid> {
-    let bytes = text.as_bytes();
-    if bytes.len() != 22 {
-        return None;
-    }
-    let mut bits: u128 = 0;
-    for (i, byte) in bytes.iter().enumerate() {
-        let value = BASE64_URL.iter().position(|c| c == byte)? as u128;
-        bits = if i < 21 { bits << 6 | value } else { bits << 2 | value >> 4 };
-    }
-    Some(Uuid::from_u128(bits))
+    Uuid::from_slice(&BASE64_URL.decode(text).ok()?).ok()
 }
 
 #[cfg(test)]

@@ -11,6 +11,16 @@ fn the_mark_of_a_clean_stop_tells_the_broker_epoch_if_it_has_one() {
 }
 
 #[test]
+fn mark_keeps_its_bytes_and_its_epoch_survives_corruption_elsewhere() {
+    let stored = r#"{"version":0,"brokerEpoch":17,"incarnationId":"00000000-0000-0000-0000-000000000009"}"#;
+    assert_eq!(encode_startup(17, Uuid::from_u128(9)), stored.as_bytes());
+    assert_eq!(encode_clean_shutdown(17), br#"{"version":0,"brokerEpoch":17}"#);
+    for mark in [stored, &stored[..29], &stored[..50], &format!("\u{feff}{stored}\r\n\0")] {
+        assert_eq!(decode_clean_shutdown(mark.as_bytes()), 17, "{mark}");
+    }
+}
+
+#[test]
 fn ids_are_printed_as_kafka_prints_them() {
     // From Kafka's own documentation of an id and its bytes: the metadata topic's id is ...0001.
     let metadata = Uuid::from_u128(1);
@@ -19,6 +29,8 @@ fn ids_are_printed_as_kafka_prints_them() {
         assert_eq!(decode_uuid(&encode_uuid(id)), Some(id));
     }
     assert_eq!(decode_uuid("AAAAAAAAAAAAAAAAAAAAA="), None);
+    assert_eq!(decode_uuid("AAAAAAAAAAAAAAAAAAAAAQ=="), None);
+    assert_eq!(decode_uuid("AAAAAAAAAAAAAAAAAAAAAf"), Some(metadata), "unused bits are ignored");
     assert_eq!(decode_uuid("short"), None);
 }
 
