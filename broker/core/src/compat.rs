@@ -4,6 +4,7 @@
 
 mod maps;
 mod pairs;
+pub(crate) mod records;
 mod whole_session;
 
 pub(crate) mod config_dynamic {

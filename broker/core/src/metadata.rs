@@ -1,12 +1,12 @@
 //! The cluster metadata: topics, brokers, configs and ACLs. Pure: records in, one immutable image out.
 //!
-//! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
+//! Reading order: `record` and `any_record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
 //! brokers join or leave), `election` and `eligibility` (which replica leads, and which may), `access` (security metadata and quotas), `mirrors`
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those), `rewinds` (their truncations),
 //! `losses` (the epochs after which partitions may have lost records), `write_times` (the last write of each log directory),
 //! `copy_ids` (the current copy of each log that was moved or replaced), `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
 //! `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
-//! `machine` (the catalog as the quorum's state machine), `snapshot` (the image as bytes), `record_versions` (records that
+//! `machine` (the catalog as the quorum's state machine), `codec` and `snapshot` (the stored form), `record_versions` (records that
 //! earlier releases cannot read), `growth` (limits on what clients can add), `footprint` (the sizes that those limits
 //! count), `persistent_map` (the map type of everything that clients can add, other than topics).
 //!
@@ -24,6 +24,7 @@
 //!   (`metadata/brokers.rs`, `metadata/election.rs`).
 
 pub mod access;
+mod any_record;
 #[doc(hidden)]
 pub mod backups;
 #[doc(hidden)]
@@ -31,6 +32,8 @@ pub mod balancer;
 pub(crate) mod brokers;
 pub mod catalog;
 pub mod checkpoint;
+#[doc(hidden)]
+pub mod codec;
 #[doc(hidden)]
 pub mod copy_ids;
 pub mod election;
@@ -62,6 +65,8 @@ pub mod tiered;
 #[doc(hidden)]
 pub mod write_times;
 
+#[doc(hidden)]
+pub use any_record::AnyRecord;
 pub use not_changed::{NotChanged, NotChangedCause};
 
 #[doc(hidden)]

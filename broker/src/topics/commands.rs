@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::config::{Config, TopicConfig};
 use jackdaw_broker_core::controller::size_rule;
+use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::catalog::{
     AddPartitions, AddPartitionsError, Catalog, CheckConfigs, CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK, Rules,
 };
@@ -65,7 +66,7 @@ impl Topics {
         };
         let to_commit = if checked.is_ok() && !validate_only { &records[..] } else { &[] };
         // After an outer error, even a rejection may be based on a change that was not committed.
-        let (error, fails_all) = match self.store.finish(writer, to_commit) {
+        let (error, fails_all) = match self.store.finish(writer, AnyRecord::list(to_commit)) {
             Ok(own) => (checked.and(own.map_err(NotChanged::from)).err(), false),
             Err(error) => (Some(error.into()), true),
         };
@@ -197,7 +198,7 @@ impl Topics {
                 return Ok(());
             }
             self.store
-                .commit(writer, &[Record::TopicConfigsChanged { id: topic.id, configs }])
+                .commit(writer, vec![Record::TopicConfigsChanged { id: topic.id, configs }.into()])
                 .map_err(|error| AlterConfigsError::Storage(error.into()))
         })
     }

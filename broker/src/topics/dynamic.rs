@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::config::dynamic;
 use jackdaw_broker_core::config::{ConfigError, ConfigErrors, TopicConfig, size_rule};
+use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::NotChanged;
 use jackdaw_broker_core::metadata::image::{Configs, Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
@@ -57,11 +58,11 @@ impl Topics {
             // First, and by themselves: they may be more than one command holds.
             if !struck_off.is_empty() {
                 self.store
-                    .commit(writer, &struck_off)
+                    .commit(writer, AnyRecord::list(&struck_off))
                     .map_err(|error| AlterBrokerConfigsError::Storage(error.into()))?;
             }
-            let changed = Record::BrokerConfigsChanged { broker, configs: after };
-            self.store.commit(writer, &[changed]).map_err(|error| AlterBrokerConfigsError::Storage(error.into()))
+            let changed = Record::BrokerConfigsChanged { broker, configs: after }.into();
+            self.store.commit(writer, vec![changed]).map_err(|error| AlterBrokerConfigsError::Storage(error.into()))
         })
     }
 
@@ -104,7 +105,8 @@ impl Topics {
             if configs == before {
                 return Ok(());
             }
-            self.store.commit(writer, &[record(configs)]).map_err(|error| AlterConfigsError::Storage(error.into()))
+            let changed = record(configs).into();
+            self.store.commit(writer, vec![changed]).map_err(|error| AlterConfigsError::Storage(error.into()))
         })
     }
 

@@ -4,7 +4,6 @@
 //! Changes that arrive during a commit wait for the lock. Each then adds its records to a group and passes the lock on, and the last
 //! one commits the group. Changes of settings and of mirrors, which can take several commands, are committed alone.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use jackdaw_broker_core::controller::balancer::{Change, Decision};
 use jackdaw_broker_core::controller::log_election::defer_unclean_elections;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::{copy_ids, growth, machine, record_versions};
+use jackdaw_broker_core::metadata::{AnyRecord, copy_ids, growth, machine, record_versions};
 use tokio::sync::Semaphore;
 
 use super::command_group::CommandGroup;
@@ -76,26 +75,29 @@ impl MetadataStore {
     /// the change is applied. Fencing and ISR changes use this, because publication may wait for a data disk.
     ///
     /// The state may include changes that are never committed, so `decide` must keep nothing of it outside its result.
-    pub(crate) fn change<T>(&self, decide: impl FnOnce(&Catalog) -> (Vec<Record>, T)) -> Result<T, ChangeError> {
+    pub(crate) fn change<R: Into<AnyRecord>, T>(
+        &self,
+        decide: impl FnOnce(&Catalog) -> (Vec<R>, T),
+    ) -> Result<T, ChangeError> {
         self.change_with(self.join(), decide)
     }
 
     /// Like [`MetadataStore::change`], on committed state, which `decide` may keep.
-    pub(crate) fn change_committed<T>(
+    pub(crate) fn change_committed<R: Into<AnyRecord>, T>(
         &self,
-        decide: impl FnOnce(&Catalog) -> (Vec<Record>, T),
+        decide: impl FnOnce(&Catalog) -> (Vec<R>, T),
     ) -> Result<T, ChangeError> {
         self.change_with(self.lock(), decide)
     }
 
-    fn change_with<T>(
+    fn change_with<R: Into<AnyRecord>, T>(
         &self,
         writer: Writer<'_>,
-        decide: impl FnOnce(&Catalog) -> (Vec<Record>, T),
+        decide: impl FnOnce(&Catalog) -> (Vec<R>, T),
     ) -> Result<T, ChangeError> {
         let writer = self.check_active(writer)?;
         let (records, result) = decide(&writer.catalog);
-        self.finish(writer, &records)??;
+        self.finish(writer, records.into_iter().map(Into::into).collect())??;
         Ok(result)
     }
 
@@ -107,22 +109,19 @@ impl MetadataStore {
         epoch: i64,
         base: u64,
     ) -> Result<Option<u64>, ChangeError> {
-        let mut writer = self.check_active(self.lock())?;
-        let catalog = std::mem::take(&mut writer.catalog);
-        let (version, carrier) = (catalog.image().version, copy_ids::carrier(catalog.image(), change, epoch, base));
-        drop(catalog);
-        carrier.map(|carrier| self.quorum.propose_copy_ids(version, &carrier, change)).transpose()
+        self.change_committed(|catalog| match copy_ids::is_stale(catalog.image(), change.broker, epoch, base) {
+            true => (Vec::new(), None),
+            false => (vec![AnyRecord::CopyIdsChanged(change.clone())], Some(catalog.image().version + 1)),
+        })
     }
 
     /// Commits what still applies of the balancer's decision, and returns it.
     pub(crate) fn change_balancer(&self, decision: &Decision) -> Result<Option<Change>, ChangeError> {
-        let mut writer = self.check_active(self.lock())?;
-        let catalog = std::mem::take(&mut writer.catalog);
-        let Some(change) = decision.change(catalog.image()) else { return Ok(None) };
-        let command =
-            machine::balancer_command(catalog.image().version, &self.admit(&catalog, &change.records)?, &change.state);
-        drop(catalog);
-        self.quorum.propose_command(command).map(|_| Some(change))
+        self.change_committed(|catalog| {
+            let Some(change) = decision.change(catalog.image()) else { return (Vec::new(), None) };
+            let state = AnyRecord::BalancerChanged(change.state.clone());
+            ([AnyRecord::list(&change.records), vec![state]].concat(), Some(change))
+        })
     }
 
     /// The applied state on the active controller, without the command lock.
@@ -162,10 +161,10 @@ impl MetadataStore {
     pub(super) fn finish(
         &self,
         mut writer: Writer<'_>,
-        records: &[Record],
+        records: Vec<AnyRecord>,
     ) -> Result<Result<(), ChangeError>, ChangeError> {
-        let admitted = (!records.is_empty()).then(|| self.admit(&writer.catalog, records)).transpose();
-        if let Ok(Some(records)) = &admitted {
+        let mut admitted = (!records.is_empty()).then(|| self.admit(&writer.catalog, records)).transpose();
+        if let Ok(Some(records)) = &mut admitted {
             let is_grouped = match &mut writer.group {
                 Some(group) => group.add(records),
                 None if self.commands.waiters() > 0 => {
@@ -177,7 +176,7 @@ impl MetadataStore {
             if !is_grouped {
                 let decided_on = writer.catalog.image().version;
                 self.commit_group(&mut writer)?;
-                return Ok(self.propose(&mut writer, decided_on, records));
+                return Ok(self.propose(&mut writer, decided_on, std::mem::take(records)));
             }
         }
         match writer.group.take_if(|group| group.is_open() && self.commands.waiters() > 0) {
@@ -203,44 +202,45 @@ impl MetadataStore {
 
     /// Commits records that were decided on the state of [`MetadataStore::lock`]. They are then durable and applied, but may not be
     /// published yet.
-    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
+    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: Vec<AnyRecord>) -> Result<(), ChangeError> {
         let (base, records) = (writer.catalog.image().version, self.admit(&writer.catalog, records)?);
-        self.propose(writer, base, &records)
+        self.propose(writer, base, records)
     }
 
     /// Like [`MetadataStore::commit`], for state that is already on disk and must load even above the limits.
     pub(super) fn commit_unlimited(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
-        let image = writer.catalog.image();
-        record_versions::check(image, records, self.node_id, || self.quorum.voters_read())?;
+        let (image, records) = (writer.catalog.image(), AnyRecord::list(records));
+        record_versions::check_any(image, &records, self.node_id, || self.quorum.voters_read())?;
         let base = image.version;
         self.propose(writer, base, records)
     }
 
     /// Checks a change, and returns the records to commit. Partitions that it would elect uncleanly stay without a leader instead.
-    fn admit<'a>(&self, catalog: &Catalog, records: &'a [Record]) -> Result<Cow<'a, [Record]>, ChangeError> {
+    fn admit(&self, catalog: &Catalog, records: Vec<AnyRecord>) -> Result<Vec<AnyRecord>, ChangeError> {
         // The response to CreateDelegationToken has no field for the reason.
         static LOG: LogThrottle = LogThrottle::new();
         if self.quorum.is_importing() {
             return Err(ChangeError::NotController { leader: None });
         }
-        growth::check(catalog.image(), records, &self.config.load().memory).inspect_err(|error| {
+        growth::check_any(catalog.image(), &records, &self.config.load().memory).inspect_err(|error| {
             if LOG.is_due(self.clock.coarse_ms()) {
                 tracing::warn!(%error, "rejected a metadata change");
             }
         })?;
         let records = defer_unclean_elections(catalog, records);
-        record_versions::check(catalog.image(), &records, self.node_id, || self.quorum.voters_read())?;
+        record_versions::check_any(catalog.image(), &records, self.node_id, || self.quorum.voters_read())?;
         Ok(records)
     }
 
     /// Has the quorum apply records that were decided on version `base`, and updates the writer's state.
-    fn propose(&self, writer: &mut Writer<'_>, base: u64, records: &[Record]) -> Result<(), ChangeError> {
-        let format = (base == 0).then(format_record);
-        let has_format = records.iter().any(is_format_record);
-        let records: Vec<Record> = format.filter(|_| !has_format).into_iter().chain(records.iter().cloned()).collect();
+    fn propose(&self, writer: &mut Writer<'_>, base: u64, mut records: Vec<AnyRecord>) -> Result<(), ChangeError> {
+        if base == 0 && !records.iter().filter_map(AnyRecord::released).any(is_format_record) {
+            records.insert(0, format_record().into());
+        }
         // While a reference to the catalog exists, applying a change copies it.
         writer.catalog = Arc::default();
-        let proposed = machine::by_command(&records).try_fold(base, |base, records| self.quorum.propose(base, records));
+        let mut commands = records.chunks(machine::records_per_command(&records));
+        let proposed = commands.try_fold(base, |base, records| self.quorum.propose(base, records));
         writer.catalog = self.quorum.catalog();
         proposed.map(drop)
     }

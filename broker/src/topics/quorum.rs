@@ -14,11 +14,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use jackdaw_broker_core::latency::{Histogram, Latencies};
 use jackdaw_broker_core::metadata::catalog::Catalog;
-use jackdaw_broker_core::metadata::copy_ids;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine, News};
-use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::record_versions::READS;
 use jackdaw_broker_core::metadata::write_times::WriteTimes;
+use jackdaw_broker_core::metadata::{AnyRecord, codec};
 use jackdaw_quorum::{Disk, Leadership, NoTransport, Observer, Options, ProposeError, Quorum, Transport, Voters};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, Runtime};
@@ -266,31 +265,18 @@ impl MetadataQuorum {
         }
     }
 
-    /// Has the records carried out on version `base`, all or none; the version afterwards. Not from a thread of the quorum.
-    pub(super) fn propose(&self, base: u64, records: &[Record]) -> Result<u64, ChangeError> {
-        self.propose_command(machine::command(base, records))
-    }
-
     /// Commits write times. They depend on no other metadata, so the caller needs no command lock.
     pub(crate) fn propose_write_times(&self, times: &WriteTimes) -> Result<(), ChangeError> {
-        self.propose_command(machine::write_times_command(times)).map(drop)
+        self.propose(self.version(), &[AnyRecord::WriteTimesReported(times.clone())]).map(drop)
     }
 
-    /// Like [`MetadataQuorum::propose`], for a change of copy ids.
-    pub(super) fn propose_copy_ids(
-        &self,
-        base: u64,
-        carrier: &Record,
-        change: &copy_ids::Change,
-    ) -> Result<u64, ChangeError> {
-        self.propose_command(machine::copy_ids_command(base, carrier, change))
-    }
-
-    pub(super) fn propose_command(&self, command: jackdaw_quorum::Command) -> Result<u64, ChangeError> {
+    /// Has the records carried out on version `base`, all or none; the version afterwards. Not from a thread of the quorum.
+    pub(super) fn propose(&self, base: u64, records: &[AnyRecord]) -> Result<u64, ChangeError> {
         let Node::Voter(quorum) = &self.node else {
             let leader = self.leadership().borrow().leader.and_then(|id| i32::try_from(id).ok());
             return Err(ChangeError::NotController { leader });
         };
+        let command = codec::encode(self.catalog().image(), base, records);
         let commit = || quorum.propose_blocking(command);
         let reply = self.stats.time_commit(commit).map_err(|error| match error {
             ProposeError::NotLeader { leader } => {

@@ -52,7 +52,7 @@ pub fn enable_with_registration(image: &Image, voters: Generations, broker: i32,
 /// The record that sets a level for an operator, if it changes anything. Disabling an unset feature is recorded, so that it stays off.
 pub fn set(image: &Image, feature: &Feature, level: i16) -> Option<Record> {
     let is_change = level != feature.level(image) || unset(image).any(|unset| unset.name == feature.name);
-    is_change.then(|| Record::FeatureLevelChanged { name: feature.name.to_owned(), level: feature.stored(level) })
+    is_change.then(|| Record::FeatureLevelChanged { name: feature.name.to_owned(), level: feature.encode_level(level) })
 }
 
 /// The cluster has enabled a feature level that a node does not support.

@@ -70,6 +70,10 @@ impl Cluster {
         self.catalog.apply(record).unwrap();
     }
 
+    pub fn apply_any(&mut self, record: &crate::metadata::AnyRecord) {
+        self.catalog.apply_any(record).unwrap();
+    }
+
     pub fn topic(&mut self, name: &str, assignments: &[&[i32]]) {
         self.apply(&Record::TopicCreated {
             name: name.to_owned(),

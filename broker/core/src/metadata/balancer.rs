@@ -1,20 +1,16 @@
 //! What the next controller needs to continue the balancer's work. It derives the remaining moves from this state.
 //!
-//! The state travels next to the records of a command, and earlier releases ignore it. Without it, the balancer's moves look like
+//! Earlier releases ignore the state. Without it, the balancer's moves look like
 //! a user's, and complete as those do. Internal to Jackdaw.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jackdaw_balancer::plan::{Correction, Reason};
+use jackdaw_protocol::PartitionId;
 use serde::{Deserialize, Serialize};
-use uuid::Uuid;
 
 use super::image::{Image, PartitionImage, TopicImage};
-use super::record::Record;
-
-/// Marks a cluster that was created with a balancer. Earlier releases keep and accept an unknown feature of level 0.
-const NEW_CLUSTER: &str = "jackdaw.balancer.heals";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -29,7 +25,7 @@ pub struct State {
 /// The replacement of one replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartedMove {
-    pub partition: (Uuid, i32),
+    pub partition: PartitionId,
     pub from: i32,
     pub to: i32,
     pub reason: Reason,
@@ -55,16 +51,6 @@ impl StartedMove {
 /// The state can change without the image's version, so only the quorum's own image is current.
 pub fn state(image: &Image) -> &State {
     &image.balancer
-}
-
-/// The record that marks a new cluster, for its first command.
-pub fn new_cluster_record(image: &Image) -> Option<Record> {
-    (image.version == 0).then(|| Record::FeatureLevelChanged { name: NEW_CLUSTER.to_owned(), level: 0 })
-}
-
-/// False for a cluster that was upgraded or imported.
-pub(crate) fn is_new_cluster(image: &Image) -> bool {
-    image.features.contains_key(NEW_CLUSTER)
 }
 
 /// Precedes a registration.

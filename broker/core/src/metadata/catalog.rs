@@ -1,4 +1,4 @@
-//! The metadata state machine. Commands look at the state and give records or an error; [`Catalog::apply`] is the only
+//! The metadata state machine. Commands look at the state and give records or an error; applying a record is the only
 //! thing that changes it. Pure: no clock, no disk, no randomness but what [`Rules`] brings in, so that a quorum can
 //! stand between a command's records and their application.
 
@@ -6,16 +6,16 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use imbl::OrdSet;
+use jackdaw_protocol::PartitionId;
 use uuid::Uuid;
 
-use super::NotChanged;
-use super::backups;
 use super::image::{Configs, Image, NamedConfigs, PartitionImage, TopicImage};
 use super::names::{self, InvalidName};
 use super::placement::{self, PlacementError, State};
 use super::read_only::{self, ReadOnly};
 use super::record::Record;
-use super::tiered;
+use super::tiered::{self, Tiered};
+use super::{AnyRecord, NotChanged, backups, copy_ids, record_versions, write_times};
 use crate::config::topic;
 
 /// Producer ids handed to a broker at a time. A crash wastes at most one block.
@@ -216,8 +216,28 @@ impl Catalog {
         &mut self.image
     }
 
-    /// Applies one committed record.
-    pub fn apply(&mut self, record: &Record) -> Result<(), ApplyError> {
+    /// Applies one committed record. Internal.
+    #[doc(hidden)]
+    pub fn apply_any(&mut self, record: &AnyRecord) -> Result<(), ApplyError> {
+        match record {
+            AnyRecord::Released(record) => self.apply_released(record)?,
+            AnyRecord::BackupChanged { partition: (id, partition), backup } => {
+                self.edit_tiered((*id, *partition), |tiered| tiered.set_backup(*id, *partition, backup.clone()))?;
+            }
+            AnyRecord::StampsChanged(stamps) => self.image.stamps = Arc::new(stamps.clone()),
+            AnyRecord::CopyIdsChanged(change) => copy_ids::apply(&mut self.image, change.clone()),
+            AnyRecord::WriteTimesReported(times) => write_times::record(&mut self.image, times.clone()),
+            AnyRecord::BalancerChanged(state) => self.image.balancer = Arc::new(state.clone()),
+        }
+        let generation = record_versions::of_command(&self.image, std::slice::from_ref(record));
+        self.image.generation = self.image.generation.max(generation);
+        if !matches!(record, AnyRecord::WriteTimesReported(_) | AnyRecord::BalancerChanged(_)) {
+            self.image.version += 1;
+        }
+        Ok(())
+    }
+
+    fn apply_released(&mut self, record: &Record) -> Result<(), ApplyError> {
         match record {
             Record::TopicCreated { name, id, assignments, configs } => {
                 if self.image.topic(name).is_some() || self.image.topic_by_id(*id).is_some() {
@@ -271,7 +291,7 @@ impl Catalog {
             }
             Record::BrokerStarted { broker } => self.start_epochs_led_by(*broker),
             Record::BrokerRegistered { broker, registration, unclean, defaults } => {
-                super::copy_ids::register(&mut self.image, *broker, registration);
+                copy_ids::register(&mut self.image, *broker, registration);
                 self.register(*broker, registration, *unclean, *defaults);
             }
             Record::BrokerFenced { broker, epoch, defaults } => self.fence(*broker, *epoch, *defaults)?,
@@ -292,12 +312,11 @@ impl Catalog {
                 self.image.mirrors.set_topic(*id, topic.clone());
                 backups::remove_ended(&mut self.image, Some(*id));
             }
-            Record::TieredHeadChanged { id, partition, head } => self.set_head(*id, *partition, head)?,
+            Record::TieredHeadChanged { id, partition, head } => {
+                self.edit_tiered((*id, *partition), |tiered| tiered.set_head(*id, *partition, head.clone()))?;
+            }
             Record::TieredOwnerChanged { owner } => self.image.tiered.owner = *owner,
         }
-        let generation = super::record_versions::of_command(&self.image, std::slice::from_ref(record));
-        self.image.generation = self.image.generation.max(generation);
-        self.image.version += 1;
         Ok(())
     }
 
@@ -307,11 +326,10 @@ impl Catalog {
         index.ok_or(ApplyError::UnknownPartition { id, partition })
     }
 
-    fn set_head(&mut self, id: Uuid, index: i32, head: &tiered::Head) -> Result<(), ApplyError> {
-        let series = tiered::Series::decode(index);
-        self.partition_index(id, series.partition())?;
-        self.image.tiered.set_encoded(id, series, head.clone());
-        backups::remove_if_tiered(&mut self.image.tiered, id, series.partition());
+    fn edit_tiered(&mut self, (id, index): PartitionId, change: impl FnOnce(&mut Tiered)) -> Result<(), ApplyError> {
+        self.partition_index(id, index)?;
+        change(&mut self.image.tiered);
+        backups::remove_if_tiered(&mut self.image.tiered, id, index);
         Ok(())
     }
 
@@ -332,7 +350,7 @@ impl Catalog {
         self.image.rewinds.remove(&id);
         self.image.losses.remove(&id);
         self.image.uncertain_elections.remove(&id);
-        super::copy_ids::remove_topic(&mut self.image, id);
+        copy_ids::remove_topic(&mut self.image, id);
         self.image.mirrors.remove_topic(id, &topic.name);
         self.image.tiered.remove_topic(id);
         Ok(())

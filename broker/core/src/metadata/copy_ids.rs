@@ -5,27 +5,25 @@
 //! exists under its name or is used again. So a replica without an entry has had one copy, and no log but the recorded one has been
 //! appended to since its entry changed.
 //!
-//! The changes travel beside the records of a command, where earlier releases skip them. The ids of a replica ascend, so a copy
+//! Earlier releases skip the changes. The ids of a replica ascend, so a copy
 //! is recognized as current even if its entry was never committed, or was lost in a recovery of the quorum.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jackdaw_protocol::PartitionId;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::image::Image;
 use super::persistent_map::PersistentMap;
-use super::record::{Record, Registration};
+use super::record::Registration;
 
 /// The most replicas in one [`Change`].
 pub const CHANGED_AT_ONCE: usize = 2_000;
 
 /// The generation from which brokers give their copies ids.
 const KEEPS_IDS_SINCE: u16 = 5;
-
-/// A topic id and a partition index.
-type PartitionId = (Uuid, i32);
 
 /// The entry of one replica. The default is that of its first copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -124,16 +122,10 @@ pub fn of(image: &Image, broker: i32, (topic, index): PartitionId) -> Option<Cop
     image.copy_ids.get(&broker)?.topics.get(&topic)?.get(&index).copied()
 }
 
-/// The record that a command needs beside `change`: it changes nothing but the version, by which a startup catches up.
-///
-/// None if the request is stale: its broker has registered again since `epoch`, or a later request has overtaken this one, which was
+/// Whether a request is stale: its broker has registered again since `epoch`, or a later request has overtaken this one, which was
 /// sent with the metadata of version `base`.
-pub fn carrier(image: &Image, change: &Change, epoch: i64, base: u64) -> Option<Record> {
-    let broker = change.broker;
-    image.broker_of_epoch(broker, epoch)?;
-    let is_overtaken = image.copy_ids.get(&broker).is_some_and(|it| it.version > base);
-    let dirs = || image.log_dirs.get(&broker).cloned().unwrap_or_default();
-    (!is_overtaken).then(|| Record::LogDirsChanged { broker, dirs: dirs() })
+pub fn is_stale(image: &Image, broker: i32, epoch: i64, base: u64) -> bool {
+    image.broker_of_epoch(broker, epoch).is_none() || image.copy_ids.get(&broker).is_some_and(|it| it.version > base)
 }
 
 /// The entries of `broker` in `before` that differ in `after`.
@@ -150,12 +142,14 @@ pub fn replaced(before: &Image, after: &Image, broker: i32) -> Vec<(PartitionId,
     replaced
 }
 
-/// Must follow the records of its command. Skips partitions that do not exist.
+/// Precedes the increment of the version, by which a startup catches up. Skips partitions that do not exist.
 pub(super) fn apply(image: &mut Image, mut change: Change) {
     let count = |topic: Uuid| image.topic_by_id(topic).map_or(0, |it| it.partitions.len());
     change.entries.retain(|((topic, index), _)| usize::try_from(*index).is_ok_and(|index| index < count(*topic)));
+    // Earlier releases add this entry, and all nodes must have the same image.
+    Arc::make_mut(&mut image.log_dirs).entry(change.broker).or_default();
     let of_broker = Arc::make_mut(&mut image.copy_ids).entry(change.broker).or_default();
-    of_broker.version = image.version;
+    of_broker.version = image.version + 1;
     for ((topic, index), copies) in change.entries {
         let mut partitions = of_broker.topics.remove(&topic).unwrap_or_default();
         let abandoned = partitions.get(&index).map(|it| it.latest()).filter(|latest| *latest > copies.latest());

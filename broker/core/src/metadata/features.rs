@@ -50,9 +50,6 @@ pub fn is_drill(image: &Image) -> bool {
     image.features.contains_key(DRILL.name)
 }
 
-/// The stored level that returns a feature to its `max`: see [`Feature::stored`].
-const STORED_DEFAULT: i16 = -1;
-
 /// The level of [`SHARE_VERSION`] that enables dead-letter topics (KIP-1191).
 pub const DEAD_LETTERS_LEVEL: i16 = 2;
 
@@ -98,17 +95,10 @@ impl Feature {
             return self.max;
         }
         match image.features.get(self.name) {
-            Some(&STORED_DEFAULT) => self.max,
-            Some(level) => (*level).min(self.max),
+            Some(stored) => self.decode_level(*stored),
             None if self.generation().is_some() => 0,
             None => self.max,
         }
-    }
-
-    /// How a record stores `level`. Earlier releases have the ELR but not its feature, and refuse to start if an unknown feature
-    /// has a level above 0.
-    pub(crate) fn stored(&self, level: i16) -> i16 {
-        if self.name == ELR_VERSION.name && level == self.max { STORED_DEFAULT } else { level }
     }
 
     /// The generation that a node needs for a level above 0; none if every release supports the feature.

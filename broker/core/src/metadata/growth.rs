@@ -10,8 +10,9 @@ use super::access::{AccessChange, DelegationToken, QuotaEntity, ScramCredential}
 use super::footprint::{acl, configs, credential, mirror, quota, resource, token};
 use super::image::{Configs, Image};
 use super::mirrors::Mirror;
-use super::names;
 use super::record::Record;
+use super::{AnyRecord, names};
+pub use crate::compat::records::check_growth as check;
 use crate::config::MemoryLimits;
 
 /// The most renewers that a delegation token can have.
@@ -146,11 +147,12 @@ impl SharedLimit {
 ///
 /// # Errors
 /// The first limit that the change would exceed.
-pub fn check(image: &Image, records: &[Record], limits: &MemoryLimits) -> Result<(), OverLimit> {
+#[doc(hidden)]
+pub fn check_any(image: &Image, records: &[AnyRecord], limits: &MemoryLimits) -> Result<(), OverLimit> {
     let limit = limits.metadata_bytes_per_type;
     let mut changes: BTreeMap<EntryType, (usize, usize)> = BTreeMap::new();
     let mut new_partitions = 0;
-    for record in records {
+    for record in records.iter().filter_map(AnyRecord::released) {
         match record {
             // The coordinators need their topics, however full the cluster is.
             Record::TopicCreated { name, .. } if names::is_internal(name) => continue,
@@ -214,23 +216,7 @@ fn replaced_bytes(image: &Image, record: &Record) -> Option<(EntryType, usize, u
             Some((EntryType::Mirror, size(image.mirrors.get(name)), size(new.as_ref())))
         }
         // The size of a mirror topic's state is bounded by its partitions, and no limit may block a failover.
-        Record::MirrorTopicChanged { .. }
-        | Record::TieredHeadChanged { .. }
-        | Record::TieredOwnerChanged { .. }
-        | Record::PartitionsAdded { .. }
-        | Record::PartitionChanged { .. }
-        | Record::LeaderEpochsRaised { .. }
-        | Record::TopicRemoved { .. }
-        | Record::ProducerIdsAllocated { .. }
-        | Record::FeatureLevelChanged { .. }
-        | Record::BrokerStarted { .. }
-        | Record::BrokerRegistered { .. }
-        | Record::BrokerFenced { .. }
-        | Record::BrokerUnfenced { .. }
-        | Record::BrokerInControlledShutdown { .. }
-        | Record::BrokerCordoned { .. }
-        | Record::BrokerUnregistered { .. }
-        | Record::LogDirsChanged { .. } => None,
+        _ => None,
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::access::Access;
@@ -17,6 +18,7 @@ use super::mirrors::Mirrors;
 use super::persistent_map::PersistentMap;
 use super::record::{PartitionState, Registration};
 use super::rewinds::Rewinds;
+use super::stamps::Stamps;
 use super::tiered::Tiered;
 use super::write_times::WriteTimes;
 
@@ -71,6 +73,8 @@ pub struct Image {
     pub(super) copy_ids: Arc<AllCopies>,
     /// What the balancer is doing. It may change without the version.
     pub(super) balancer: Arc<super::balancer::State>,
+    /// The renewals of the claim to the object store.
+    pub(super) stamps: Arc<Stamps>,
     /// What partitions have in the object store.
     pub tiered: Tiered,
     /// The first producer id that no broker has.
@@ -105,7 +109,7 @@ pub struct PartitionImage {
 }
 
 /// The rest of a partition.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RarePartition {
     /// Replicas that a reassignment adds.
     pub adding: Vec<i32>,
@@ -120,7 +124,7 @@ pub struct RarePartition {
 }
 
 /// One registered broker.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BrokerImage {
     /// What it said of itself.
     pub registration: Registration,
@@ -129,6 +133,7 @@ pub struct BrokerImage {
     /// It is about to stop, and may not lead.
     pub in_controlled_shutdown: bool,
     /// `cordoned.log.dirs` names all that it has: it gets no new partition.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cordoned: bool,
 }
 

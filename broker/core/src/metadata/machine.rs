@@ -10,33 +10,15 @@ use std::sync::Arc;
 use jackdaw_quorum::{At, Command, Machine, Reply};
 use parking_lot::{Condvar, Mutex};
 use serde::{Deserialize, Serialize};
-use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use super::balancer;
 use super::catalog::Catalog;
-use super::copy_ids;
 use super::record::Record;
-use super::snapshot;
-use super::write_times::{self, WriteTimes};
-
-/// The version of commands that this release writes, and the highest it reads.
-const VERSION: u16 = 0;
+use super::{AnyRecord, codec, snapshot};
+pub use crate::compat::records::{by_command, command};
 
 /// Partitions that one command changes.
 const CHANGES_AT_ONCE: usize = 1_000;
-
-#[derive(Deserialize)]
-struct Envelope<'a> {
-    v: u16,
-    base: u64,
-    #[serde(borrow)]
-    records: Vec<&'a RawValue>,
-    #[serde(default)]
-    write_times: WriteTimes,
-    copy_ids: Option<copy_ids::Change>,
-    balancer: Option<balancer::State>,
-}
 
 /// What became of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,55 +32,18 @@ pub enum CommandResult {
     Refused(String),
 }
 
-/// The command of a change that was decided on version `base`.
-pub fn command(base: u64, records: &[Record]) -> Command {
-    let mut text = format!("{{\"v\":{VERSION},\"base\":{base},\"records\":[");
-    for (at, record) in records.iter().enumerate() {
-        if at > 0 {
-            text.push(',');
-        }
-        text.push_str(&String::from_utf8_lossy(&record.encode()));
-    }
-    text.push_str("]}");
-    // The quorum keeps it until the next snapshot, and counts only its length.
-    text.shrink_to_fit();
-    Command(text)
-}
-
-/// The command that records these [`write_times`], whatever the version of the state. Internal to Jackdaw.
-#[doc(hidden)]
-pub fn write_times_command(times: &WriteTimes) -> Command {
-    let times = serde_json::to_string(times).expect("write times are maps of strings and numbers");
-    Command(format!("{{\"v\":{VERSION},\"base\":{},\"records\":[],\"write_times\":{times}}}", u64::MAX))
-}
-
-/// The command that applies `change` after its [`copy_ids::carrier`], on version `base`. Internal to Jackdaw.
-#[doc(hidden)]
-pub fn copy_ids_command(base: u64, carrier: &Record, change: &copy_ids::Change) -> Command {
-    let (record, change) = (carrier.encode(), serde_json::to_string(change).expect("copy ids are numbers"));
-    let record = String::from_utf8_lossy(&record);
-    Command(format!("{{\"v\":{VERSION},\"base\":{base},\"records\":[{record}],\"copy_ids\":{change}}}"))
-}
-
-/// The command that applies `records` and replaces the balancer's state, on version `base`. Internal to Jackdaw.
-#[doc(hidden)]
-pub fn balancer_command(base: u64, records: &[Record], state: &balancer::State) -> Command {
-    let (Command(text), state) =
-        (command(base, records), serde_json::to_string(state).expect("the state is plain data"));
-    Command(format!("{},\"balancer\":{state}}}", text.trim_end_matches('}')))
-}
-
-/// The records of a change by the commands that they go in. Partitions that change are many when a broker comes or goes, and
+/// How many records of a change go into each command. Partitions that change are many when a broker comes or goes, and
 /// each stands for itself: all in one command, they would keep the quorum from its heartbeats, and might not fit into its
 /// log. All else is carried out whole: also where one partition changes twice, since both changes were decided on one state, and
 /// may name two leaders for one epoch.
-pub fn by_command(records: &[Record]) -> impl Iterator<Item = &[Record]> {
+#[doc(hidden)]
+pub fn records_per_command(records: &[AnyRecord]) -> usize {
     let mut changed = HashSet::new();
-    let stand_alone = records.iter().all(|record| match record {
-        Record::PartitionChanged { id, partition, .. } => changed.insert((*id, *partition)),
+    let stand_alone = records.iter().all(|record| match record.released() {
+        Some(Record::PartitionChanged { id, partition, .. }) => changed.insert((*id, *partition)),
         _ => false,
     });
-    records.chunks(if stand_alone { CHANGES_AT_ONCE } else { records.len().max(1) })
+    if stand_alone { CHANGES_AT_ONCE } else { records.len().max(1) }
 }
 
 /// Reads an answer of the machine.
@@ -130,16 +75,11 @@ impl MetadataMachine {
         if let Some(stuck) = &self.stuck {
             return CommandResult::Refused(stuck.clone());
         }
-        let (records, copy_ids, balancer) = match decode(command) {
-            Ok(Decoded::Records { base, records, copy_ids, balancer }) if base == self.catalog.image().version => {
-                (records, copy_ids, balancer)
-            }
-            Ok(Decoded::WriteTimes(times)) => {
-                write_times::record(Arc::make_mut(&mut self.catalog).image_mut(), times);
-                return CommandResult::Applied(self.catalog.image().version);
-            }
+        let records = match codec::decode(command) {
+            Ok((base, records)) if base.is_none_or(|base| base == self.catalog.image().version) => records,
             Ok(_) => return CommandResult::Stale(self.catalog.image().version),
-            Err(reason) => {
+            Err(error) => {
+                let reason = error.to_string();
                 tracing::error!(
                     reason,
                     "the quorum committed metadata that this release cannot read; this node stops applying metadata"
@@ -154,7 +94,7 @@ impl MetadataMachine {
         let mut touched = Touched::default();
         for record in &records {
             touched.note(record);
-            if let Err(error) = catalog.apply(record) {
+            if let Err(error) = catalog.apply_any(record) {
                 tracing::error!(%error, "skipping a metadata change that does not apply to the current state");
                 if let Some(before) = before {
                     *catalog = before;
@@ -162,35 +102,10 @@ impl MetadataMachine {
                 return CommandResult::Refused(error.to_string());
             }
         }
-        if let Some(change) = copy_ids {
-            copy_ids::apply(catalog.image_mut(), change);
-        }
-        if let Some(state) = balancer {
-            catalog.image_mut().balancer = Arc::new(state);
-        }
         let version = catalog.image().version;
         self.news.tell(version, touched);
         CommandResult::Applied(version)
     }
-}
-
-enum Decoded {
-    Records { base: u64, records: Vec<Record>, copy_ids: Option<copy_ids::Change>, balancer: Option<balancer::State> },
-    WriteTimes(WriteTimes),
-}
-
-fn decode(command: &Command) -> Result<Decoded, String> {
-    let envelope: Envelope<'_> = serde_json::from_str(&command.0).map_err(|error| error.to_string())?;
-    if envelope.v > VERSION {
-        return Err(format!("a command of version {}, this release reads up to {VERSION}", envelope.v));
-    }
-    if !envelope.write_times.is_empty() {
-        return Ok(Decoded::WriteTimes(envelope.write_times));
-    }
-    let records = envelope.records.iter().map(|raw| Record::decode(raw.get().as_bytes()));
-    let records: Result<Vec<Record>, _> = records.collect();
-    let records = records.map_err(|error| error.to_string())?;
-    Ok(Decoded::Records { base: envelope.base, records, copy_ids: envelope.copy_ids, balancer: envelope.balancer })
 }
 
 impl Machine for MetadataMachine {
@@ -227,7 +142,15 @@ pub struct Touched {
 }
 
 impl Touched {
-    fn note(&mut self, record: &Record) {
+    fn note(&mut self, record: &AnyRecord) {
+        let record = match record {
+            AnyRecord::Released(record) => record,
+            AnyRecord::BackupChanged { .. }
+            | AnyRecord::StampsChanged(_)
+            | AnyRecord::CopyIdsChanged(_)
+            | AnyRecord::WriteTimesReported(_)
+            | AnyRecord::BalancerChanged(_) => return,
+        };
         match record {
             Record::TopicCreated { id, .. }
             | Record::PartitionsAdded { id, .. }
@@ -238,29 +161,14 @@ impl Touched {
             | Record::TopicConfigsChanged { id, .. } => {
                 self.topics.insert(*id);
             }
-            Record::BrokerConfigsChanged { .. }
-            | Record::GroupConfigsChanged { .. }
-            | Record::ClientMetricsChanged { .. }
-            | Record::ProducerIdsAllocated { .. }
-            | Record::FeatureLevelChanged { .. }
-            | Record::BrokerCordoned { .. }
-            | Record::LogDirsChanged { .. }
-            | Record::MirrorChanged { .. }
-            | Record::TieredHeadChanged { .. }
-            | Record::TieredOwnerChanged { .. }
-            | Record::AccessChanged { .. } => {}
             Record::BrokerStarted { .. }
             | Record::BrokerRegistered { .. }
             | Record::BrokerFenced { .. }
             | Record::BrokerUnfenced { .. }
             | Record::BrokerInControlledShutdown { .. }
             | Record::BrokerUnregistered { .. } => self.everything = true,
+            _ => {}
         }
-    }
-
-    fn add(&mut self, other: Touched) {
-        self.everything |= other.everything;
-        self.topics.extend(other.topics);
     }
 }
 
@@ -282,7 +190,8 @@ impl News {
     fn tell(&self, version: u64, touched: Touched) {
         let mut state = self.state.lock();
         state.version = version;
-        state.touched.add(touched);
+        state.touched.everything |= touched.everything;
+        state.touched.topics.extend(touched.topics);
         drop(state);
         self.changed.notify_all();
     }

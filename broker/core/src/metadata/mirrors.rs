@@ -14,7 +14,6 @@ use uuid::Uuid;
 use super::footprint::Footprint;
 use super::names;
 use super::persistent_map::PersistentMap;
-use super::record::uuid_text;
 
 /// Once a cluster has had a mirror, it allocates only producer ids from here on. Other clusters count from 0.
 pub const FIRST_SEPARATE_PRODUCER_ID: i64 = 1 << 44;
@@ -76,7 +75,6 @@ pub struct MirrorTopic {
     /// The name of its mirror.
     pub mirror: String,
     /// The id of the topic at the source; nil if the source has no topic ids.
-    #[serde(with = "uuid_text")]
     pub source_id: Uuid,
     /// Its state.
     pub state: MirrorState,

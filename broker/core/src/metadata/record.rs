@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -15,48 +16,23 @@ use super::tiered::{Head as TieredHead, Owner};
 /// The version that this release writes, and the highest it reads.
 const VERSION: u16 = 0;
 
-/// One change of the metadata.
+/// One change of the metadata. This type is released, so new kinds of changes are added to the internal `AnyRecord`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Record {
     /// A topic with all its partitions: `assignments[p]` are the replicas of partition `p`, the leader first.
-    TopicCreated {
-        name: String,
-        #[serde(with = "uuid_text")]
-        id: Uuid,
-        assignments: Vec<Vec<i32>>,
-        configs: BTreeMap<String, String>,
-    },
+    TopicCreated { name: String, id: Uuid, assignments: Vec<Vec<i32>>, configs: BTreeMap<String, String> },
     /// Partitions after the existing ones.
-    PartitionsAdded {
-        #[serde(with = "uuid_text")]
-        id: Uuid,
-        assignments: Vec<Vec<i32>>,
-    },
+    PartitionsAdded { id: Uuid, assignments: Vec<Vec<i32>> },
     /// What a partition is from now on: its replicas, who is in sync, who leads it. Epochs are in it.
-    PartitionChanged {
-        #[serde(with = "uuid_text")]
-        id: Uuid,
-        partition: i32,
-        state: PartitionState,
-    },
+    PartitionChanged { id: Uuid, partition: i32, state: PartitionState },
     /// The leader epoch of each partition is at least this: their logs hold records of that epoch already, which were
     /// written elsewhere.
-    LeaderEpochsRaised {
-        #[serde(with = "uuid_text")]
-        id: Uuid,
-        epochs: Vec<i32>,
-    },
-    TopicRemoved {
-        #[serde(with = "uuid_text")]
-        id: Uuid,
-    },
+    LeaderEpochsRaised { id: Uuid, epochs: Vec<i32> },
+    /// A topic is deleted with all its partitions.
+    TopicRemoved { id: Uuid },
     /// The topic's overrides from now on, all of them.
-    TopicConfigsChanged {
-        #[serde(with = "uuid_text")]
-        id: Uuid,
-        configs: BTreeMap<String, String>,
-    },
+    TopicConfigsChanged { id: Uuid, configs: BTreeMap<String, String> },
     /// The dynamic configs of one broker from now on, or, without `broker`, of all brokers.
     BrokerConfigsChanged { broker: Option<i32>, configs: BTreeMap<String, String> },
     /// The dynamic configs of a group from now on.
@@ -97,18 +73,9 @@ pub enum Record {
     /// The mirror of that name from now on, or none.
     MirrorChanged { name: String, mirror: Option<Mirror> },
     /// The mirror state of a topic from now on, or none.
-    MirrorTopicChanged {
-        #[serde(with = "uuid_text")]
-        id: Uuid,
-        topic: Option<MirrorTopic>,
-    },
+    MirrorTopicChanged { id: Uuid, topic: Option<MirrorTopic> },
     /// What a partition has in the object store from now on.
-    TieredHeadChanged {
-        #[serde(with = "uuid_text")]
-        id: Uuid,
-        partition: i32,
-        head: TieredHead,
-    },
+    TieredHeadChanged { id: Uuid, partition: i32, head: TieredHead },
     /// The cluster's claim to the object store from now on.
     TieredOwnerChanged { owner: Owner },
 }
@@ -139,7 +106,6 @@ pub struct Registration {
     /// Grows with each registration; the requests of an earlier life of the broker are told by it.
     pub epoch: i64,
     /// New for each start of the process.
-    #[serde(with = "uuid_text")]
     pub incarnation: Uuid,
     pub rack: Option<String>,
     pub listeners: Vec<Endpoint>,
@@ -197,9 +163,9 @@ impl ElectionDefaults {
 }
 
 #[derive(Serialize)]
-struct Versioned<'a> {
+struct Versioned<R> {
     #[serde(flatten)]
-    record: &'a Record,
+    record: R,
     v: u16,
 }
 
@@ -224,30 +190,25 @@ pub enum DecodeError {
 impl Record {
     /// The bytes to store.
     pub fn encode(&self) -> Vec<u8> {
-        serde_json::to_vec(&Versioned { record: self, v: VERSION }).expect("records are maps of strings and numbers")
+        serde_json::to_vec(&versioned(self)).expect("records are maps of strings and numbers")
     }
 
     /// Reads what [`encode`](Record::encode) wrote.
     pub fn decode(bytes: &[u8]) -> Result<Record, DecodeError> {
-        let head: Head = serde_json::from_slice(bytes)?;
-        if head.v > VERSION {
-            return Err(DecodeError::TooNew { kind: head.r#type, version: head.v });
-        }
-        Ok(serde_json::from_slice(bytes)?)
+        decode(bytes)
     }
 }
 
-pub(super) mod uuid_text {
-    use serde::{Deserialize, Deserializer, Serializer};
-    use uuid::Uuid;
+pub(super) fn versioned(record: impl Serialize) -> impl Serialize {
+    Versioned { record, v: VERSION }
+}
 
-    pub(in crate::metadata) fn serialize<S: Serializer>(id: &Uuid, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(id)
+pub(super) fn decode<R: DeserializeOwned>(bytes: &[u8]) -> Result<R, DecodeError> {
+    let head: Head = serde_json::from_slice(bytes)?;
+    if head.v > VERSION {
+        return Err(DecodeError::TooNew { kind: head.r#type, version: head.v });
     }
-
-    pub(in crate::metadata) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Uuid, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
-    }
+    Ok(serde_json::from_slice(bytes)?)
 }
 
 #[cfg(test)]

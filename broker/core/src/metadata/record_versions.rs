@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use super::image::Image;
 use super::mirrors::MirrorState;
 use super::record::Record;
-use super::{backups, tiered};
+use super::{AnyRecord, backups, tiered};
+pub use crate::compat::records::check_versions as check;
 use crate::config::remote::BACKUP;
 
 /// The generation of this release, which nodes report to the active controller. Generation 1 reads access rules and subscriptions to
@@ -32,10 +33,10 @@ pub struct Unread {
 }
 
 /// The generation that a command needs. `image` is the metadata before or after it.
-pub(super) fn of_command(image: &Image, records: &[Record]) -> u16 {
+pub(super) fn of_command(image: &Image, records: &[AnyRecord]) -> u16 {
     let is_tiered = |id| image.topic_by_id(id).is_some_and(|topic| tiered::is_enabled(&topic.configs));
     let mut created_tiered = None;
-    let tiers_mirror = records.iter().any(|record| match record {
+    let tiers_mirror = records.iter().filter_map(AnyRecord::released).any(|record| match record {
         Record::TopicCreated { id, configs, .. } => {
             created_tiered = tiered::is_enabled(configs).then_some(*id);
             false
@@ -52,20 +53,24 @@ pub(super) fn of_command(image: &Image, records: &[Record]) -> u16 {
 }
 
 /// The generation that a record came with.
-fn generation(record: &Record) -> u16 {
+fn generation(record: &AnyRecord) -> u16 {
+    let record = match record {
+        AnyRecord::Released(record) => record,
+        AnyRecord::BackupChanged { .. } => return backups::GENERATION,
+        AnyRecord::StampsChanged(_)
+        | AnyRecord::CopyIdsChanged(_)
+        | AnyRecord::WriteTimesReported(_)
+        | AnyRecord::BalancerChanged(_) => return 0,
+    };
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
         Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
-        Record::TieredHeadChanged { partition, .. } => match tiered::Series::decode(*partition) {
-            tiered::Series::Backup(_) => backups::GENERATION,
-            tiered::Series::Tiered(_) => 4,
-        },
         Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
             if backups::flag(configs, BACKUP) == Some(true) =>
         {
             backups::GENERATION
         }
-        Record::TieredOwnerChanged { .. } => 4,
+        Record::TieredHeadChanged { .. } | Record::TieredOwnerChanged { .. } => 4,
         // An earlier release would delete segments of a tiered topic that are not uploaded.
         Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
             if tiered::is_enabled(configs) =>
@@ -92,13 +97,14 @@ pub fn of(image: &Image) -> u16 {
 
 /// Whether all nodes can read the records. Brokers have said it when they registered, `voters` when they answered node `own`,
 /// which decides.
-pub fn check(
+#[doc(hidden)]
+pub fn check_any(
     image: &Image,
-    records: &[Record],
+    records: &[AnyRecord],
     own: i32,
     voters: impl FnOnce() -> BTreeMap<i32, Option<u16>>,
 ) -> Result<(), Unread> {
-    if records.iter().any(|record| begins_rewind(image, record)) {
+    if records.iter().filter_map(AnyRecord::released).any(|record| begins_rewind(image, record)) {
         return check_rewind(image, own, voters());
     }
     let needed = of_command(image, records);

@@ -12,61 +12,71 @@ use serde::{Deserialize, Deserializer, Serialize};
 use uuid::Uuid;
 
 use super::access::Access;
-use super::balancer;
 use super::copy_ids::AllCopies;
 use super::image::{BrokerImage, Configs, Image, NamedConfigs, PartitionImage, RarePartition, TopicImage};
 use super::losses::AllLosses;
 use super::mirrors::Mirrors;
-use super::record::{Registration, uuid_text};
-use super::record_versions;
 use super::rewinds::Rewinds;
 use super::tiered::Tiered;
 use super::write_times::WriteTimes;
+use super::{balancer, codec, record_versions};
 
 /// The highest version that is read. A snapshot has the generation of the newest kind of record that was ever applied, so that an
 /// earlier release rejects it. Generations 2 and 5 added none.
 const VERSION: u16 = 6;
 
-#[derive(Serialize, Deserialize)]
-struct Stored<Topics> {
-    v: u16,
-    version: u64,
-    topics: Topics,
-    brokers: BTreeMap<i32, StoredBroker>,
-    cluster_configs: Configs,
-    broker_configs: BTreeMap<i32, Configs>,
-    group_configs: NamedConfigs,
-    #[serde(default, skip_serializing_if = "NamedConfigs::is_empty")]
-    client_metrics: NamedConfigs,
-    features: BTreeMap<String, i16>,
-    log_dirs: BTreeMap<i32, BTreeMap<String, String>>,
+/// Declares the snapshot with the fields of [`Image`] that it stores as they are, in their stored order.
+macro_rules! snapshot {
+    ($($field:ident: $type:ty $([omit if $is_empty:literal])?,)*) => {
+        #[derive(Serialize, Deserialize)]
+        struct Snapshot<Topics> {
+            v: u16,
+            version: u64,
+            topics: Topics,
+            $($(#[serde(default, skip_serializing_if = $is_empty)])? $field: $type,)*
+        }
+
+        fn store(image: &Image) -> Snapshot<Vec<StoredTopic>> {
+            // Without `..`, a new field of the image does not compile until it is stored.
+            let Image {
+                version, by_name, $($field,)*
+                by_id: _, partitions: _, topic_config_bytes: _, by_max_message_bytes: _, generation: _, stamps: _,
+            } = codec::pack(image.clone());
+            let topics = by_name.values().map(|topic| store_topic(topic)).collect();
+            Snapshot { v: record_versions::of(image), version, topics, $($field,)* }
+        }
+
+        /// The image without its topics, and those.
+        fn load(Snapshot { v, version, topics, $($field,)* }: Snapshot<Topics>) -> (Image, Vec<TopicImage>) {
+            (codec::unpack(Image { generation: v, version, $($field,)* ..Image::default() }), topics.0)
+        }
+    };
+}
+
+snapshot! {
+    brokers: Arc<BTreeMap<i32, BrokerImage>>,
+    cluster_configs: Arc<Configs>,
+    broker_configs: Arc<BTreeMap<i32, Configs>>,
+    group_configs: Arc<NamedConfigs>,
+    client_metrics: Arc<NamedConfigs> [omit if "NamedConfigs::is_empty"],
+    features: Arc<BTreeMap<String, i16>>,
+    log_dirs: Arc<BTreeMap<i32, BTreeMap<String, String>>>,
     next_producer_id: i64,
-    #[serde(default, skip_serializing_if = "Access::is_empty")]
-    access: Access,
-    #[serde(default, skip_serializing_if = "Mirrors::is_empty")]
-    mirrors: Mirrors,
-    #[serde(default, skip_serializing_if = "Rewinds::is_empty")]
-    rewinds: Rewinds,
-    #[serde(default, skip_serializing_if = "AllLosses::is_empty")]
-    losses: AllLosses,
-    #[serde(default, skip_serializing_if = "AllLosses::is_empty")]
-    uncertain_elections: AllLosses,
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    crashed_brokers: BTreeSet<i32>,
-    #[serde(default, skip_serializing_if = "WriteTimes::is_empty")]
-    write_times: WriteTimes,
-    #[serde(default, skip_serializing_if = "AllCopies::is_empty")]
-    copy_ids: AllCopies,
-    #[serde(default, skip_serializing_if = "balancer::State::is_empty")]
-    balancer: balancer::State,
-    #[serde(default, skip_serializing_if = "Tiered::is_empty")]
-    tiered: Tiered,
+    access: Access [omit if "Access::is_empty"],
+    mirrors: Mirrors [omit if "Mirrors::is_empty"],
+    rewinds: Rewinds [omit if "Rewinds::is_empty"],
+    losses: AllLosses [omit if "AllLosses::is_empty"],
+    uncertain_elections: AllLosses [omit if "AllLosses::is_empty"],
+    crashed_brokers: Arc<BTreeSet<i32>> [omit if "BTreeSet::is_empty"],
+    write_times: Arc<WriteTimes> [omit if "WriteTimes::is_empty"],
+    copy_ids: Arc<AllCopies> [omit if "AllCopies::is_empty"],
+    balancer: Arc<balancer::State> [omit if "balancer::State::is_empty"],
+    tiered: Tiered [omit if "Tiered::is_empty"],
 }
 
 #[derive(Serialize, Deserialize)]
 struct StoredTopic {
-    name: String,
-    #[serde(with = "uuid_text")]
+    name: Arc<str>,
     id: Uuid,
     configs: Configs,
     partitions: Vec<StoredPartition>,
@@ -74,25 +84,7 @@ struct StoredTopic {
 
 /// Replicas, the ISR where it is not all of them, leader, leader epoch, partition epoch, and what few have.
 #[derive(Serialize, Deserialize)]
-struct StoredPartition(Vec<i32>, Option<Vec<i32>>, i32, i32, i32, Option<Box<StoredRare>>);
-
-#[derive(Serialize, Deserialize)]
-struct StoredRare {
-    adding: Vec<i32>,
-    removing: Vec<i32>,
-    elr: Vec<i32>,
-    last_known_elr: Vec<i32>,
-    recovering: bool,
-}
-
-#[derive(Serialize, Deserialize)]
-struct StoredBroker {
-    registration: Registration,
-    fenced: bool,
-    in_controlled_shutdown: bool,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    cordoned: bool,
-}
+struct StoredPartition(Vec<i32>, Option<Vec<i32>>, i32, i32, i32, Option<Box<RarePartition>>);
 
 /// Bytes that are no snapshot which this release can take.
 #[derive(Debug, thiserror::Error)]
@@ -116,59 +108,7 @@ pub enum SnapshotError {
 
 /// The bytes of an image.
 pub fn encode(image: &Image) -> Vec<u8> {
-    // A field that is not stored would be lost: so none is left out here.
-    let Image {
-        version,
-        by_name,
-        by_id: _,
-        partitions: _,
-        topic_config_bytes: _,
-        by_max_message_bytes: _,
-        generation: _,
-        brokers,
-        cluster_configs,
-        broker_configs,
-        group_configs,
-        client_metrics,
-        features,
-        log_dirs,
-        next_producer_id,
-        access,
-        mirrors,
-        rewinds,
-        losses,
-        uncertain_elections,
-        crashed_brokers,
-        write_times,
-        copy_ids,
-        balancer,
-        tiered,
-    } = image;
-    let topics: Vec<StoredTopic> = by_name.values().map(|topic| store_topic(topic)).collect();
-    let stored = Stored {
-        v: record_versions::of(image),
-        version: *version,
-        topics,
-        brokers: brokers.iter().map(|(id, broker)| (*id, store_broker(broker))).collect(),
-        cluster_configs: Configs::clone(cluster_configs),
-        broker_configs: BTreeMap::clone(broker_configs),
-        group_configs: NamedConfigs::clone(group_configs),
-        client_metrics: NamedConfigs::clone(client_metrics),
-        features: BTreeMap::clone(features),
-        log_dirs: BTreeMap::clone(log_dirs),
-        next_producer_id: *next_producer_id,
-        access: access.clone(),
-        mirrors: mirrors.clone(),
-        rewinds: rewinds.clone(),
-        losses: losses.clone(),
-        uncertain_elections: uncertain_elections.clone(),
-        crashed_brokers: BTreeSet::clone(crashed_brokers),
-        write_times: WriteTimes::clone(write_times),
-        copy_ids: AllCopies::clone(copy_ids),
-        balancer: balancer::State::clone(balancer),
-        tiered: tiered.clone(),
-    };
-    serde_json::to_vec(&stored).expect("an image is maps of strings and numbers")
+    serde_json::to_vec(&store(image)).expect("an image is maps of strings and numbers")
 }
 
 /// The image of the bytes: equal to the one that was encoded.
@@ -178,7 +118,7 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
         v: u16,
     }
     // The version stands first, and is looked for alone only if the rest is not understood.
-    let stored = match serde_json::from_slice::<Stored<Topics>>(bytes) {
+    let stored = match serde_json::from_slice::<Snapshot<Topics>>(bytes) {
         Ok(stored) if stored.v > VERSION => return Err(SnapshotError::TooNew { version: stored.v }),
         Ok(stored) => stored,
         Err(error) => {
@@ -188,30 +128,8 @@ pub fn decode(bytes: &[u8]) -> Result<Image, SnapshotError> {
             });
         }
     };
-    let mut image = Image {
-        version: stored.version,
-        generation: stored.v,
-        brokers: Arc::new(stored.brokers.into_iter().map(|(id, broker)| (id, load_broker(broker))).collect()),
-        cluster_configs: Arc::new(stored.cluster_configs),
-        broker_configs: Arc::new(stored.broker_configs),
-        group_configs: Arc::new(stored.group_configs),
-        client_metrics: Arc::new(stored.client_metrics),
-        features: Arc::new(stored.features),
-        log_dirs: Arc::new(stored.log_dirs),
-        next_producer_id: stored.next_producer_id,
-        access: stored.access,
-        mirrors: stored.mirrors,
-        rewinds: stored.rewinds,
-        losses: stored.losses,
-        uncertain_elections: stored.uncertain_elections,
-        crashed_brokers: Arc::new(stored.crashed_brokers),
-        write_times: Arc::new(stored.write_times),
-        copy_ids: Arc::new(stored.copy_ids),
-        balancer: Arc::new(stored.balancer),
-        tiered: stored.tiered,
-        ..Image::default()
-    };
-    for topic in stored.topics.0 {
+    let (mut image, topics) = load(stored);
+    for topic in topics {
         if image.topic(&topic.name).is_some() || image.topic_by_id(topic.id).is_some() {
             return Err(SnapshotError::Twice(topic.name.to_string()));
         }
@@ -250,22 +168,14 @@ impl<'de> Deserialize<'de> for Topics {
 
 fn store_topic(topic: &TopicImage) -> StoredTopic {
     let TopicImage { name, id, partitions, configs } = topic;
-    StoredTopic {
-        name: name.to_string(),
-        id: *id,
-        configs: configs.clone(),
-        partitions: partitions.iter().map(store_partition).collect(),
-    }
+    let partitions = partitions.iter().map(store_partition).collect();
+    StoredTopic { name: name.clone(), id: *id, configs: configs.clone(), partitions }
 }
 
 fn store_partition(partition: &PartitionImage) -> StoredPartition {
     let PartitionImage { replicas, isr, leader, leader_epoch, partition_epoch, rare } = partition;
     let isr = (isr != replicas).then(|| isr.to_vec());
-    let rare = rare.as_deref().cloned().map(|rare| {
-        let RarePartition { adding, removing, elr, last_known_elr, recovering } = rare;
-        Box::new(StoredRare { adding, removing, elr, last_known_elr, recovering })
-    });
-    StoredPartition(replicas.to_vec(), isr, *leader, *leader_epoch, *partition_epoch, rare)
+    StoredPartition(replicas.to_vec(), isr, *leader, *leader_epoch, *partition_epoch, rare.clone())
 }
 
 /// Equal lists of replicas share their memory.
@@ -281,26 +191,12 @@ fn load_topic(topic: StoredTopic, known: &mut HashMap<Vec<i32>, Arc<[i32]>>) -> 
     let load = |StoredPartition(replicas, isr, leader, leader_epoch, partition_epoch, rare)| {
         let replicas = share(replicas);
         let isr = isr.map_or_else(|| replicas.clone(), &mut share);
-        let rare = rare.map(|rare| {
-            let StoredRare { adding, removing, elr, last_known_elr, recovering } = *rare;
-            Box::new(RarePartition { adding, removing, elr, last_known_elr, recovering })
-        });
         PartitionImage { replicas, isr, leader, leader_epoch, partition_epoch, rare }
     };
     // Not collected: that would go on in the larger memory of what was read, and keep all of it.
     let mut partitions = Vec::with_capacity(topic.partitions.len());
     partitions.extend(topic.partitions.into_iter().map(load));
-    TopicImage { name: topic.name.into(), id: topic.id, partitions, configs: topic.configs }
-}
-
-fn store_broker(broker: &BrokerImage) -> StoredBroker {
-    let BrokerImage { registration, fenced, in_controlled_shutdown, cordoned } = broker.clone();
-    StoredBroker { registration, fenced, in_controlled_shutdown, cordoned }
-}
-
-fn load_broker(broker: StoredBroker) -> BrokerImage {
-    let StoredBroker { registration, fenced, in_controlled_shutdown, cordoned } = broker;
-    BrokerImage { registration, fenced, in_controlled_shutdown, cordoned }
+    TopicImage { name: topic.name, id: topic.id, partitions, configs: topic.configs }
 }
 
 #[cfg(test)]

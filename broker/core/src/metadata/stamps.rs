@@ -1,16 +1,10 @@
 //! The newest stamp that the cluster has drawn for its bucket (`broker/src/tiering/tasks/bucket/renewal.rs`). Pure. Internal.
-//!
-//! Stamps are stored as the log directories of a node id that no node can have. Earlier releases reject an unknown record
-//! and drop an unknown field from their snapshots, but they keep this entry and never read it.
 
 use serde::{Deserialize, Serialize};
 
 use super::image::Image;
-use super::record::Record;
 use super::tiered::Owner;
 
-const NO_NODE: i32 = i32::MIN;
-const KEY: &str = "bucket-stamps";
 /// A cluster that was started with wrong URLs needs the stamp of the right store when it returns there.
 const KEPT_OWNERS: usize = 8;
 
@@ -27,8 +21,9 @@ pub struct Stamp {
     pub interval_ms: u64,
 }
 
-#[derive(Default, Serialize, Deserialize)]
-struct Stored {
+/// The newest stamp of each recent owner.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stamps {
     /// The version of the metadata with this record.
     version: u64,
     /// [`content_version`] at that version.
@@ -37,29 +32,21 @@ struct Stored {
     stamps: Vec<(Owner, Stamp)>,
 }
 
-fn stored(image: &Image) -> Stored {
-    let text = image.log_dirs.get(&NO_NODE).and_then(|entry| entry.get(KEY));
-    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
-}
-
 /// The newest stamp of the current owner. The store may not have it yet.
 pub fn current(image: &Image) -> Option<Stamp> {
     let owner = Owner { fenced: false, ..image.tiered.owner };
-    stored(image).stamps.into_iter().find(|(of, _)| *of == owner).map(|(_, stamp)| stamp)
+    image.stamps.stamps.iter().copied().find(|(of, _)| *of == owner).map(|(_, stamp)| stamp)
 }
 
 /// The version of the last change other than a stamp. It names checkpoints, so that an idle cluster uploads none.
 pub fn content_version(image: &Image) -> u64 {
-    let stored = stored(image);
-    if stored.version == image.version { stored.content_version } else { image.version }
+    if image.stamps.version == image.version { image.stamps.content_version } else { image.version }
 }
 
-/// The record that makes `stamp` the current one. It must be the next record after `image`.
-pub fn record(image: &Image, stamp: Stamp) -> Record {
+/// The stamps with `stamp` as the current one. Their record must be the next one after `image`.
+pub fn with_current(image: &Image, stamp: Stamp) -> Stamps {
     let owner = Owner { fenced: false, ..image.tiered.owner };
-    let others = stored(image).stamps.into_iter().filter(|(of, _)| *of != owner);
+    let others = image.stamps.stamps.iter().copied().filter(|(of, _)| *of != owner);
     let stamps = std::iter::once((owner, stamp)).chain(others).take(KEPT_OWNERS).collect();
-    let stored = Stored { version: image.version + 1, content_version: content_version(image), stamps };
-    let text = serde_json::to_string(&stored).expect("stamps are strings and numbers");
-    Record::LogDirsChanged { broker: NO_NODE, dirs: [(KEY.to_owned(), text)].into() }
+    Stamps { version: image.version + 1, content_version: content_version(image), stamps }
 }

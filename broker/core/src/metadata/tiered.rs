@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
+use jackdaw_protocol::PartitionId;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::image::{Configs, TopicImage};
-use super::record::{Record, uuid_text};
 use crate::config::remote::ENABLE;
 
 /// The committed part of a partition in the object store. An object counts only if a head's manifest lists it.
@@ -96,9 +96,10 @@ impl From<&Head> for Extent {
     }
 }
 
-/// The state of a partition's backup. `metadata::backups` has its rules.
+/// The state of a partition's backup. `metadata::backups` has its rules. Internal.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Backup {
+pub struct Backup {
     /// What the next upload builds on.
     pub(super) head: Head,
     /// What the operator has deleted, until the next upload. A download may have been in flight, and groups may have
@@ -119,21 +120,19 @@ pub struct Owner {
     /// The number in the names of the cluster's objects. Each restore raises it.
     pub number: u32,
     /// Distinguishes this cluster from another with the same cluster id; nil before the claim.
-    #[serde(with = "uuid_text")]
     pub token: Uuid,
     /// Whether the store belongs to another cluster, or does not match the metadata. No head changes then.
     pub fenced: bool,
 }
 
 /// Everything that the metadata says about tiered storage.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Stored", into = "Stored")]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tiered {
     /// This cluster's claim to the store.
     pub owner: Owner,
-    topics: OrdSet<Uuid>,
-    heads: OrdMap<(Uuid, i32), Head>,
-    backups: OrdMap<(Uuid, i32), Backup>,
+    pub(super) topics: OrdSet<Uuid>,
+    heads: OrdMap<PartitionId, Head>,
+    backups: OrdMap<PartitionId, Backup>,
 }
 
 /// Whether a topic with these overrides is tiered. The setting has no broker default.
@@ -238,13 +237,13 @@ impl Tiered {
     }
 }
 
-fn of_topic<T>(map: &OrdMap<(Uuid, i32), T>, topic: Uuid) -> impl DoubleEndedIterator<Item = (i32, &T)> {
+fn of_topic<T>(map: &OrdMap<PartitionId, T>, topic: Uuid) -> impl DoubleEndedIterator<Item = (i32, &T)> {
     map.range((topic, 0)..=(topic, i32::MAX)).map(|((_, partition), value)| (*partition, value))
 }
 
 fn changed<'a, T: PartialEq>(
-    before: &'a OrdMap<(Uuid, i32), T>,
-    after: &'a OrdMap<(Uuid, i32), T>,
+    before: &'a OrdMap<PartitionId, T>,
+    after: &'a OrdMap<PartitionId, T>,
 ) -> impl Iterator<Item = (Uuid, i32, &'a T)> {
     before.diff(after).filter_map(|change| match change {
         DiffItem::Add(key, value) | DiffItem::Update { new: (key, value), .. } => Some((key.0, key.1, value)),
@@ -252,94 +251,9 @@ fn changed<'a, T: PartialEq>(
     })
 }
 
-fn remove_topic<T: Clone>(map: &mut OrdMap<(Uuid, i32), T>, topic: Uuid) {
+fn remove_topic<T: Clone>(map: &mut OrdMap<PartitionId, T>, topic: Uuid) {
     let partitions: Vec<i32> = of_topic(map, topic).map(|(partition, _)| partition).collect();
     for partition in partitions {
         map.remove(&(topic, partition));
-    }
-}
-
-// Snapshots, records and requests have only a partition index and a head. They encode a backup under the bitwise complement of its
-// partition's index, and a deleted one with negated offsets.
-
-impl Series {
-    /// Decodes the `partition` of a record or of an `Advance`.
-    pub fn decode(index: i32) -> Series {
-        if index < 0 { Series::Backup(!index) } else { Series::Tiered(index) }
-    }
-
-    /// The inverse of [`Series::decode`].
-    pub fn encode(self) -> i32 {
-        match self {
-            Series::Backup(partition) => !partition,
-            Series::Tiered(partition) => partition,
-        }
-    }
-
-    /// The record that replaces the head of this series.
-    pub fn record(self, topic: Uuid, head: Head) -> Record {
-        Record::TieredHeadChanged { id: topic, partition: self.encode(), head }
-    }
-}
-
-impl Backup {
-    fn decode(head: Head) -> Backup {
-        if head.end >= 0 {
-            return Backup { head, deleted: None };
-        }
-        let (log_start, end) = (head.log_start.saturating_neg(), head.end.saturating_neg());
-        Backup::empty(head.generation, Some(Extent { log_start, end, last_epoch: head.last_epoch }))
-    }
-
-    fn encode(&self) -> Head {
-        let head = self.head.clone();
-        match self.deleted {
-            Some(Extent { log_start, end, last_epoch }) => {
-                Head { log_start: -log_start, end: -end, last_epoch, ..head }
-            }
-            None => head,
-        }
-    }
-}
-
-impl Tiered {
-    /// Applies the head of a record or a snapshot.
-    pub(super) fn set_encoded(&mut self, topic: Uuid, series: Series, head: Head) {
-        match series {
-            Series::Backup(partition) => self.set_backup(topic, partition, Backup::decode(head)),
-            Series::Tiered(partition) => self.set_head(topic, partition, head),
-        }
-    }
-}
-
-/// [`Tiered`] in a snapshot. The heads of a topic are sorted by their encoded indexes.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-struct Stored {
-    owner: Owner,
-    topics: Vec<(StoredId, Vec<(i32, Head)>)>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct StoredId(#[serde(with = "uuid_text")] Uuid);
-
-impl From<Tiered> for Stored {
-    fn from(tiered: Tiered) -> Stored {
-        let heads = |id| {
-            let backups = tiered.backups_of(id).rev().map(|(index, it)| (Series::Backup(index).encode(), it.encode()));
-            backups.chain(tiered.heads_of(id).map(|(index, head)| (index, head.clone()))).collect()
-        };
-        Stored { owner: tiered.owner, topics: tiered.topics().map(|id| (StoredId(id), heads(id))).collect() }
-    }
-}
-
-impl From<Stored> for Tiered {
-    fn from(stored: Stored) -> Tiered {
-        let mut tiered = Tiered { owner: stored.owner, ..Tiered::default() };
-        for (StoredId(id), heads) in stored.topics {
-            tiered.topics.insert(id);
-            heads.into_iter().for_each(|(index, head)| tiered.set_encoded(id, Series::decode(index), head));
-        }
-        tiered
     }
 }

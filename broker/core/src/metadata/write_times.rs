@@ -1,6 +1,6 @@
 //! The last write time that each log directory has reported. A directory that starts with an earlier one was rolled back.
 //!
-//! The times travel in commands without records, which earlier releases skip as stale. They leave the image's version alone,
+//! Earlier releases skip the times. They leave the image's version alone,
 //! so they are not published and make no other command stale. Internal to Jackdaw.
 
 use std::collections::BTreeMap;

@@ -13,6 +13,7 @@ use jackdaw_broker_core::metadata::election::{Election, Goal, settle};
 use jackdaw_broker_core::metadata::image::{Configs, Image};
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record, Registration};
+use jackdaw_broker_core::metadata::{AnyRecord, codec};
 use jackdaw_quorum::{At, Command, Machine};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -169,7 +170,8 @@ impl Cluster {
 
     pub(crate) fn execute(&mut self, decision: &Decision) -> Option<Change> {
         let change = decision.change(&self.image())?;
-        self.commit(machine::balancer_command(self.image().version, &change.records, &change.state));
+        let records = [AnyRecord::list(&change.records), vec![AnyRecord::BalancerChanged(change.state.clone())]];
+        self.commit(codec::encode(&self.image(), self.image().version, &records.concat()));
         Some(change)
     }
 

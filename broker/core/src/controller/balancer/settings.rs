@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::config::Config;
 use crate::controller::election_defaults;
-use crate::metadata::balancer::is_new_cluster;
+use crate::metadata::codec::is_new_cluster;
 use crate::metadata::image::Image;
 use crate::metadata::record::ElectionDefaults;
 

@@ -2,8 +2,9 @@ use jackdaw_quorum::{At, Command, Machine};
 
 use super::*;
 use crate::controller::testing::{registered, registration};
-use crate::metadata::machine::{MetadataMachine, command, copy_ids_command};
-use crate::metadata::snapshot;
+use crate::metadata::machine::{MetadataMachine, command};
+use crate::metadata::record::Record;
+use crate::metadata::{AnyRecord, codec, snapshot};
 
 const TOPIC: Uuid = Uuid::from_u128(1001);
 const EPOCH: i64 = 7;
@@ -30,8 +31,10 @@ fn machine() -> MetadataMachine {
 /// Returns whether the controller has accepted the request.
 fn request(machine: &mut MetadataMachine, (epoch, base): (i64, u64), index: i32, copies: Copies) -> bool {
     let (change, before) = (Change { broker: 1, entries: vec![((TOPIC, index), copies)] }, image(machine));
-    let Some(carrier) = carrier(&before, &change, epoch, base) else { return false };
-    machine.apply(At::default(), copy_ids_command(before.version, &carrier, &change));
+    if is_stale(&before, 1, epoch, base) {
+        return false;
+    }
+    machine.apply(At::default(), codec::encode(&before, before.version, &[AnyRecord::CopyIdsChanged(change)]));
     true
 }
 

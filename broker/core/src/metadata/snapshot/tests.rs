@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::metadata::catalog::Catalog;
-use crate::metadata::record::{ElectionDefaults, Endpoint, PartitionState, Record};
+use crate::metadata::record::{ElectionDefaults, Endpoint, PartitionState, Record, Registration};
 
 const DEFAULTS: ElectionDefaults = ElectionDefaults { min_insync_replicas: 2, unclean: false };
 
