@@ -21,6 +21,8 @@
 //! These decoders are safe without the guard: a claimed count reserves little memory until its elements have arrived.
 
 mod macros;
+#[doc(hidden)]
+pub mod packed;
 mod spec;
 mod value;
 

@@ -8,6 +8,7 @@
 //! in proportion to the body, up to 64 bytes for each (an empty string of one byte becomes a value of 32); the two limits below
 //! bound what that can come to. `tests/cargo/guard/bombs.rs` holds the codec to it.
 //!
+//! A [tagged field of our own](crate::extensions) must have the fixed part of its type, and may be longer.
 //! The walk allocates nothing and does not panic. Records are opaque here, and checked in [`crate::records`].
 //!
 //! A body that the guard refuses can have no answer, since nothing in it can be trusted: the connection is closed, and
@@ -111,7 +112,7 @@ fn check(
     if !message.has(version) {
         return refuse(Fault::UnknownVersion, 0, Path::default());
     }
-    let mut found = Found::nothing(kind);
+    let mut found = Found::nothing(kind, api_key);
     let left = if version >= message.flexible {
         walk::structure::<true>(message.fields, version, body, &mut found)
     } else {

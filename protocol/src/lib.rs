@@ -46,3 +46,7 @@ pub mod splice;
 #[doc(hidden)]
 pub mod store_report;
 pub mod wire;
+
+/// A topic id and a partition index. Internal.
+#[doc(hidden)]
+pub type PartitionId = (uuid::Uuid, i32);

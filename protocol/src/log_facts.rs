@@ -1,20 +1,16 @@
-//! What Jackdaw's own tools may ask of a partition's log beyond Kafka's protocol.
-//!
-//! They travel in DescribeLogDirs (flexible versions, 2 and later): a request with the tagged field [`TAG`] asks, and each
-//! partition of the answer then carries a field of that tag (KIP-482 lets both sides pass over tags they do not know).
-//! Kafka's own clients never ask and never see it.
+//! What Jackdaw's own tools may ask of a partition's log beyond Kafka's protocol: the field `LOG_FACTS` of DescribeLogDirs.
 //!
 //! The value is a list of pairs of 9 bytes: one byte that names the fact, and a big-endian i64. A name that a reader
 //! does not know is passed over, a fact that is not there is not known to the writer: so either side may be older.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 
-use crate::extensions::LOG_FACTS_TAG;
+use crate::codec::CodecError;
+use crate::codec::packed::Packed;
 
 /// The tag, in the request and in the partitions of the answer; above what Kafka will use.
-pub const TAG: i32 = LOG_FACTS_TAG;
+pub const TAG: i32 = crate::extensions::fields::LOG_FACTS.tag;
 
-const PAIR: usize = 9;
 const SCALE: f64 = 1e9;
 
 macro_rules! facts {
@@ -71,23 +67,27 @@ impl LogFacts {
     /// The value of the tagged field.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let mut out = BytesMut::new();
-        for (id, value) in self.pairs() {
-            out.put_u8(id);
-            out.put_i64(value);
-        }
-        out.freeze()
+        self.to_packed()
     }
 
     /// Reads a value; `None` where it is no list of pairs.
     #[must_use]
-    pub fn decode(bytes: &[u8]) -> Option<LogFacts> {
-        let (pairs, rest) = bytes.as_chunks::<PAIR>();
+    pub fn decode(mut bytes: &[u8]) -> Option<LogFacts> {
+        LogFacts::unpack(&mut bytes).ok()
+    }
+}
+
+impl Packed for LogFacts {
+    fn pack(&self, out: &mut Vec<u8>) {
+        self.pairs().for_each(|pair| pair.pack(out));
+    }
+
+    fn unpack(input: &mut &[u8]) -> Result<Self, CodecError> {
         let mut facts = LogFacts::default();
-        for [id, value @ ..] in pairs {
-            facts.set(*id, i64::from_be_bytes(*value));
+        while !input.is_empty() {
+            facts.set(u8::unpack(input)?, i64::unpack(input)?);
         }
-        rest.is_empty().then_some(facts)
+        Ok(facts)
     }
 }
 

@@ -1,7 +1,7 @@
 //! What a broker reports about its use of the object store, beyond tiered partitions: the value of
-//! [`STORE_REPORT_TAG`](crate::extensions::STORE_REPORT_TAG). Internal to Jackdaw. New fields must be tagged.
+//! [`STORE_REPORT`](crate::extensions::fields::STORE_REPORT). Internal to Jackdaw. New fields must be tagged.
 
-use crate::codec::StrBytes;
+use crate::codec::{self, CodecError, StrBytes};
 
 /// In [`PartitionLoss`]: the bucket has every committed record.
 pub const LOSES_NOTHING: i64 = 0;
@@ -53,5 +53,15 @@ crate::structs! {
         index: i32,
         /// The age of the oldest record that a restore would lose, [`LOSES_NOTHING`] or [`LOSES_EVERYTHING`].
         loss_ms: i64,
+    }
+}
+
+impl codec::packed::Packed for StoreReport {
+    fn pack(&self, out: &mut Vec<u8>) {
+        codec::encode(self, out, 0).expect("version 0 has every field, and no length exceeds that of a response");
+    }
+
+    fn unpack(input: &mut &[u8]) -> Result<Self, CodecError> {
+        codec::decode(input, 0)
     }
 }

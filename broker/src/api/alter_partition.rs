@@ -11,7 +11,7 @@ use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
 use jackdaw_broker_core::controller::log_election::decode_reports;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
-use jackdaw_protocol::extensions::{COPY_IDS_TAG, LOAD_REPORT_TAG, LOG_REPORTS_TAG, MIN_ISR_TAG};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::alter_partition_request::PartitionData as Asked;
 use jackdaw_protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use jackdaw_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerId, ResponseError};
@@ -20,7 +20,9 @@ use uuid::Uuid;
 
 use super::{Context, Handler, Reply, errors};
 use crate::balancer;
+use crate::broker::Broker;
 use crate::control_plane::{copy_ids, handover, log_elections};
+use crate::topics::ChangeError;
 
 const BROKER_EPOCHS_SINCE: i16 = 3;
 const UNKNOWN_EPOCH: i64 = -1;
@@ -30,17 +32,9 @@ impl Handler for AlterPartitionRequest {
         if let Err(denied) = ctx.check_cluster(Operation::ClusterAction) {
             return Reply::Now(AlterPartitionResponse::default().with_error_code(denied.error.code()));
         }
-        if let Some(reports) = self.unknown_tagged_fields.get(&LOG_REPORTS_TAG) {
-            return Reply::Now(report_logs(ctx, (self.broker_id.0, self.broker_epoch), reports));
-        }
-        if let Some(report) = self.unknown_tagged_fields.get(&LOAD_REPORT_TAG) {
-            return Reply::Now(report_load(ctx, (self.broker_id.0, self.broker_epoch), report));
-        }
-        if let Some(entries) = self.unknown_tagged_fields.get(&COPY_IDS_TAG) {
+        if let Some(result) = receive_report(&self, ctx.broker) {
             let failed = |error| AlterPartitionResponse::default().with_error_code(errors::change(&error).error.code());
-            return Reply::Now(
-                ctx.broker.blocking(|| copy_ids::record(ctx.broker, &self, entries)).unwrap_or_else(failed),
-            );
+            return Reply::Now(result.unwrap_or_else(failed));
         }
         let defaults = election_defaults(&ctx.broker.config());
         let version = ctx.api_version;
@@ -62,20 +56,22 @@ impl Handler for AlterPartitionRequest {
     }
 }
 
-fn report_logs(ctx: &Context<'_>, sender: (i32, i64), reports: &[u8]) -> AlterPartitionResponse {
-    let response = AlterPartitionResponse::default();
-    match ctx.broker.blocking(|| log_elections::report(ctx.broker, sender, &decode_reports(reports))) {
-        Ok(Ok(term)) => response.with_unknown_tagged_field(LOG_REPORTS_TAG, term.to_be_bytes().to_vec().into()),
-        Ok(Err(stale)) => response.with_error_code(errors::broker_epoch(stale).error.code()),
-        Err(error) => response.with_error_code(errors::change(&error).error.code()),
-    }
-}
-
-fn report_load(ctx: &Context<'_>, sender: (i32, i64), report: &[u8]) -> AlterPartitionResponse {
-    let response = AlterPartitionResponse::default();
-    match ctx.broker.blocking(|| balancer::reports::receive(ctx.broker, sender, report)) {
-        Ok(is_stored) => response.with_unknown_tagged_field(LOAD_REPORT_TAG, vec![u8::from(is_stored)].into()),
-        Err(error) => response.with_error_code(errors::change(&error).error.code()),
+/// `None` if the request has no report.
+fn receive_report(
+    request: &AlterPartitionRequest,
+    broker: &Broker,
+) -> Option<Result<AlterPartitionResponse, ChangeError>> {
+    let (sender, response) = ((request.broker_id.0, request.broker_epoch), AlterPartitionResponse::default());
+    if let Some(reports) = request.field(fields::LOG_REPORTS) {
+        Some(broker.blocking(|| log_elections::report(broker, sender, &decode_reports(&reports))).map(|it| match it {
+            Ok(term) => response.with_field(fields::LOG_REPORTS_TERM, term),
+            Err(stale) => response.with_error_code(errors::broker_epoch(stale).error.code()),
+        }))
+    } else if let Some(report) = request.field(fields::LOAD_REPORT) {
+        let result = broker.blocking(|| balancer::reports::receive(broker, sender, report.parse().ok()));
+        Some(result.map(|is_stored| response.with_field(fields::LOAD_IS_STORED, is_stored)))
+    } else {
+        request.field(fields::COPY_IDS).map(|entries| broker.blocking(|| copy_ids::record(broker, request, &entries)))
     }
 }
 
@@ -147,7 +143,6 @@ fn change(topic: Uuid, asked: &Asked, version: i16) -> IsrChange {
     } else {
         asked.new_isr.iter().map(|id| (id.0, UNKNOWN_EPOCH)).collect()
     };
-    let min_isr = asked.unknown_tagged_fields.get(&MIN_ISR_TAG);
     IsrChange {
         topic,
         partition: asked.partition_index,
@@ -155,7 +150,7 @@ fn change(topic: Uuid, asked: &Asked, version: i16) -> IsrChange {
         partition_epoch: asked.partition_epoch,
         isr,
         is_recovering: asked.leader_recovery_state == 1,
-        min_isr: min_isr.and_then(|bytes| bytes.first_chunk().copied()).map(i32::from_be_bytes),
+        min_isr: asked.field(fields::MIN_ISR),
     }
 }
 

@@ -1,20 +1,14 @@
 //! BrokerRegistration, 0 to 4: a broker that starts asks to be one of the cluster. Controller listener only.
 //!
-//! Version notes: 2 adds log directories (KIP-858), 3 the epoch of the last clean stop (KIP-966). A tagged field of our
-//! own carries everything that Kafka's message has no field for, above all the settings of the size rule; that of the
-//! answer says why a registration was refused. Others list the replicas that may have lost records, and their successors.
-//! The response has the write times that are recorded for the broker's log directories.
+//! Version notes: 2 adds log directories (KIP-858), 3 the epoch of the last clean stop (KIP-966). [Our own fields](fields)
+//! carry what Kafka's messages have no field for, above all the settings of the size rule.
 
-use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::awaits_recovery;
-use jackdaw_broker_core::controller::registration::successors::{Successor, resumptions, suspensions, transfers};
+use jackdaw_broker_core::controller::registration::successors::{resumptions, suspensions, transfers};
 use jackdaw_broker_core::controller::registration::{Application, Extras};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
-use jackdaw_protocol::extensions::{
-    REGISTRATION_TAG, RESUME_TAG, SUCCESSORS_TAG, SUSPECTS_TAG, SUSPEND_TAG, WRITE_TIMES_TAG, read_partition_values,
-    read_partitions,
-};
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 use jackdaw_security::acl::Operation;
 
@@ -22,9 +16,6 @@ use super::{Context, Handler, Reply, errors};
 use crate::broker::Broker;
 use crate::control_plane::{members, write_times};
 use crate::topics::ChangeError;
-
-/// What our own field of a request may have.
-const EXTRAS_MAX: usize = 1 << 20;
 
 impl Handler for BrokerRegistrationRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerRegistrationResponse> {
@@ -34,7 +25,7 @@ impl Handler for BrokerRegistrationRequest {
         let wish = application(&self);
         let connection = (ctx.connection.id != 0).then_some(ctx.connection.id);
         let response = BrokerRegistrationResponse::default();
-        let suspects = self.unknown_tagged_fields.get(&SUSPECTS_TAG).map_or_else(Vec::new, read_partitions);
+        let suspects = self.field(fields::SUSPECTS).unwrap_or_default();
         let result = ctx.broker.blocking(|| {
             let granted = members::register_with_suspects(ctx.broker, &wish, &suspects, connection)?;
             if let Ok(epoch) = &granted {
@@ -46,9 +37,10 @@ impl Handler for BrokerRegistrationRequest {
             Ok(Ok(epoch)) => {
                 tracing::info!(broker = wish.broker, epoch, "broker registered");
                 tell_of_orphans(&ctx.broker.topics.image(), wish.broker);
-                let recorded = write_times::recorded(ctx.broker, wish.broker).map(|it| (WRITE_TIMES_TAG, it));
-                let response = response.with_unknown_tagged_fields(recorded.into_iter().collect());
-                return Reply::Now(response.with_broker_epoch(epoch));
+                let recorded = write_times::recorded(ctx.broker, wish.broker).as_ref().map(Json::of);
+                return Reply::Now(
+                    response.with_broker_epoch(epoch).with_field(fields::RECORDED_WRITE_TIMES, recorded),
+                );
             }
             Ok(Err(refused)) => {
                 tracing::warn!(broker = wish.broker, reason = %refused, "rejected a broker registration");
@@ -56,54 +48,32 @@ impl Handler for BrokerRegistrationRequest {
             }
             Err(error) => errors::change(&error),
         };
-        let why = failure.message.map_or_else(Bytes::new, |why| Bytes::from(why.into_owned()));
         let refused = response.with_error_code(failure.error.code()).with_broker_epoch(-1);
-        Reply::Now(refused.with_unknown_tagged_field(REGISTRATION_TAG, why))
+        Reply::Now(refused.with_field(fields::REJECTION, failure.message.unwrap_or_default().into_owned()))
     }
 }
 
 fn apply_crash_check(broker: &Broker, request: &BrokerRegistrationRequest, epoch: i64) -> Result<(), ChangeError> {
-    let (from, tags) = (request.broker_id.0, &request.unknown_tagged_fields);
-    if let Some(reported) = tags.get(&SUCCESSORS_TAG).map(successors) {
+    let from = request.broker_id.0;
+    if let Some(reported) = request.field(fields::SUCCESSORS) {
         let message = "replicas with longer logs replace a crashed broker in the ELR";
         members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
             transfers(image, from, &reported, defaults)
         })?;
     }
-    if let Some(reported) = tags.get(&SUSPEND_TAG).map(read_partitions) {
+    if let Some(reported) = request.field(fields::SUSPEND) {
         let message = "a crashed broker leaves the ELR until another replica confirms its logs";
         members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
             suspensions(image, from, &reported, defaults)
         })?;
     }
-    if let Some(reported) = tags.get(&RESUME_TAG).map(resumed) {
+    if let Some(reported) = request.field(fields::RESUME) {
         let message = "the logs of a crashed broker were compared, and the best replicas join the ELR";
         members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
             resumptions(image, &reported, defaults)
         })?;
     }
     Ok(())
-}
-
-fn resumed(reported: &Bytes) -> Vec<(Successor, i32)> {
-    let entries = read_partition_values(reported).into_iter();
-    entries
-        .filter_map(|(partition, [broker, broker_epoch, partition_epoch])| {
-            Some((
-                Successor { partition, broker: broker.try_into().ok()?, broker_epoch },
-                partition_epoch.try_into().ok()?,
-            ))
-        })
-        .collect()
-}
-
-fn successors(reported: &Bytes) -> Vec<Successor> {
-    let entries = read_partition_values(reported).into_iter();
-    entries
-        .filter_map(|(partition, [broker, broker_epoch])| {
-            Some(Successor { partition, broker: broker.try_into().ok()?, broker_epoch })
-        })
-        .collect()
 }
 
 fn tell_of_orphans(image: &Image, broker: i32) {
@@ -139,7 +109,6 @@ fn application(request: &BrokerRegistrationRequest) -> Application {
         port: listener.port,
         security_protocol: listener.security_protocol,
     };
-    let extras = request.unknown_tagged_fields.get(&REGISTRATION_TAG).filter(|bytes| bytes.len() <= EXTRAS_MAX);
     Application {
         broker: request.broker_id.0,
         cluster_id: request.cluster_id.to_string(),
@@ -149,7 +118,7 @@ fn application(request: &BrokerRegistrationRequest) -> Application {
         dirs: request.log_dirs.clone(),
         previous_epoch: request.previous_broker_epoch,
         // An unreadable field leaves the settings out, and the registration is refused for that.
-        extras: extras.and_then(|bytes| serde_json::from_slice::<Extras>(bytes).ok()).unwrap_or_default(),
+        extras: request.field(fields::EXTRAS).and_then(|json| json.parse::<Extras>().ok()).unwrap_or_default(),
     }
 }
 

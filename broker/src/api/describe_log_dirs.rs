@@ -2,14 +2,15 @@
 //!
 //! Version 3 adds a top-level error (for ACLs), 4 the size of the disk (KIP-827), 5 whether the directory is cordoned (KIP-1066).
 //! Null topics mean all.
-//! A request with the tagged field of [`log_facts`] gets the facts of each log beside.
+//! A request with [`fields::WANTS_LOG_FACTS`] gets the facts of each log beside.
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
 use jackdaw_broker_core::limits;
-use jackdaw_protocol::log_facts::{self, LogFacts};
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::log_facts::LogFacts;
 use jackdaw_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
@@ -32,8 +33,7 @@ impl Handler for DescribeLogDirsRequest {
             return Reply::Now(DescribeLogDirsResponse::default().with_error_code(code));
         }
         // Our own tools ask for more than Kafka's protocol has.
-        let mut facts =
-            self.unknown_tagged_fields.contains_key(&log_facts::TAG).then_some(limits::SKETCH_BYTES_AT_ONCE);
+        let mut facts = self.has_field(fields::WANTS_LOG_FACTS).then_some(limits::SKETCH_BYTES_AT_ONCE);
         let wanted = self.topics.map(|topics| {
             let partitions = topics
                 .into_iter()
@@ -134,14 +134,12 @@ fn describe(
     let mut by_topic: BTreeMap<Arc<str>, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
     for partition in topics.partitions_in(dir).iter().filter(|partition| wanted(partition.topic(), partition.index())) {
         let log = partition.log();
-        let mut described = DescribeLogDirsPartition::default()
+        let facts = facts.as_mut().map(|read_left| facts_of(partition, read_left, ctx.broker.clock.now_ms()));
+        let described = DescribeLogDirsPartition::default()
             .with_partition_index(partition.index())
             .with_partition_size(log.size_bytes() as i64)
-            .with_offset_lag((log.high_watermark() - log.log_end_offset()).max(0));
-        if let Some(read_left) = facts {
-            let facts = facts_of(partition, read_left, ctx.broker.clock.now_ms());
-            described.unknown_tagged_fields.insert(log_facts::TAG, facts.encode());
-        }
+            .with_offset_lag((log.high_watermark() - log.log_end_offset()).max(0))
+            .with_field(fields::LOG_FACTS, facts);
         by_topic.entry(partition.topic().clone()).or_default().push(described);
     }
     for future in topics.futures_in(dir).into_iter().filter(|future| wanted(&future.topic, future.partition)) {

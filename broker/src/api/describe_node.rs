@@ -5,21 +5,16 @@
 
 use std::cmp::Reverse;
 
-use bytes::Bytes;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::config::schemas::TOPIC;
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
 use jackdaw_broker_core::metadata::features::is_drill;
 use jackdaw_broker_core::version;
-use jackdaw_protocol::extensions::{
-    ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, DRILL_TAG, IGNORED_CONDITIONS_TAG, POSSIBLE_LOSSES_TAG,
-    ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, write_longs,
-};
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, StrayPartitions, TopicTraffic,
 };
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse, ResponseError, StrBytes, TopicName};
-use jackdaw_schemas::registry::audit::SCHEMA_AUDIT_TAG;
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::discard::{Entry, Reason, Severity};
 use jackdaw_storage::{LogDir, ProcessUsage};
@@ -45,19 +40,14 @@ impl Handler for DescribeNodeRequest {
         }
         let max_topics = usize::try_from(self.max_topics).unwrap_or(0).min(MAX_TOPICS);
         let response = ctx.offload(move |ctx| describe(ctx, max_topics));
-        let audit = self.unknown_tagged_fields.contains_key(&SCHEMA_AUDIT_TAG).then(|| {
+        let audit = self.has_field(fields::WANTS_SCHEMA_AUDIT).then(|| {
             // The examples quote schemas, all of which this permission reveals.
             audit::report(ctx.broker.clone(), ctx.would_be_allowed(Operation::Read, ResourceType::Topic, TOPIC))
         });
         Reply::later(async move {
-            let Some(mut response) = response.await else { return failed(ResponseError::UnknownServerError) };
-            if let Some(audit) = audit
-                && let Some(report) = audit.await
-            {
-                let json = serde_json::to_vec(&report).expect("a report has only numbers and strings");
-                response.unknown_tagged_fields.insert(SCHEMA_AUDIT_TAG, json.into());
-            }
-            response
+            let Some(response) = response.await else { return failed(ResponseError::UnknownServerError) };
+            let Some(audit) = audit else { return response };
+            response.with_field(fields::SCHEMA_AUDIT, audit.await.as_ref().map(Json::of))
         })
     }
 }
@@ -74,7 +64,7 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
             .with_subject(wire(&certificate.subject))
             .with_expires_ms(known(certificate.expires_s.checked_mul(1_000)))
     });
-    DescribeNodeResponse::default()
+    safeguards(ctx)
         .with_node_id(config.node_id)
         .with_version(StrBytes::from_string(version::full()))
         .with_uptime_ms(uptime_ms.cast_signed())
@@ -99,11 +89,10 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
         .with_discard_incidents(discarded(ctx, |entry| entry.severity == Severity::Incident))
         .with_unconfirmed_discards(discarded(ctx, |entry| entry.reason == Reason::Displaced))
         .with_strays(broker.flushers().iter().map(|flusher| strays(flusher.dir())).collect())
-        .with_unknown_tagged_fields(safeguards(ctx).collect())
 }
 
-/// The tagged fields for `doctor`. A number is omitted if it is 0.
-fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, Bytes)> {
+/// A response with only the fields for `doctor`.
+fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let broker = ctx.broker;
     let until_ms = broker.config().deletion_hold_until_ms();
     let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
@@ -111,17 +100,15 @@ fn safeguards(ctx: &Context<'_>) -> impl Iterator<Item = (i32, Bytes)> {
     let rolled_back_ms = broker.topics.rolled_back_to_ms().map_or(0, |time| time.max(1));
     let corrupt: usize = broker.flushers().iter().map(|flusher| flusher.dir().corrupt_partitions()).sum();
     let has_conditions = broker.tiering.as_ref().and_then(|it| it.checkpoints.has_conditional_writes.get().copied());
-    let fields = [
-        (ROLLED_BACK_TAG, rolled_back_ms),
-        (POSSIBLE_LOSSES_TAG, clamp(broker.topics.loss_report().partitions()).into()),
-        (CORRUPT_PARTITIONS_TAG, clamp(corrupt).into()),
-        (DELETION_HOLD_TAG, if is_held { until_ms } else { 0 }),
-        (UNENFORCED_ACLS_TAG, clamp(acls).into()),
-        (DRILL_TAG, is_drill(&broker.topics.image()).into()),
-        (IGNORED_CONDITIONS_TAG, (has_conditions == Some(false)).into()),
-    ];
-    let numbers = fields.into_iter().filter(|(_, value)| *value != 0).map(|(tag, value)| (tag, write_longs(&[value])));
-    numbers.chain(broker.topics.missing_logs().awaited_dirs().map(|dirs| (ABSENT_DIRS_TAG, dirs.clone().into())))
+    DescribeNodeResponse::default()
+        .with_nondefault(fields::ROLLED_BACK, rolled_back_ms)
+        .with_nondefault(fields::POSSIBLE_LOSSES, clamp(broker.topics.loss_report().partitions()).into())
+        .with_nondefault(fields::CORRUPT_PARTITIONS, clamp(corrupt).into())
+        .with_nondefault(fields::DELETION_HOLD, if is_held { until_ms } else { 0 })
+        .with_nondefault(fields::UNENFORCED_ACLS, clamp(acls).into())
+        .with_nondefault(fields::DRILL, is_drill(&broker.topics.image()).into())
+        .with_nondefault(fields::IGNORED_CONDITIONS, (has_conditions == Some(false)).into())
+        .with_field(fields::ABSENT_DIRS, broker.topics.missing_logs().awaited_dirs().cloned())
 }
 
 fn discarded(ctx: &Context<'_>, is_wanted: impl Fn(&Entry) -> bool) -> Vec<DiscardIncident> {

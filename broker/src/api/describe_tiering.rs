@@ -3,15 +3,15 @@
 //!
 //! The response is built on a blocking thread. It sends no request to the object store.
 //!
-//! Other brokers send [`LOCAL_LOGS_TAG`] before tiering is disabled. It is ignored without CLUSTER_ACTION on the cluster.
-//! Our tools send [`STORE_REPORT_TAG`] for the [`report`].
+//! Other brokers send [`fields::WANTS_LOCAL_LOGS`] before tiering is disabled. It is ignored without CLUSTER_ACTION on the cluster.
+//! Our tools send [`fields::WANTS_STORE_REPORT`] for the [`report`].
 
 mod report;
 
 use std::collections::HashSet;
 
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_protocol::extensions::{LOCAL_LOGS_TAG, STORE_REPORT_TAG};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::describe_tiering_response::{DescribedTieredPartition, DescribedTieredTopic};
 use jackdaw_protocol::messages::{DescribeTieringRequest, DescribeTieringResponse, ResponseError, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -26,12 +26,10 @@ use crate::topics::Topic;
 
 impl Handler for DescribeTieringRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeTieringResponse> {
-        if let Some(requested) = self.unknown_tagged_fields.get(&LOCAL_LOGS_TAG)
-            && ctx.check_cluster(Operation::ClusterAction).is_ok()
-        {
-            let logs = local_logs(ctx.broker.clone(), requested.clone());
+        if self.has_field(fields::WANTS_LOCAL_LOGS) && ctx.check_cluster(Operation::ClusterAction).is_ok() {
+            let logs = local_logs(ctx.broker.clone(), self.field(fields::WANTS_LOCAL_LOGS).unwrap_or_default());
             return Reply::later(async move {
-                DescribeTieringResponse::default().with_unknown_tagged_field(LOCAL_LOGS_TAG, logs.await)
+                DescribeTieringResponse::default().with_field(fields::LOCAL_LOGS, logs.await)
             });
         }
         let failed = |error: ResponseError| DescribeTieringResponse::default().with_error_code(error.code());
@@ -56,12 +54,9 @@ fn describe(ctx: &Context<'_>, request: &DescribeTieringRequest) -> Result<Descr
             && ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, name)
     };
     let mut limit = ResponseLimit::new(ctx);
-    let mut response = tiers(ctx, is_wanted, &mut limit)?;
-    if request.unknown_tagged_fields.contains_key(&STORE_REPORT_TAG) {
-        let report = report::encode(ctx.broker, is_wanted, &mut limit);
-        response.unknown_tagged_fields.extend(report.map(|report| (STORE_REPORT_TAG, report)));
-    }
-    Ok(response)
+    let response = tiers(ctx, is_wanted, &mut limit)?;
+    let report = request.field(fields::WANTS_STORE_REPORT).and_then(|()| report::of(ctx.broker, is_wanted, &mut limit));
+    Ok(response.with_field(fields::STORE_REPORT, report))
 }
 
 fn tiers(

@@ -9,7 +9,8 @@ use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::leaders::{ElectError, Wanted, elect};
 use jackdaw_broker_core::controller::log_election::OverrideError;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
-use jackdaw_protocol::extensions::{ELECT_REPLICA, REPLICA_TAG, read_brokers};
+use jackdaw_protocol::extensions::ELECT_REPLICA;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use jackdaw_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, ResponseError, StrBytes, TopicName};
@@ -31,7 +32,7 @@ impl Handler for ElectLeadersRequest {
             return Reply::Now(self.refuse(ctx.api_version, denied.error, &denied.message.unwrap_or_default()));
         }
         let (broker, asked) = (ctx.broker, self.topic_partitions.as_deref());
-        let named = self.unknown_tagged_fields.get(&REPLICA_TAG).and_then(|it| read_brokers(it).first().copied());
+        let named = self.field(fields::REPLICA);
         let changed = match (self.election_type, named) {
             (PREFERRED, _) => broker.blocking(|| elect_preferred(broker, asked)),
             (UNCLEAN, _) => broker.blocking(|| elect_unclean(broker, asked, None)),

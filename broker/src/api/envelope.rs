@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use jackdaw_broker_core::quota::Worked;
-use jackdaw_protocol::extensions::COMPARED_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::frame;
 use jackdaw_protocol::messages::{Decodable, DefaultPrincipalData, EnvelopeRequest, EnvelopeResponse, ResponseError};
 use jackdaw_security::Principal;
@@ -27,7 +27,7 @@ impl Handler for EnvelopeRequest {
         if !ctx.broker.channel.is_active() {
             return Reply::Now(refused(ResponseError::NotController));
         }
-        let compared = self.unknown_tagged_fields.get(&COMPARED_TAG).cloned().unwrap_or_default();
+        let compared = self.field(fields::COMPARED).unwrap_or_default();
         Comparison::with_forwarded(compared, || begin(&self, ctx)).unwrap_or_else(|error| Reply::Now(refused(error)))
     }
 }

@@ -8,16 +8,16 @@
 //!
 //! An offset that is looked for and not found is -1 with timestamp -1 and no error.
 //!
-//! Other brokers add [`RECORD_TIMES_TAG`] to a partition, for the lag of their groups in seconds. It reads
-//! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster. So are [`COMMITTED_ENDS_TAG`] and
-//! [`LONGER_LOGS_TAG`], which they send after a crash.
+//! Other brokers add [`fields::WANTS_RECORD_TIMES`] to a partition, for the lag of their groups in seconds. It reads
+//! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster. So are [`fields::WANTS_COMMITTED_ENDS`] and
+//! [`fields::WANTS_LONGER_LOGS`], which they send after a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jackdaw_protocol::extensions::{COMMITTED_ENDS_TAG, LONGER_LOGS_TAG, RECORD_TIMES_TAG, read_longs, write_longs};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, ResponseError, TopicName};
@@ -27,7 +27,7 @@ use tokio::time::timeout;
 
 use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
-use crate::control_plane::upgrade::comparison::{committed_ends, longer_logs};
+use crate::control_plane::upgrade::comparison::compare_logs;
 use crate::partition::Partition;
 use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
 use crate::spawn;
@@ -100,9 +100,7 @@ impl Search {
             // A record that the client cannot fetch yet is not found.
             *found = found.filter(|found| found.offset < visible.end(&self.partition));
         }
-        let mut response = response(&self.request, result, version);
-        response.unknown_tagged_fields.extend(times.map(|times| (RECORD_TIMES_TAG, write_longs(&times))));
-        (self.topic, response)
+        (self.topic, response(&self.request, result, version).with_field(fields::RECORD_TIMES, times))
     }
 }
 
@@ -111,17 +109,12 @@ type Responses = BTreeMap<TopicName, BTreeMap<i32, ListOffsetsPartitionResponse>
 
 impl Handler for ListOffsetsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ListOffsetsResponse> {
-        let [ends, longer] = [COMMITTED_ENDS_TAG, LONGER_LOGS_TAG].map(|tag| self.unknown_tagged_fields.get(&tag));
-        if ends.or(longer).is_some() && ctx.check_cluster(Operation::ClusterAction).is_err() {
-            // The response has no error code, and an empty one would mean that this broker has no further records.
-            return Reply::Close("a comparison of logs needs the permission ClusterAction on the cluster".to_owned());
-        }
-        if let Some(requested) = ends {
-            let ends = ctx.broker.blocking(|| committed_ends(ctx.broker, requested));
-            return Reply::Now(ListOffsetsResponse::default().with_unknown_tagged_field(COMMITTED_ENDS_TAG, ends));
-        }
-        if let Some(requested) = longer {
-            return Reply::Now(ctx.broker.blocking(|| longer_logs(ctx.broker, requested)));
+        if self.has_field(fields::WANTS_COMMITTED_ENDS) || self.has_field(fields::WANTS_LONGER_LOGS) {
+            return match ctx.check_cluster(Operation::ClusterAction) {
+                Ok(()) => Reply::Now(ctx.broker.blocking(|| compare_logs(ctx.broker, &self))),
+                // The response has no error code, and an empty one would mean that this broker has no further records.
+                Err(_) => Reply::Close("a comparison of logs needs the permission ClusterAction on the cluster".into()),
+            };
         }
         let visible = match (self.replica_id.0, self.isolation_level) {
             (CONSUMER, READ_COMMITTED) => Visible::Stable,
@@ -207,9 +200,9 @@ fn respond_from_memory(
             } else {
                 find(&topic.name, &asked, ctx).and_then(|partition| {
                     check(&partition, &asked, visible, ctx.api_version)?;
-                    let tag = asked.unknown_tagged_fields.get(&RECORD_TIMES_TAG);
-                    let timed_offsets =
-                        tag.filter(|_| ctx.check_cluster(Operation::ClusterAction).is_ok()).map(read_longs);
+                    let is_timed = asked.has_field(fields::WANTS_RECORD_TIMES)
+                        && ctx.check_cluster(Operation::ClusterAction).is_ok();
+                    let timed_offsets = if is_timed { asked.field(fields::WANTS_RECORD_TIMES) } else { None };
                     if timed_offsets.is_none() && !needs_disk(&partition, asked.timestamp) {
                         return look_up(&partition, &asked, visible, version, now_ms);
                     }

@@ -7,7 +7,7 @@ use std::collections::HashSet;
 
 use jackdaw_broker_core::controller::reassign::in_progress;
 use jackdaw_broker_core::metadata::image::{PartitionImage, TopicImage};
-use jackdaw_protocol::extensions::{BALANCER_TAG, ELECTIONS_TAG, REPLICA_COUNT_TAG, read_brokers, write_longs};
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
@@ -30,10 +30,10 @@ impl Handler for ListPartitionReassignmentsRequest {
             return Reply::Now(self.refuse(ctx.api_version, denied.error, &denied.message.unwrap_or_default()));
         }
         let mut response = ListPartitionReassignmentsResponse::default().with_error_message(None);
-        if self.unknown_tagged_fields.contains_key(&ELECTIONS_TAG) {
-            response.unknown_tagged_fields.insert(ELECTIONS_TAG, ctx.broker.blocking(|| elections(&self, ctx)).into());
+        if self.has_field(fields::WANTS_ELECTIONS) {
+            response = response.with_field(fields::ELECTIONS, ctx.broker.blocking(|| elections(&self, ctx)));
         }
-        if self.unknown_tagged_fields.contains_key(&BALANCER_TAG) {
+        if self.has_field(fields::WANTS_BALANCER) {
             let Some(status) = balancer::rounds::status(ctx.broker) else {
                 return Reply::Now(self.refuse(
                     ctx.api_version,
@@ -41,13 +41,13 @@ impl Handler for ListPartitionReassignmentsRequest {
                     "the controller has changed",
                 ));
             };
-            response.unknown_tagged_fields.insert(BALANCER_TAG, serde_json::to_vec(&status).unwrap_or_default().into());
+            response = response.with_field(fields::BALANCER, Json::of(&status));
         }
         let image = ctx.broker.topics.image();
-        if let Some(id) = self.unknown_tagged_fields.get(&REPLICA_COUNT_TAG).and_then(|id| read_brokers(id).pop()) {
+        if let Some(id) = self.field(fields::WANTS_REPLICA_COUNT) {
             let hosted = image.topics().flat_map(|topic| &topic.partitions).filter(|it| it.replicas.contains(&id));
             let count = ctx.broker.blocking(|| hosted.count());
-            response.unknown_tagged_fields.insert(REPLICA_COUNT_TAG, write_longs(&[count as i64]));
+            response = response.with_field(fields::REPLICA_COUNT, count as i64);
         }
         let mut limit = ResponseLimit::new(ctx);
         let topics = match self.topics.take() {
@@ -81,14 +81,14 @@ impl Forwarded for ListPartitionReassignmentsRequest {
     }
 }
 
-/// The pending elections of the requested partitions, as JSON.
-fn elections(request: &ListPartitionReassignmentsRequest, ctx: &Context<'_>) -> Vec<u8> {
+/// The pending elections of the requested partitions.
+fn elections(request: &ListPartitionReassignmentsRequest, ctx: &Context<'_>) -> Json {
     let mut named = HashSet::new();
     for topic in request.topics.iter().flatten() {
         named.extend(topic.partition_indexes.iter().map(|index| (topic.name.as_str(), *index)));
     }
     let is_wanted = |topic: &str, index| request.topics.is_none() || named.contains(&(topic, index));
-    serde_json::to_vec(&log_elections::overview(ctx.broker, LISTED_ELECTIONS, is_wanted)).unwrap_or_default()
+    Json::of(&log_elections::overview(ctx.broker, LISTED_ELECTIONS, is_wanted))
 }
 
 fn ongoing(topic: &TopicImage, asked: Option<&[i32]>) -> Option<OngoingTopicReassignment> {

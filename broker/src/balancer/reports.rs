@@ -7,7 +7,7 @@ use std::time::Duration;
 use jackdaw_broker_core::controller::balancer::Mode;
 use jackdaw_broker_core::controller::balancer::loads::{PartitionReport, Report};
 use jackdaw_broker_core::controller::log_election::PartitionId;
-use jackdaw_protocol::extensions::LOAD_REPORT_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::{AlterPartitionRequest, BrokerId};
 
 use super::disks::{self, Mover};
@@ -23,8 +23,6 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// ISR changes share the connection, so one request stays small.
 const PARTITIONS_PER_REQUEST: usize = 2_000;
-/// The largest report that is parsed.
-const MAX_BYTES: usize = 1 << 20;
 
 /// A leader's partition at its last report.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -78,9 +76,9 @@ async fn report(broker: &Arc<Broker>, before: Option<Samples>) -> Option<Samples
         let request = AlterPartitionRequest::default()
             .with_broker_id(BrokerId(broker.node_id()))
             .with_broker_epoch(broker.lifecycle.epoch())
-            .with_unknown_tagged_field(LOAD_REPORT_TAG, serde_json::to_vec(&report).ok()?.into());
+            .with_field(fields::LOAD_REPORT, Json::of(&report));
         let response = call_controller(broker, &request, TIMEOUT).await.ok()?;
-        response.unknown_tagged_fields.get(&LOAD_REPORT_TAG).filter(|is_stored| ***is_stored == [1])?;
+        response.field(fields::LOAD_IS_STORED).filter(|is_stored| *is_stored)?;
         if changed.is_empty() {
             return Some(samples);
         }
@@ -113,10 +111,9 @@ fn sample(partition: &Partition) -> Sample {
 ///
 /// # Errors
 /// This node is not the active controller.
-pub(crate) fn receive(broker: &Broker, sender: (i32, i64), bytes: &[u8]) -> Result<bool, ChangeError> {
+pub(crate) fn receive(broker: &Broker, sender: (i32, i64), report: Option<Report>) -> Result<bool, ChangeError> {
     let (term, now) = (broker.cluster.leadership().borrow().term, broker.clock.monotonic());
     let image = broker.topics.store().active_catalog()?.image().clone();
-    let report = Some(bytes).filter(|it| it.len() <= MAX_BYTES).and_then(|it| serde_json::from_slice(it).ok());
     let settings = settings(broker, &image);
     if settings.mode == Mode::Off {
         return Ok(true); // a later report is rejected, and repeated in full

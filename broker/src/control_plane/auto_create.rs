@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -133,8 +132,7 @@ fn note_failures(broker: &Broker, requested: &[String], response: Result<CreateT
                     None | Some(ResponseError::TopicAlreadyExists | ResponseError::ThrottlingQuotaExceeded)
                 );
                 if !is_fine {
-                    let message = topic.error_message.map(|message| Bytes::copy_from_slice(message.as_bytes()));
-                    let reason = reason(topic.error_code, message.as_ref());
+                    let reason = reason(topic.error_code, topic.error_message.map(|message| message.to_string()));
                     tracing::warn!(topic = %topic.name.as_str(), reason, "the controller rejected the auto-creation of a topic");
                     failures.push((topic.name.to_string(), format!("{reason:.500}")));
                 }

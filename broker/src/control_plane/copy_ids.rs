@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use jackdaw_broker_core::metadata::copy_ids::{CHANGED_AT_ONCE, Change, Copies};
-use jackdaw_protocol::extensions::{COPY_IDS_TAG, COPY_IDS_VERSION_TAG, read_partition_values, write_partition_values};
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::extensions::values::CopyIds;
 use jackdaw_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerId, ResponseError};
 
 use super::call::call_controller;
@@ -22,8 +22,6 @@ const IGNORED_PAUSE: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(2);
 /// How long a shutdown waits for the last requests.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// On the wire, for a replica that is not being moved.
-const NO_NEXT: i64 = -1;
 
 enum Outcome {
     /// In the metadata of this version.
@@ -90,16 +88,15 @@ async fn wait_until(holds: impl Fn() -> bool) {
 }
 
 async fn send(broker: &Arc<Broker>, entries: &CopyIdEntries) -> Outcome {
-    let values = entries.iter().map(|(id, copies)| (*id, [copies.id, copies.next.unwrap_or(NO_NEXT)]));
+    let ids: Vec<_> = entries.iter().map(|&(partition, it)| CopyIds { partition, id: it.id, next: it.next }).collect();
     let request = AlterPartitionRequest::default()
         .with_broker_id(BrokerId(broker.node_id()))
         .with_broker_epoch(broker.lifecycle.epoch())
-        .with_unknown_tagged_field(COPY_IDS_TAG, write_partition_values(values))
-        .with_unknown_tagged_field(COPY_IDS_VERSION_TAG, encode_version(broker.topics.image().version));
+        .with_field(fields::COPY_IDS, ids)
+        .with_field(fields::COPY_IDS_BASE, broker.topics.image().version);
     match call_controller(broker, &request, TIMEOUT).await {
         Ok(response) if response.error_code == 0 => {
-            decode_version(response.unknown_tagged_fields.get(&COPY_IDS_VERSION_TAG))
-                .map_or(Outcome::Ignored, Outcome::Recorded)
+            response.field(fields::COPY_IDS_VERSION).map_or(Outcome::Ignored, Outcome::Recorded)
         }
         response => {
             let response = response.map(|it| it.error_code);
@@ -116,26 +113,16 @@ async fn send(broker: &Arc<Broker>, entries: &CopyIdEntries) -> Outcome {
 pub(crate) fn record(
     broker: &Broker,
     request: &AlterPartitionRequest,
-    entries: &Bytes,
+    entries: &[CopyIds],
 ) -> Result<AlterPartitionResponse, ChangeError> {
-    let (response, entries) = (AlterPartitionResponse::default(), read_partition_values(entries));
-    let base = decode_version(request.unknown_tagged_fields.get(&COPY_IDS_VERSION_TAG));
-    let Some(base) = base.filter(|_| entries.len() <= CHANGED_AT_ONCE) else {
+    let response = AlterPartitionResponse::default();
+    let Some(base) = request.field(fields::COPY_IDS_BASE).filter(|_| entries.len() <= CHANGED_AT_ONCE) else {
         return Ok(response.with_error_code(ResponseError::InvalidRequest.code()));
     };
-    let entry =
-        |(partition, [id, next]): (_, [i64; 2])| (partition, Copies::new(id, (next != NO_NEXT).then_some(next)));
-    let change = Change { broker: request.broker_id.0, entries: entries.into_iter().map(entry).collect() };
+    let entries = entries.iter().map(|it| (it.partition, Copies::new(it.id, it.next))).collect();
+    let change = Change { broker: request.broker_id.0, entries };
     Ok(match broker.topics.store().change_copy_ids(&change, request.broker_epoch, base)? {
-        Some(version) => response.with_unknown_tagged_field(COPY_IDS_VERSION_TAG, encode_version(version)),
+        Some(version) => response.with_field(fields::COPY_IDS_VERSION, version),
         None => response.with_error_code(ResponseError::InvalidUpdateVersion.code()),
     })
-}
-
-fn encode_version(version: u64) -> Bytes {
-    Bytes::copy_from_slice(&version.to_be_bytes())
-}
-
-fn decode_version(field: Option<&Bytes>) -> Option<u64> {
-    field?.first_chunk().copied().map(u64::from_be_bytes)
 }

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
-use jackdaw_protocol::extensions::{CONTROLLER_TAG, QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerId};
 use jackdaw_quorum::{Call, CallError, Options, Quorum, Target, Transport, Voters};
 use jackdaw_storage::LogDir;
@@ -457,7 +458,7 @@ async fn ask_to_learn(broker: &Arc<Broker>) {
     let request = BrokerHeartbeatRequest::default()
         .with_broker_id(BrokerId(broker.node_id()))
         .with_broker_epoch(-1)
-        .with_unknown_tagged_field(CONTROLLER_TAG, Bytes::from(address));
+        .with_field(fields::CONTROLLER, address);
     // As a heartbeat it is refused: this life of the broker is not registered yet.
     if let Err(error) = call_controller(broker, &request, ASK).await {
         tracing::debug!(%error, "cannot notify a controller that this node is waiting for the metadata");

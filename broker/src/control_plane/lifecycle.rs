@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use jackdaw_broker_core::controller::disks::{Full, NAMED_AT_ONCE, go_on_without_full};
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::registration::Extras;
@@ -21,15 +20,12 @@ use jackdaw_broker_core::metadata::election::{is_enough, least, rules};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record_versions;
 use jackdaw_broker_core::stall::MetadataWatch;
-use jackdaw_protocol::extensions::{
-    CONTROLLER_TAG, CORDONED_TAG, END_TAG, FULL_TAG, HUNG_TAG, MISSED_TAG, OFFLINE_TAG, REGISTRATION_TAG, SURE_TAG,
-    SUSPECTS_TAG, VERSION_TAG, WRITE_TIMES_TAG, write_brokers, write_partitions,
-};
+use jackdaw_protocol::PartitionId;
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::broker_registration_request::Listener;
 use jackdaw_protocol::messages::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerId, BrokerRegistrationRequest, ResponseError, StrBytes,
 };
-use uuid::Uuid;
 
 use super::call::{ChannelError, call_controller};
 use super::{handover, write_times};
@@ -73,30 +69,29 @@ pub(crate) async fn join_at_startup(broker: &Arc<Broker>) -> Result<(), Refused>
 }
 
 /// One registration, which reports these suspect replicas. Repeating it keeps the broker epoch.
-async fn register(broker: &Arc<Broker>, suspects: &[(Uuid, i32)]) -> Result<(), Refused> {
-    register_with(broker, SUSPECTS_TAG, write_partitions(suspects)).await
+async fn register(broker: &Arc<Broker>, suspects: &[PartitionId]) -> Result<(), Refused> {
+    register_with(broker, &|request| request.with_nondefault(fields::SUSPECTS, suspects.to_vec())).await
 }
 
-pub(super) async fn register_with(broker: &Arc<Broker>, tag: i32, report: Bytes) -> Result<(), Refused> {
+type AddReport<'a> = &'a (dyn Fn(BrokerRegistrationRequest) -> BrokerRegistrationRequest + Sync);
+
+pub(super) async fn register_with(broker: &Arc<Broker>, add_report: AddReport<'_>) -> Result<(), Refused> {
     let patience = broker.config().get("initial.broker.registration.timeout.ms").and_then(|ms| ms.parse().ok());
     let until = broker.clock.monotonic() + Duration::from_millis(patience.unwrap_or(60_000));
     let mut told = String::new();
     loop {
-        let mut request = registration(broker);
-        if !report.is_empty() {
-            request = request.with_unknown_tagged_field(tag, report.clone());
-        }
+        let request = add_report(registration(broker));
         let outcome = call_controller(broker, &request, ATTEMPT).await;
         let trouble = match outcome {
             Ok(answer) if answer.error_code == 0 => {
-                if let Some(recorded) = answer.unknown_tagged_fields.get(&WRITE_TIMES_TAG) {
-                    broker.topics.note_recorded_write_times(write_times::decode(recorded));
+                if let Some(recorded) = answer.field(fields::RECORDED_WRITE_TIMES) {
+                    broker.topics.note_recorded_write_times(recorded.parse().unwrap_or_default());
                 }
                 registered(broker, answer.broker_epoch);
                 return Ok(());
             }
             Ok(answer) => {
-                let reason = reason(answer.error_code, answer.unknown_tagged_fields.get(&REGISTRATION_TAG));
+                let reason = reason(answer.error_code, answer.field(fields::REJECTION));
                 let is_duplicate = answer.error_code == ResponseError::DuplicateBrokerRegistration.code();
                 if is_final(answer.error_code) || is_duplicate && broker.clock.monotonic() >= until {
                     return Err(Refused { reason });
@@ -120,9 +115,8 @@ fn registered(broker: &Broker, epoch: i64) {
 }
 
 /// The controller's own words, else the error's name and code.
-pub(crate) fn reason(code: i16, words: Option<&Bytes>) -> String {
-    let words = words.map(|words| String::from_utf8_lossy(words).into_owned()).filter(|words| !words.is_empty());
-    words.unwrap_or_else(|| match ResponseError::try_from_code(code) {
+pub(crate) fn reason(code: i16, words: Option<String>) -> String {
+    words.filter(|words| !words.is_empty()).unwrap_or_else(|| match ResponseError::try_from_code(code) {
         Some(error) => format!("{error} ({code})"),
         None => format!("error {code}"),
     })
@@ -159,7 +153,7 @@ fn registration(broker: &Broker) -> BrokerRegistrationRequest {
         .with_rack(config.broker_rack.as_deref().map(text))
         .with_log_dirs(online.map(|dir| dir.directory_id()).collect())
         .with_previous_broker_epoch(previous_epoch(broker))
-        .with_unknown_tagged_field(REGISTRATION_TAG, extras(broker))
+        .with_field(fields::EXTRAS, Json::of(&extras(broker)))
 }
 
 fn text(text: &str) -> StrBytes {
@@ -195,12 +189,12 @@ fn previous_epoch(broker: &Broker) -> i64 {
     if broker.topics.failed_dirs().is_empty() && epochs().all(|epoch| epoch == first) { first } else { -1 }
 }
 
-fn extras(broker: &Broker) -> Bytes {
+fn extras(broker: &Broker) -> Extras {
     let config = broker.config();
     // Without what was set at run time, which the controller knows by itself.
     let file = config.with_dynamic(BTreeMap::new(), BTreeMap::new());
     let file = file.as_ref().unwrap_or(&**config);
-    let extras = Extras {
+    Extras {
         message_max_bytes: file.message_max_bytes as u64,
         replica_fetch_max_bytes: file.replica_fetch_max_bytes.map(|bytes| bytes as u64),
         write_caching: file.topic_defaults.write_caching,
@@ -208,8 +202,7 @@ fn extras(broker: &Broker) -> Bytes {
         reads: record_versions::READS,
         settings: config.tied_to_dynamic(),
         known_dirs: broker.topics.dirs_to_remember(),
-    };
-    serde_json::to_vec(&extras).map_or_else(|_| Bytes::new(), Bytes::from)
+    }
 }
 
 /// Is heard by the controller, until the task is dropped.
@@ -330,7 +323,7 @@ impl Trouble {
 }
 
 /// What the broker has to say now.
-fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> BrokerHeartbeatRequest {
+fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[PartitionId]) -> BrokerHeartbeatRequest {
     let applied = i64::try_from(broker.topics.image().version).unwrap_or(i64::MAX);
     let failed = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| !dir.is_online());
     let mut request = BrokerHeartbeatRequest::default()
@@ -339,14 +332,13 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> 
         .with_current_metadata_offset(applied)
         .with_want_fence(broker.topics.is_stalled())
         .with_want_shut_down(want_shut_down)
-        .with_offline_log_dirs(failed.map(|dir| dir.directory_id()).collect());
-    let cordoned = broker.topics.is_all_cordoned();
-    request = request.with_unknown_tagged_field(CORDONED_TAG, Bytes::copy_from_slice(&[u8::from(cordoned)]));
+        .with_offline_log_dirs(failed.map(|dir| dir.directory_id()).collect())
+        .with_field(fields::CORDONED, broker.topics.is_all_cordoned());
     if let Some(observer) = broker.topics.quorum().as_observer() {
         let end = i64::try_from(observer.applied().borrow().index).unwrap_or(i64::MAX - 1) + 1;
-        request = request.with_unknown_tagged_field(END_TAG, Bytes::copy_from_slice(&end.to_be_bytes()));
-    } else if let Some(address) = broker.config().quorum_address() {
-        request = request.with_unknown_tagged_field(CONTROLLER_TAG, Bytes::from(address));
+        request = request.with_field(fields::METADATA_END, end);
+    } else {
+        request = request.with_field(fields::CONTROLLER, broker.config().quorum_address());
     }
     let (mut hung, mut full, mut offline) =
         (stalls::hung_among(broker, offline), full_partitions(broker), offline.to_vec());
@@ -364,23 +356,12 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[(Uuid, i32)]) -> 
             full.push(partition);
         }
     }
-    if !offline.is_empty() {
-        request = request.with_unknown_tagged_field(OFFLINE_TAG, write_partitions(&offline));
-    }
-    if !hung.is_empty() {
-        request = request.with_unknown_tagged_field(HUNG_TAG, write_partitions(&hung));
-    }
-    if let Some(times) = write_times::report(broker) {
-        request = request.with_unknown_tagged_field(WRITE_TIMES_TAG, times);
-    }
-    let missed = broker.topics.view().missed();
-    if !missed.is_empty() {
-        request = request.with_unknown_tagged_field(MISSED_TAG, write_brokers(&missed));
-    }
-    if !full.is_empty() {
-        request = request.with_unknown_tagged_field(FULL_TAG, write_partitions(&full));
-    }
     request
+        .with_nondefault(fields::OFFLINE, offline)
+        .with_nondefault(fields::HUNG, hung)
+        .with_field(fields::WRITE_TIMES, write_times::report(broker).as_ref().map(Json::of))
+        .with_nondefault(fields::MISSED, broker.topics.view().missed())
+        .with_nondefault(fields::FULL, full)
 }
 
 async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<BrokerHeartbeatResponse, ChannelError> {
@@ -402,13 +383,12 @@ async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<
 
 /// The version of the controller's metadata, if the response has it.
 fn controller_version(response: &BrokerHeartbeatResponse) -> Option<u64> {
-    let tags = &response.unknown_tagged_fields;
-    tags.get(&SURE_TAG).or_else(|| tags.get(&VERSION_TAG))?.first_chunk().copied().map(u64::from_be_bytes)
+    response.field(fields::METADATA_VERSION).or_else(|| response.field(fields::OLD_METADATA_VERSION))
 }
 
 /// Partitions that this broker has a replica of and cannot serve: their log directory has failed or hangs, or their logs could
 /// not be created, or are corrupt and take no records. Returns those for the next heartbeat, and the number of all.
-fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
+fn offline_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
     let is_sound = |flusher: &Arc<Flusher>| flusher.is_available() && !flusher.dir().has_quarantined_logs();
     let all_sound = broker.flushers().iter().all(is_sound);
     let registry = broker.topics.registry();
@@ -452,7 +432,7 @@ fn offline_partitions(broker: &Broker) -> (Vec<(Uuid, i32)>, usize) {
 }
 
 /// Whether another replica can be elected cleanly, but the ISR without this broker is below `min.insync.replicas`.
-fn has_successor_below_min_isr(broker: &Broker, (id, index): (Uuid, i32)) -> bool {
+fn has_successor_below_min_isr(broker: &Broker, (id, index): PartitionId) -> bool {
     let image = broker.topics.image();
     let Some(topic) = image.topic_by_id(id) else { return false };
     let Some(partition) = topic.partitions.get(index as usize) else { return false };
@@ -465,7 +445,7 @@ fn has_successor_below_min_isr(broker: &Broker, (id, index): (Uuid, i32)) -> boo
 }
 
 /// Partitions that it cannot append to, since their disk is full, while others count on it for them.
-fn full_partitions(broker: &Broker) -> Vec<(Uuid, i32)> {
+fn full_partitions(broker: &Broker) -> Vec<PartitionId> {
     let (image, node) = (broker.topics.image(), broker.node_id());
     let full = broker.topics.view().full_partitions(|id, index| image.is_in_sync(node, id, index));
     let defaults = least(&image, election_defaults(&broker.config()));

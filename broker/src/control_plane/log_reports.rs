@@ -4,9 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::{Leaderless, LogEnd, ReplicaState, Report, encode_reports};
-use jackdaw_protocol::extensions::LOG_REPORTS_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::{AlterPartitionRequest, BrokerId};
 use tokio::sync::Notify;
 
@@ -43,7 +42,7 @@ struct Reporter {
     /// What the controller has accepted.
     sent: Leaderless<Option<ReplicaState>>,
     /// The broker epoch and the controller's term of those reports.
-    session: Option<(i64, Bytes)>,
+    session: Option<(i64, u64)>,
 }
 
 impl Reporter {
@@ -86,11 +85,9 @@ impl Reporter {
         let request = AlterPartitionRequest::default()
             .with_broker_id(BrokerId(self.broker.node_id()))
             .with_broker_epoch(epoch)
-            .with_unknown_tagged_field(LOG_REPORTS_TAG, encode_reports(reports).into());
+            .with_field(fields::LOG_REPORTS, encode_reports(reports));
         let response = call_controller(&self.broker, &request, TIMEOUT).await;
-        let Some(term) = response.ok().and_then(|mut it| it.unknown_tagged_fields.remove(&LOG_REPORTS_TAG)) else {
-            return false;
-        };
+        let Some(term) = response.ok().and_then(|it| it.field(fields::LOG_REPORTS_TERM)) else { return false };
         let session = Some((epoch, term));
         if self.session != session {
             self.session = session;

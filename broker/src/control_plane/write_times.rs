@@ -7,7 +7,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::write_times::{self, DirTimes};
@@ -16,25 +15,15 @@ use crate::broker::Broker;
 use crate::partition::Flusher;
 use crate::spawn;
 
-/// The largest tagged field that is parsed. It has room for a thousand directories.
-const MAX_BYTES: usize = 64 << 10;
-
-fn encode(times: &DirTimes) -> Option<Bytes> {
-    serde_json::to_vec(times).ok().filter(|_| !times.is_empty()).map(Bytes::from)
-}
-
-pub(super) fn decode(bytes: &Bytes) -> DirTimes {
-    Some(bytes).filter(|it| it.len() <= MAX_BYTES).and_then(|it| serde_json::from_slice(it).ok()).unwrap_or_default()
-}
-
 fn interval(broker: &Broker) -> Duration {
     Duration::from_millis(broker.config().broker_heartbeat_interval_ms)
 }
 
-/// The tagged field of this broker's heartbeat; none if no directory has a time.
-pub(super) fn report(broker: &Broker) -> Option<Bytes> {
+/// The times for this broker's heartbeat; none if no directory has a time.
+pub(super) fn report(broker: &Broker) -> Option<DirTimes> {
     let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| dir.write_time() > 0);
-    encode(&dirs.map(|dir| (dir.directory_id().to_string(), dir.write_time())).collect())
+    let times: DirTimes = dirs.map(|dir| (dir.directory_id().to_string(), dir.write_time())).collect();
+    (!times.is_empty()).then_some(times)
 }
 
 /// Whether a broker that registers with `previous_epoch` must compare its write times before it is unfenced.
@@ -63,20 +52,20 @@ pub(crate) async fn store(broker: Arc<Broker>, flusher: Arc<Flusher>) {
 }
 
 /// On the active controller, queues the times in a heartbeat of broker `from` for the next commit.
-pub(crate) fn receive(broker: &Broker, from: i32, reported: &Bytes) {
-    let times = write_times::unrecorded(broker.topics.quorum().catalog().image(), from, decode(reported));
+pub(crate) fn receive(broker: &Broker, from: i32, reported: DirTimes) {
+    let times = write_times::unrecorded(broker.topics.quorum().catalog().image(), from, reported);
     if !times.is_empty() {
         write_times::merge(broker.members.write_times.lock().entry(from).or_default(), times);
         broker.members.write_times_due.notify_one();
     }
 }
 
-/// On the active controller, the tagged field for the response to a registration of broker `from`.
-pub(crate) fn recorded(broker: &Broker, from: i32) -> Option<Bytes> {
+/// On the active controller, the times for the response to a registration of broker `from`.
+pub(crate) fn recorded(broker: &Broker, from: i32) -> Option<DirTimes> {
     // First, because a time leaves the queue only after it was applied.
     let mut times = broker.members.write_times.lock().get(&from).cloned().unwrap_or_default();
     write_times::merge(&mut times, write_times::of(broker.topics.quorum().catalog().image(), from));
-    encode(&times)
+    (!times.is_empty()).then_some(times)
 }
 
 /// Commits the queued times of all brokers, at most once per heartbeat interval, until its task is dropped.

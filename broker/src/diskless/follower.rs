@@ -8,15 +8,15 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use jackdaw_protocol::PartitionId;
 use jackdaw_protocol::backoff::Backoff;
-use jackdaw_protocol::extensions::POINTERS_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::FetchResponse;
 use jackdaw_protocol::records::Header;
 use jackdaw_tiered::Error;
-use jackdaw_tiered::diskless::{Download, Pointer};
+use jackdaw_tiered::diskless::Download;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
-use uuid::Uuid;
 
 use super::DOWNLOAD_BYTES;
 use crate::broker::Broker;
@@ -73,14 +73,13 @@ impl Downloader {
     pub(crate) async fn fill(
         &mut self,
         response: &mut FetchResponse,
-        fetch_offset: impl Fn((Uuid, i32)) -> Option<i64>,
+        fetch_offset: impl Fn(PartitionId) -> Option<i64>,
     ) -> Option<OwnedSemaphorePermit> {
         let (mut wanted, mut pointers) = (Vec::new(), Vec::new());
         for topic in &mut response.responses {
             for data in &mut topic.partitions {
-                if let Some(list) = data.unknown_tagged_fields.get(&POINTERS_TAG)
+                if let Some(list) = data.field(fields::POINTERS)
                     && let Some(offset) = fetch_offset((topic.topic_id, data.partition_index))
-                    && let Some(list) = Pointer::decode_all(list)
                 {
                     pointers.push(list);
                     wanted.push((&mut data.records, offset));

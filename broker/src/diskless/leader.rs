@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::ops::Range;
 use std::sync::Arc;
 
+use jackdaw_protocol::extensions::fields::Packed;
 use jackdaw_protocol::records::{Batch, Header};
 
 use super::windows::{Route, Windows};
@@ -65,8 +66,8 @@ impl Partition {
             Route::Store(pointers) => {
                 let mut list = Vec::new();
                 for pointer in pointers.iter().take_while(|_| budget.get() > 0) {
-                    budget.set(budget.get().saturating_sub(pointer.bytes()));
-                    pointer.encode(&mut list);
+                    budget.set(budget.get().saturating_sub(pointer.len as usize));
+                    pointer.pack(&mut list);
                 }
                 (read.has_pointers, read.records) = (!list.is_empty(), list.into());
             }

@@ -15,10 +15,10 @@ use std::time::Duration;
 use jackdaw_broker_core::fetch::session::{FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION};
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::losses;
-use jackdaw_protocol::extensions::POINTERS_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use jackdaw_protocol::messages::{BrokerId, FetchRequest, FetchResponse, ResponseError};
-use jackdaw_tiered::diskless::Pointer;
+use jackdaw_tiered::diskless;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use uuid::Uuid;
@@ -399,7 +399,7 @@ impl Fetcher {
         if let Some(downloader) = &mut self.downloader
             && downloader.is_ready().await
         {
-            request = request.with_min_bytes(1).with_unknown_tagged_field(POINTERS_TAG, Pointer::REQUEST.into());
+            request = request.with_min_bytes(1).with_field(fields::POINTER_FORMAT, diskless::FORMAT);
         }
         let Some((_, peer)) = &self.peer else { return Answered::Interrupted };
         let timeout = self.socket_timeout + wait;

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use jackdaw_protocol::extensions::MIN_ISR_TAG;
+use jackdaw_protocol::PartitionId;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
 use jackdaw_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, BrokerId, ResponseError};
 use uuid::Uuid;
@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// Every partition of a fenced broker needs a confirmation, and those with uncommitted records must not wait for the idle ones.
 const PROPOSALS_PER_REQUEST: usize = 1_000;
 
-type Waiting = HashMap<(Uuid, i32), (Arc<Partition>, Proposal)>;
+type Waiting = HashMap<PartitionId, (Arc<Partition>, Proposal)>;
 
 /// Runs until its task is dropped.
 pub(super) async fn run(broker: Arc<Broker>) {
@@ -85,14 +85,13 @@ fn request(broker: &Broker, waiting: &Waiting) -> AlterPartitionRequest {
     for ((id, index), (_, proposal)) in waiting {
         let state =
             |(id, epoch): &(i32, i64)| BrokerState::default().with_broker_id(BrokerId(*id)).with_broker_epoch(*epoch);
-        let min_isr = i32::try_from(proposal.min_isr).unwrap_or(i32::MAX);
         topics.entry(*id).or_default().push(
             PartitionData::default()
                 .with_partition_index(*index)
                 .with_leader_epoch(proposal.leader_epoch)
                 .with_partition_epoch(proposal.partition_epoch)
                 .with_new_isr_with_epochs(proposal.isr.iter().map(state).collect())
-                .with_unknown_tagged_field(MIN_ISR_TAG, Bytes::copy_from_slice(&min_isr.to_be_bytes())),
+                .with_field(fields::MIN_ISR, i32::try_from(proposal.min_isr).unwrap_or(i32::MAX)),
         );
     }
     let topic = |(id, partitions)| TopicData::default().with_topic_id(id).with_partitions(partitions);

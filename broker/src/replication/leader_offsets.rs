@@ -7,7 +7,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use jackdaw_broker_core::group::assignors::Assignment;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_protocol::extensions::{RECORD_TIMES_TAG, read_longs, write_longs};
+use jackdaw_protocol::PartitionId;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use jackdaw_protocol::messages::{BrokerId, ListOffsetsRequest, StrBytes, TopicName};
@@ -34,13 +35,13 @@ const UNKNOWN_TIME: i64 = -1;
 pub(crate) const MAX_RECORD_TIMES: usize = 2_000;
 
 /// Values by topic id and partition.
-pub(crate) type ByPartition<T> = HashMap<(Uuid, i32), T>;
+pub(crate) type ByPartition<T> = HashMap<PartitionId, T>;
 
 /// The partitions of one request, by topic id.
 type Requested = BTreeMap<Uuid, Vec<ListOffsetsPartition>>;
 
 /// The partition, if this broker leads it.
-pub(crate) fn led_here(broker: &Broker, (id, index): (Uuid, i32)) -> Option<Arc<Partition>> {
+pub(crate) fn led_here(broker: &Broker, (id, index): PartitionId) -> Option<Arc<Partition>> {
     broker.topics.partition_by_id(id, index).filter(|local| local.is_leader())
 }
 
@@ -92,18 +93,16 @@ impl Leaders<'_> {
     pub(crate) async fn record_times(&self, offsets: &ByPartition<Vec<i64>>) -> ByPartition<Vec<i64>> {
         let mut requested = Vec::with_capacity(offsets.len());
         for ((id, index), offsets) in offsets {
-            requested.push((*id, latest(*index).with_unknown_tagged_field(RECORD_TIMES_TAG, write_longs(offsets))));
+            requested.push((*id, latest(*index).with_field(fields::WANTS_RECORD_TIMES, offsets.clone())));
         }
         let responses = self.list(requested).await.into_iter();
-        responses
-            .filter_map(|(key, it)| Some((key, read_longs(it.unknown_tagged_fields.get(&RECORD_TIMES_TAG)?))))
-            .collect()
+        responses.filter_map(|(key, it)| Some((key, it.field(fields::RECORD_TIMES)?))).collect()
     }
 
     /// The log start offsets of partitions that other brokers lead.
     pub(crate) async fn log_start_offsets(
         &self,
-        partitions: impl IntoIterator<Item = (Uuid, i32)>,
+        partitions: impl IntoIterator<Item = PartitionId>,
     ) -> ByPartition<i64> {
         let earliest = |(id, index)| (id, latest(index).with_timestamp(EARLIEST_TIMESTAMP));
         let responses = self.list(partitions.into_iter().map(earliest).collect()).await;

@@ -3,27 +3,25 @@
 use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::fetch::session::Params;
-use jackdaw_protocol::extensions::{
-    COPY_SOURCE_TAG, LOCAL_START_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG,
-};
+use jackdaw_protocol::PartitionId;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::messages::{FetchResponse, ResponseError};
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{AppendError, Log, StorageError, confirmed_batches};
 use parking_lot::Mutex;
-use uuid::Uuid;
 
 use crate::control_plane::lifecycle::reason;
 use crate::partition::Partition;
 use crate::partition::follower::{Answer, NextStep, Refusal, divergence_reason, judge};
-use crate::partition::resume::{Resume, Source};
+use crate::partition::resume::{EPOCHS, Resume, Source};
 
 /// A response with at most this many bytes of records is appended without a change of threads.
 const SMALL_BYTES: usize = 256 << 10;
 
 /// Topic id and partition.
-pub(super) type Key = (Uuid, i32);
+pub(super) type Key = PartitionId;
 
 /// A partition that is followed, and since which leader epoch.
 #[derive(Clone)]
@@ -195,7 +193,7 @@ pub(super) fn only_appends(followed: &Followed, data: &PartitionData) -> bool {
     let log = followed.partition.log();
     let start = log.log_start_offset();
     data.log_start_offset <= start
-        && !data.unknown_tagged_fields.contains_key(&REMOVAL_OFFSET_TAG)
+        && !data.has_field(fields::REMOVAL_OFFSET)
         && (record_bytes(data) == 0 || start == 0 || start < log.log_end_offset())
 }
 
@@ -241,7 +239,7 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
                 Resume::StartOver => {}
             }
             tracing::warn!(
-                %topic, partition = index, end, removal_offset = offset_tag(&data, REMOVAL_OFFSET_TAG),
+                %topic, partition = index, end, removal_offset = data.field(fields::REMOVAL_OFFSET),
                 "the leader has compacted away tombstones or transaction markers that this replica lacks: discarding the \
                  replica's log and copying it again"
             );
@@ -265,7 +263,7 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
             truncation(offset, true, Reason::Diverged)
         }
         NextStep::RestartAtTieredEnd => {
-            RoundResult::MovedToTieredStorage { local_start: offset_tag(&data, LOCAL_START_TAG) }
+            RoundResult::MovedToTieredStorage { local_start: data.field(fields::LOCAL_START) }
         }
         NextStep::BackOff | NextStep::AwaitMetadata => {
             tracing::debug!(%topic, partition = index, epoch, error = %reason(data.error_code, None), "the leader returned a fetch error for the partition");
@@ -312,35 +310,31 @@ fn truncate_in_place(followed: &Followed, truncation: Truncation) -> Result<bool
     Ok(is_shorter)
 }
 
-fn offset_tag(data: &PartitionData, tag: i32) -> Option<i64> {
-    data.unknown_tagged_fields.get(&tag)?.first_chunk().map(|bytes| i64::from_be_bytes(*bytes))
-}
-
 /// Whether the log may depend on a tombstone or marker that the leader has removed. The leader considers an empty log safe,
 /// but one that retention has emptied can still have an open transaction.
 fn must_start_over(data: &PartitionData, log: &Log) -> bool {
-    let has_tag = |tag| data.unknown_tagged_fields.contains_key(&tag);
     let is_empty = log.log_start_offset() == log.log_end_offset();
-    has_tag(START_OVER_TAG) || (has_tag(REMOVAL_OFFSET_TAG) && is_empty && log.first_unstable_offset().is_some())
+    data.has_field(fields::START_OVER)
+        || (data.has_field(fields::REMOVAL_OFFSET) && is_empty && log.first_unstable_offset().is_some())
 }
 
 fn source_of(data: &PartitionData) -> Option<Source> {
-    Source::decode(data.unknown_tagged_fields.get(&COPY_SOURCE_TAG)?)
+    data.field(fields::COPY_SOURCE).map(|it| Source { epochs: it.epochs.iter().take(EPOCHS).copied().collect(), ..it })
 }
 
 /// Whether a log that [`must_start_over`] is a copy that may continue instead.
 fn resume(partition: &Partition, data: &PartitionData) -> Resume {
-    let known = source_of(data).zip(offset_tag(data, REMOVAL_OFFSET_TAG));
+    let known = source_of(data).zip(data.field(fields::REMOVAL_OFFSET));
     known.map_or(Resume::StartOver, |(source, removal_offset)| partition.resume_copy(&source, removal_offset))
 }
 
 fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
     let (topic, index) = (partition.topic(), partition.index());
-    if let Some(offset) = offset_tag(&data, REPLICATED_OFFSET_TAG) {
+    if let Some(offset) = data.field(fields::REPLICATED_OFFSET) {
         partition.set_replicated_offset(offset);
     }
-    let removal_offset = offset_tag(&data, REMOVAL_OFFSET_TAG);
+    let removal_offset = data.field(fields::REMOVAL_OFFSET);
     let offsets = |log: &Log| log.log_start_offset()..log.log_end_offset();
     let copy = source_of(&data).map(|source| (offsets(&partition.log()), source));
     let records = data.records.unwrap_or_default();

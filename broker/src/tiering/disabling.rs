@@ -13,11 +13,11 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::join_all;
 use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
-use jackdaw_protocol::extensions::{LOCAL_LOGS_TAG, read_longs, read_partitions, write_longs, write_partitions};
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::extensions::values::{LocalLog, PartitionInEpoch};
 use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_storage::Log;
 use uuid::Uuid;
@@ -25,7 +25,7 @@ use uuid::Uuid;
 use crate::broker::Broker;
 use crate::peer::Peer;
 use crate::spawn;
-use rule::{LocalLog, Obstacle};
+use rule::Obstacle;
 
 const PARTITIONS_PER_REQUEST: usize = 500;
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 tokio::task_local! {
     /// What came in the Envelope of the request that is being handled.
-    static FORWARDED: Bytes;
+    static FORWARDED: Vec<PartitionInEpoch>;
 }
 
 /// Why the tiering of a topic cannot be disabled now.
@@ -53,28 +53,27 @@ pub(crate) struct Rejected {
 /// The results of the comparisons for one request.
 #[derive(Default)]
 pub(crate) struct Comparison {
-    /// The [`key`] of each partition that has passed.
-    passed: HashSet<[i64; 4]>,
+    passed: HashSet<PartitionInEpoch>,
     rejected: BTreeMap<Uuid, Rejected>,
 }
 
 impl Comparison {
-    /// Calls the handler of a forwarded request, in which [`Comparison::forwarded`] decodes `passed`.
-    pub(crate) fn with_forwarded<T>(passed: Bytes, handle: impl FnOnce() -> T) -> T {
+    /// Calls the handler of a forwarded request, in which [`Comparison::forwarded`] has `passed`.
+    pub(crate) fn with_forwarded<T>(passed: Vec<PartitionInEpoch>, handle: impl FnOnce() -> T) -> T {
         FORWARDED.sync_scope(passed, handle)
     }
 
     /// What the broker that forwarded the current request has compared, if anything.
     pub(crate) fn forwarded() -> Comparison {
-        let passed = FORWARDED.try_with(read_longs).unwrap_or_default();
-        Comparison { passed: passed.as_chunks::<4>().0.iter().copied().collect(), rejected: BTreeMap::new() }
+        let passed = FORWARDED.try_with(|passed| passed.iter().copied().collect()).unwrap_or_default();
+        Comparison { passed, rejected: BTreeMap::new() }
     }
 
-    /// The value of the Envelope's tag, if all topics have passed.
-    pub(crate) fn into_tag(mut self) -> Result<Bytes, Rejected> {
+    /// The value of [`fields::COMPARED`], if all topics have passed.
+    pub(crate) fn into_passed(mut self) -> Result<Vec<PartitionInEpoch>, Rejected> {
         match self.rejected.pop_first() {
             Some((_, rejected)) => Err(rejected),
-            None => Ok(write_longs(&self.passed.into_iter().flatten().collect::<Vec<_>>())),
+            None => Ok(self.passed.into_iter().collect()),
         }
     }
 
@@ -136,10 +135,8 @@ impl Comparison {
     }
 }
 
-/// Identifies a partition in one partition epoch.
-fn key(topic: Uuid, index: i32, partition: &PartitionImage) -> [i64; 4] {
-    let (high, low) = topic.as_u64_pair();
-    [high as i64, low as i64, index.into(), partition.partition_epoch.into()]
+fn key(topic: Uuid, index: i32, partition: &PartitionImage) -> PartitionInEpoch {
+    PartitionInEpoch { topic_id: topic, index, partition_epoch: partition.partition_epoch }
 }
 
 /// The logs that broker `id` reports, by broker and partition; none if it does not respond, or runs an earlier release.
@@ -153,32 +150,28 @@ async fn request_logs(
     let (host, port) = broker.channel.broker_address(image, id)?;
     let (peer, mut logs) = (Peer::new(host, port, broker.channel.peer_config()), HashMap::new());
     for partitions in partitions.chunks(PARTITIONS_PER_REQUEST) {
-        let requested = write_partitions(partitions);
+        let requested = partitions.to_vec();
         let reported = if id == broker.node_id() {
             tokio::time::timeout(TIMEOUT, spawn::task(local_logs(broker.clone(), requested))).await.ok()?.ok()?
         } else {
-            let request = DescribeTieringRequest::default().with_unknown_tagged_field(LOCAL_LOGS_TAG, requested);
-            let mut response = peer.call(&request, 0, TIMEOUT).await.ok()?;
-            response.unknown_tagged_fields.remove(&LOCAL_LOGS_TAG)?
+            let request = DescribeTieringRequest::default().with_field(fields::WANTS_LOCAL_LOGS, requested);
+            peer.call(&request, 0, TIMEOUT).await.ok()?.field(fields::LOCAL_LOGS)?
         };
-        for (partition, values) in partitions.iter().zip(read_longs(&reported).as_chunks::<3>().0) {
-            logs.extend(LocalLog::decode(*values).map(|log| ((id, *partition), log)));
-        }
+        logs.extend(partitions.iter().zip(reported).filter_map(|(partition, log)| Some(((id, *partition), log?))));
     }
     Some(logs)
 }
 
-/// The response to [`LOCAL_LOGS_TAG`].
-pub(crate) async fn local_logs(broker: Arc<Broker>, requested: Bytes) -> Bytes {
-    let mut values = Vec::new();
-    for (id, index) in read_partitions(&requested).into_iter().take(PARTITIONS_PER_REQUEST) {
-        let log = match broker.topics.partition_by_id(id, index) {
+/// The response to [`fields::WANTS_LOCAL_LOGS`].
+pub(crate) async fn local_logs(broker: Arc<Broker>, requested: Vec<PartitionId>) -> Vec<Option<LocalLog>> {
+    let mut logs = Vec::new();
+    for (id, index) in requested.into_iter().take(PARTITIONS_PER_REQUEST) {
+        logs.push(match broker.topics.partition_by_id(id, index) {
             Some(partition) => partition.on_disk_thread(|| local_log(&partition.log(), broker.clock.now_ms())).await,
             None => None,
-        };
-        values.extend(LocalLog::encode(log));
+        });
     }
-    write_longs(&values)
+    logs
 }
 
 /// None if the log is not tiered or cannot be read. Waits for the disk.

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use jackdaw_broker_core::AsTopicPartition;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_protocol::extensions::TRANSACTION_VERSION_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use jackdaw_protocol::messages::{ProducerId, ResponseError};
 use jackdaw_protocol::records::{Batch, EndTransactionMarker};
@@ -40,13 +39,12 @@ pub struct Marker {
 impl Marker {
     pub fn read(asked: &WritableTxnMarker) -> Marker {
         // Jackdaw's coordinators send version 1 of the request, which every release serves, with a tagged field.
-        let version = asked.unknown_tagged_fields.get(&TRANSACTION_VERSION_TAG).and_then(|tag| tag.first());
         Marker {
             producer_id: asked.producer_id.0,
             producer_epoch: asked.producer_epoch,
             coordinator_epoch: asked.coordinator_epoch,
             commit: asked.transaction_result,
-            transaction_version: version.map_or(asked.transaction_version, |version| i8::from_be_bytes([*version])),
+            transaction_version: asked.field(fields::TRANSACTION_VERSION).unwrap_or(asked.transaction_version),
         }
     }
 
@@ -67,10 +65,7 @@ impl Marker {
             .with_coordinator_epoch(self.coordinator_epoch)
             .with_transaction_result(self.commit)
             .with_topics(topics)
-            .with_unknown_tagged_field(
-                TRANSACTION_VERSION_TAG,
-                Bytes::copy_from_slice(&self.transaction_version.to_be_bytes()),
-            )
+            .with_field(fields::TRANSACTION_VERSION, self.transaction_version)
     }
 }
 

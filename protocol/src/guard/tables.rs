@@ -16,7 +16,10 @@ mod share;
 mod topics;
 mod transactions;
 
-use super::shape::Api;
+use std::ptr;
+
+use super::Kind;
+use super::shape::{Api, Field, Holds};
 use crate::extensions::MONITORING_KEYS;
 
 pub(super) use groups::{CONSUMER_ASSIGNMENT, CONSUMER_SUBSCRIPTION};
@@ -79,4 +82,18 @@ pub(super) fn find(key: i16) -> Option<&'static Api> {
 /// All APIs, by ascending key.
 pub(super) fn all() -> impl Iterator<Item = &'static Api> {
     BY_KEY.iter().copied().flatten()
+}
+
+/// The least size of our own field with this tag, if it is declared for `structure`, which is a part of that message's shape.
+#[cold]
+pub(super) fn min_bytes_of_extension(key: i16, kind: Kind, structure: &[Field], tag: u32) -> Option<usize> {
+    let message = find(key).map(|api| if kind == Kind::Request { &api.request } else { &api.response })?;
+    let inner = |fields: &'static [Field], name: &&str| match fields.iter().find(|it| it.name == *name)?.holds {
+        Holds::Object(fields) | Holds::Array { fields, .. } => Some(fields),
+        _ => None,
+    };
+    let is_here = |path: &[&str]| path.iter().try_fold(message.fields, inner).is_some_and(|it| ptr::eq(it, structure));
+    let mut all = crate::extensions::fields::ALL.iter();
+    let (_, declared) = all.find(|(places, _)| places.iter().any(|at| (at.0, at.1) == (key, kind) && is_here(at.2)))?;
+    declared.iter().find(|field| field.tag.cast_unsigned() == tag).map(|field| field.min_bytes)
 }

@@ -28,7 +28,7 @@ pub fn readable_request(api_key: i16, version: i16, body: Bytes) -> Result<Bytes
 fn with_text_replaced(api_key: i16, version: i16, body: &[u8]) -> Option<Result<Bytes, GuardError>> {
     let message = &tables::find(api_key)?.request;
     let is_flexible = version >= message.flexible;
-    let mut found = Found::odd_texts_of(body);
+    let mut found = Found::odd_texts_of(api_key, body);
     if is_flexible {
         walk::structure::<true>(message.fields, version, body, &mut found)?;
     } else {

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::error::{Fault, Path};
 use super::shape::{Field, Holds};
-use super::{Kind, MAX_ELEMENTS, MAX_UNKNOWN_TAGS};
+use super::{Kind, MAX_ELEMENTS, MAX_UNKNOWN_TAGS, tables};
 
 /// The longest string that Kafka takes, whatever the width of its length.
 const LONGEST_STRING: usize = i16::MAX as usize;
@@ -33,28 +33,30 @@ pub(super) struct Found {
     pub(super) at: usize,
     /// Where it is there, text that is not UTF-8 is no fault.
     pub(super) odd_texts: Option<OddTexts>,
-    numbers_count: bool,
+    kind: Kind,
+    api_key: i16,
     elements_left: usize,
     unknown_tags_left: usize,
 }
 
 impl Found {
-    pub(super) fn nothing(kind: Kind) -> Self {
+    pub(super) fn nothing(kind: Kind, api_key: i16) -> Self {
         Found {
             fault: Fault::UnknownVersion,
             path: Path::default(),
             at: 0,
             odd_texts: None,
-            numbers_count: kind == Kind::Request,
+            kind,
+            api_key,
             elements_left: MAX_ELEMENTS,
             unknown_tags_left: MAX_UNKNOWN_TAGS,
         }
     }
 
     /// For a walk along a request that looks for text that is not UTF-8.
-    pub(super) fn odd_texts_of(body: &[u8]) -> Self {
+    pub(super) fn odd_texts_of(api_key: i16, body: &[u8]) -> Self {
         let odd_texts = OddTexts { start: body.as_ptr().addr(), all: Vec::new() };
-        Found { odd_texts: Some(odd_texts), ..Found::nothing(Kind::Request) }
+        Found { odd_texts: Some(odd_texts), ..Found::nothing(Kind::Request, api_key) }
     }
 
     /// `from` begins with the length of the text, which takes `len` bytes at the begin of `text`.
@@ -142,7 +144,7 @@ fn array<'a, const FLEXIBLE: bool>(field: &Field, version: i16, rest: &'a [u8], 
     if bytes > left.len() {
         return found.fail(Fault::TooManyElements { claimed: count, remaining: left.len() }, left);
     }
-    if found.numbers_count || !matches!(field.holds, Holds::Scalars(_)) {
+    if found.kind == Kind::Request || !matches!(field.holds, Holds::Scalars(_)) {
         match found.elements_left.checked_sub(count) {
             Some(elements_left) => found.elements_left = elements_left,
             None => return found.fail(Fault::OverLimit { what: "array elements", limit: MAX_ELEMENTS }, rest),
@@ -284,6 +286,7 @@ fn tagged<'a>(fields: &[Field], version: i16, rest: &'a [u8], found: &mut Found)
         } else if found.unknown_tags_left == 0 {
             return found.fail(Fault::OverLimit { what: "unknown tagged fields", limit: MAX_UNKNOWN_TAGS }, left);
         } else {
+            skip(tables::min_bytes_of_extension(found.api_key, found.kind, fields, tag).unwrap_or(0), content, found)?;
             found.unknown_tags_left -= 1;
         }
         left = next;

@@ -6,9 +6,6 @@ use super::Registry;
 use crate::budget::Budget;
 use crate::error::excerpt;
 
-/// A tagged field of DescribeNode. It is empty in the request, and a [`Report`] as JSON in the response of a node that has a copy
-/// of the registry.
-pub const SCHEMA_AUDIT_TAG: i32 = 11;
 const MAX_EXAMPLES: usize = 5;
 
 /// An error is the reason why the node's copy is not current.

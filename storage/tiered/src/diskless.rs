@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 pub use self::download::Download;
-pub use self::object::{Pointer, SharedObject};
+pub use self::object::{FORMAT, Pointer, SharedObject};
 pub use self::sweep::{SweepCheck, Sweeper};
 use crate::error::Result;
 use crate::store::{Store, StoreConfig};

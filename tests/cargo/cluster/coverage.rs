@@ -1,8 +1,7 @@
 //! What `topic describe`, the doctor and the metrics report that a restore would lose.
 
-use jackdaw_protocol::extensions::STORE_REPORT_TAG;
-use jackdaw_protocol::messages::{Decodable, DescribeTieringRequest};
-use jackdaw_protocol::store_report::StoreReport;
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Cluster, ClusterOptions};
 use serde_json::{Value, json};
@@ -80,8 +79,7 @@ fn the_report_omits_topics_that_the_principal_may_not_describe() {
         cluster.create_topic(topic, 1, 1, &[]);
     }
     cluster.jackdaw(&["acl", "add", "--allow-principal", "User:owner", "--operation", "all", "--topic", "secret"]);
-    let request = DescribeTieringRequest::default().with_unknown_tagged_field(STORE_REPORT_TAG, Default::default());
-    let mut report = cluster.client(1).call(0, &request).unknown_tagged_fields.remove(&STORE_REPORT_TAG).unwrap();
-    let topics = StoreReport::decode(&mut report, 0).unwrap().topics;
+    let request = DescribeTieringRequest::default().with_field(fields::WANTS_STORE_REPORT, ());
+    let topics = cluster.client(1).call(0, &request).field(fields::STORE_REPORT).unwrap().topics;
     assert_eq!(topics.iter().map(|topic| topic.name.as_str()).collect::<Vec<_>>(), ["public"]);
 }

@@ -9,10 +9,12 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use jackdaw_protocol::extensions::{LONGER_LOGS_TAG, write_partition_values};
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::extensions::values::{Boundary, LogPosition};
+use jackdaw_protocol::messages::ListOffsetsRequest;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
-use jackdaw_test_support::messages::{BrokerId, DescribeTopicPartitionsRequest, ListOffsetsRequest};
+use jackdaw_test_support::messages::{BrokerId, DescribeTopicPartitionsRequest};
 use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
 use crate::{Producer, expected, texts};
@@ -183,13 +185,14 @@ fn replica_on_a_snapshot_yields_to_a_longer_log_with_an_outdated_high_watermark(
     assert_snapshot_loses_nothing(forget_high_watermarks);
 }
 
-/// Whether the broker responds to [`LONGER_LOGS_TAG`] that its log continues the one at `position`.
+/// Whether the broker responds to [`fields::WANTS_LONGER_LOGS`] that its log continues the one at `position`.
 fn continues_log(cluster: &Cluster, id: i32, position: [i64; 5]) -> bool {
     let mut client = cluster.client(id);
     let partition = (requests::topic_id(&mut client, "orders").topic_id, 0);
-    let request = ListOffsetsRequest::default()
-        .with_unknown_tagged_field(LONGER_LOGS_TAG, write_partition_values([(partition, position)].into_iter()));
-    !client.call(6, &request).unknown_tagged_fields[&LONGER_LOGS_TAG].is_empty()
+    let [end, committed] = [1, 3].map(|at| Boundary { offset: position[at], epoch: position[at + 1] });
+    let position = LogPosition { partition, start: position[0], end, committed };
+    let request = ListOffsetsRequest::default().with_field(fields::WANTS_LONGER_LOGS, vec![position]);
+    !client.call(6, &request).field(fields::LONGER_LOGS).unwrap().is_empty()
 }
 
 fn assert_later_log_start_applies(intact_start: usize, snapshot_start: usize) {

@@ -150,7 +150,9 @@ impl Maker {
         };
         let mut tags: Vec<(i32, Option<&Field>)> = known.into_iter().map(|field| (field.tag, Some(field))).collect();
         // The first numbers that the shape does not have: were the codec to know them, it would choke on them.
-        let free = (0..).filter(|tag| fields.iter().all(|field| field.tag != *tag));
+        let declared = super::extensions::declared_in(fields);
+        let free =
+            (0..).filter(|tag| fields.iter().all(|it| it.tag != *tag) && declared.iter().all(|it| it.tag != *tag));
         tags.extend(free.take(unknown).map(|tag| (tag, None)));
         tags.sort_by_key(|(tag, _)| *tag);
 

@@ -8,6 +8,7 @@
 mod bodies;
 mod bombs;
 mod codecs;
+mod extensions;
 mod mutations;
 mod referee;
 mod shapes;

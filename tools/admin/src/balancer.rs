@@ -7,7 +7,7 @@ use jackdaw_balancer::status::Status;
 use jackdaw_balancer::{LEADER_RACKS, PAUSED, PINNED};
 use jackdaw_client::configs::RESOURCE_BROKER;
 use jackdaw_client::{Client, ClientError, Topic};
-use jackdaw_protocol::extensions::{BALANCER_TAG, REPLICA_COUNT_TAG, read_longs, write_brokers};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::ListPartitionReassignmentsRequest;
 
 use crate::health::examples;
@@ -22,11 +22,11 @@ pub async fn status(client: &Client) -> Result<Option<Status>, ClientError> {
     let request = ListPartitionReassignmentsRequest::default()
         .with_timeout_ms(TIMEOUT_MS)
         .with_topics(Some(Vec::new()))
-        .with_unknown_tagged_field(BALANCER_TAG, Default::default());
+        .with_field(fields::WANTS_BALANCER, ());
     let controller = client.controller().await?;
     let response = controller.send(&request).await?;
     ClientError::check("the balancer", response.error_code, response.error_message.as_deref())?;
-    let status = response.unknown_tagged_fields.get(&BALANCER_TAG).map(|json| serde_json::from_slice(json));
+    let status = response.field(fields::BALANCER).map(|json| json.parse());
     status.transpose().map_err(|_| controller.missing_result::<ListPartitionReassignmentsRequest>())
 }
 
@@ -35,10 +35,10 @@ pub async fn replica_count(client: &Client, broker: i32) -> Result<Option<usize>
     let request = ListPartitionReassignmentsRequest::default()
         .with_timeout_ms(TIMEOUT_MS)
         .with_topics(Some(Vec::new()))
-        .with_unknown_tagged_field(REPLICA_COUNT_TAG, write_brokers(&[broker]));
+        .with_field(fields::WANTS_REPLICA_COUNT, broker);
     let response = client.controller().await?.send(&request).await?;
     ClientError::check(format!("broker {broker}"), response.error_code, response.error_message.as_deref())?;
-    Ok(response.unknown_tagged_fields.get(&REPLICA_COUNT_TAG).and_then(|it| read_longs(it).pop()?.try_into().ok()))
+    Ok(response.field(fields::REPLICA_COUNT).and_then(|count| count.try_into().ok()))
 }
 
 /// Pauses or resumes the balancer. Moves in progress continue.

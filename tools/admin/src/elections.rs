@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_client::{Client, ClientError, human, topic_name};
-use jackdaw_protocol::extensions::ELECTIONS_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::list_partition_reassignments_request::ListPartitionReassignmentsTopics;
 use jackdaw_protocol::messages::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
 use serde::{Deserialize, Serialize};
@@ -73,10 +73,10 @@ pub async fn with_reassignments(
     let request = ListPartitionReassignmentsRequest::default()
         .with_timeout_ms(TIMEOUT_MS)
         .with_topics(partitions.map(|all| all.chunk_by(|one, other| one.0 == other.0).map(topic).collect()))
-        .with_unknown_tagged_field(ELECTIONS_TAG, Default::default());
+        .with_field(fields::WANTS_ELECTIONS, ());
     let response = client.controller().await?.send(&request).await?;
     ClientError::check("reassignments", response.error_code, response.error_message.as_deref())?;
-    let elections = response.unknown_tagged_fields.get(&ELECTIONS_TAG).and_then(|it| serde_json::from_slice(it).ok());
+    let elections = response.field(fields::ELECTIONS).and_then(|json| json.parse().ok());
     Ok((response, elections))
 }
 

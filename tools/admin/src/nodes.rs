@@ -3,10 +3,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::ClientError;
-use jackdaw_protocol::extensions::{
-    ABSENT_DIRS_TAG, CORRUPT_PARTITIONS_TAG, DELETION_HOLD_TAG, DRILL_TAG, IGNORED_CONDITIONS_TAG, POSSIBLE_LOSSES_TAG,
-    ROLLED_BACK_TAG, UNENFORCED_ACLS_TAG, read_longs,
-};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::describe_node_response::{self, ApiStatistics, ListenerCertificate, TopicTraffic};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use serde::Serialize;
@@ -154,7 +151,6 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         end_offset: it.end_offset,
         kept_from: it.kept_from,
     };
-    let tagged = |tag: i32| read_longs(response.unknown_tagged_fields.get(&tag)?).pop();
     Ok(NodeStats {
         version: response.version.to_string(),
         uptime_ms: count(response.uptime_ms),
@@ -175,14 +171,14 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         discard_incidents: response.discard_incidents.iter().map(incident).collect(),
         unconfirmed_discards: response.unconfirmed_discards.iter().map(incident).collect(),
         strays: response.strays.iter().filter(|it| it.partitions > 0).cloned().collect(),
-        deletion_hold_until_ms: tagged(DELETION_HOLD_TAG),
-        is_drill: tagged(DRILL_TAG).is_some(),
-        store_ignores_conditions: tagged(IGNORED_CONDITIONS_TAG).is_some(),
-        unenforced_acls: tagged(UNENFORCED_ACLS_TAG),
-        rolled_back_to_ms: tagged(ROLLED_BACK_TAG),
-        possible_losses: tagged(POSSIBLE_LOSSES_TAG),
-        corrupt_partitions: tagged(CORRUPT_PARTITIONS_TAG),
-        absent_dirs: response.unknown_tagged_fields.get(&ABSENT_DIRS_TAG).map(|it| String::from_utf8_lossy(it).into()),
+        deletion_hold_until_ms: response.field(fields::DELETION_HOLD),
+        is_drill: response.has_field(fields::DRILL),
+        store_ignores_conditions: response.has_field(fields::IGNORED_CONDITIONS),
+        unenforced_acls: response.field(fields::UNENFORCED_ACLS),
+        rolled_back_to_ms: response.field(fields::ROLLED_BACK),
+        possible_losses: response.field(fields::POSSIBLE_LOSSES),
+        corrupt_partitions: response.field(fields::CORRUPT_PARTITIONS),
+        absent_dirs: response.field(fields::ABSENT_DIRS),
     })
 }
 

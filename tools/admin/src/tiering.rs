@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use bytes::Bytes;
 use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, Topic, pattern, topic_name};
-use jackdaw_protocol::extensions::STORE_REPORT_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::describe_tiering_response::DescribedTieredPartition;
-use jackdaw_protocol::messages::{Decodable, DescribeTieringRequest, DescribeTieringResponse};
+use jackdaw_protocol::messages::{DescribeTieringRequest, DescribeTieringResponse};
 use jackdaw_protocol::store_report::StoreReport;
 use serde::Serialize;
 
@@ -187,14 +186,9 @@ impl Tiering {
             topic.copy_disabled = reported.is_copy_disabled;
             topic.partitions.extend(reported.partitions.iter().map(|it| (it.index, TieredPartition::new(it))));
         }
-        if let Some(report) = response.unknown_tagged_fields.get(&STORE_REPORT_TAG) {
-            self.add_report(node, report.clone());
-        }
-    }
-
-    fn add_report(&mut self, node: i32, mut encoded: Bytes) {
+        let Some(report) = response.tags().get(&fields::STORE_REPORT.tag) else { return };
         let what = format!("the backups and the traffic between racks of broker {node}");
-        match StoreReport::decode(&mut encoded, 0) {
+        match fields::STORE_REPORT.decode(report) {
             Ok(report) => {
                 self.unknown
                     .extend(report.topics_error.as_deref().map(|it| Unknown::because(what, Cause::Limited, it)));
@@ -224,7 +218,7 @@ pub async fn log_ranges(client: &Client, topics: &BTreeMap<String, Topic>) -> BT
 pub(crate) async fn gather(survey: &Survey<'_>, brokers: &[i32], topics: &[&str]) -> Tiering {
     let request = DescribeTieringRequest::default()
         .with_topics(topics.iter().copied().map(topic_name).collect())
-        .with_unknown_tagged_field(STORE_REPORT_TAG, Bytes::new());
+        .with_field(fields::WANTS_STORE_REPORT, ());
     let mut tiering = Tiering::default();
     for (node, response) in survey.send_to_each(brokers, &request).await {
         match response.and_then(|it| ClientError::check("tiered storage", it.error_code, None).map(|()| it)) {

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use jackdaw_client::{Client, ClientError, Topic, topic_name};
-use jackdaw_protocol::log_facts::{LogFacts, TAG};
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::log_facts::LogFacts;
 use jackdaw_protocol::messages::DescribeLogDirsRequest;
 use jackdaw_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use serde::Serialize;
@@ -129,12 +129,12 @@ async fn ask(
     let mut request = DescribeLogDirsRequest::default().with_topics(Some(vec![wanted]));
     let connection = client.broker(leader).await?;
     if connection.version::<DescribeLogDirsRequest>()? >= 2 {
-        request.unknown_tagged_fields.insert(TAG, Bytes::new());
+        request = request.with_field(fields::WANTS_LOG_FACTS, ());
     }
     let answer = connection.send(&request).await?;
     let topics = answer.results.iter().filter(|result| result.error_code == 0).flat_map(|result| &result.topics);
     for partition in topics.flat_map(|topic| &topic.partitions).filter(|partition| !partition.is_future_key) {
-        let facts = partition.unknown_tagged_fields.get(&TAG).and_then(|bytes| LogFacts::decode(bytes));
+        let facts = partition.field(fields::LOG_FACTS);
         found.insert(partition.partition_index, LogDescription::new(partition.partition_size, facts));
     }
     Ok(())

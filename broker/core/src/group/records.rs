@@ -21,7 +21,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use jackdaw_protocol::codec::CodecError;
-use jackdaw_protocol::extensions::{COPY_TAG, REWIND_TAG};
+use jackdaw_protocol::extensions::fields::{COPIED, Packed, REWIND};
+use jackdaw_protocol::extensions::values::Rewind;
 use jackdaw_protocol::wire::{Reader, WireError, Writer};
 use uuid::Uuid;
 
@@ -350,15 +351,13 @@ impl OffsetValue {
         out.i32(self.leader_epoch);
         out.string(&self.metadata);
         out.i64(self.commit_timestamp_ms);
-        let tags: [(u32, &[u8]); 2] = [(TOPIC_ID_TAG, self.topic_id.as_bytes()), (COPY_TAG, &[])];
+        let tags: [(u32, &[u8]); 2] = [(TOPIC_ID_TAG, self.topic_id.as_bytes()), (COPIED.tag as u32, &[])];
         let tags = &tags[usize::from(self.topic_id.is_nil())..1 + usize::from(marks.is_copy)];
         match marks.rewind_epoch {
             None => out.tags(tags),
             Some(epoch) => {
-                let mut field = Writer::new(false);
-                field.i32(epoch);
-                field.i64(self.expire_timestamp_ms.unwrap_or(-1));
-                out.tags(&[tags, &[(REWIND_TAG, field.finish().as_slice())]].concat());
+                let rewind = Rewind { epoch, expire_timestamp_ms: self.expire_timestamp_ms }.to_packed();
+                out.tags(&[tags, &[(REWIND.tag as u32, &rewind[..])]].concat());
             }
         }
         out.finish()
@@ -391,11 +390,11 @@ impl OffsetValue {
         let mut expires = if version == 1 { input.i64("expire timestamp")? } else { -1 };
         let (mut topic_id, mut marks) = (Uuid::nil(), Marks::default());
         input.tags(|tag, bytes| {
-            marks.is_copy |= tag == COPY_TAG;
-            if tag == REWIND_TAG {
-                let mut field = Reader::new(bytes);
-                marks.rewind_epoch = field.i32("rewind epoch").ok();
-                expires = field.i64("expire timestamp").unwrap_or(-1);
+            marks.is_copy |= tag == COPIED.tag as u32;
+            if tag == REWIND.tag as u32
+                && let Ok(rewind) = REWIND.decode(bytes)
+            {
+                (marks.rewind_epoch, expires) = (Some(rewind.epoch), rewind.expire_timestamp_ms.unwrap_or(-1));
             }
             if let (TOPIC_ID_TAG, Ok(id)) = (tag, Uuid::from_slice(bytes)) {
                 topic_id = id;

@@ -3,16 +3,13 @@
 //! A log that loses records reuses their offsets in a later leader epoch. So the state is stored with the log's leader
 //! epochs, and the next leader finds the offset at which its log diverges from them, as a follower does (KIP-279).
 
-use std::collections::BTreeMap;
-
-use bytes::{Buf, BufMut, Bytes};
-use jackdaw_protocol::extensions::EPOCH_HISTORY_TAG;
+use jackdaw_protocol::extensions::fields::{EPOCH_HISTORY, Extended, Packed, Tags};
+use jackdaw_protocol::extensions::values::{EpochEnd, LeaderEpochs};
 
 /// The most earlier epochs that a history has.
 const MAX_EARLIER: usize = 16;
-const ENTRY_BYTES: usize = 12;
 /// The most that a history adds to a record: the tag and the length, the leader epoch, and the entries.
-pub(super) const MAX_BYTES: usize = 5 + 4 + MAX_EARLIER * ENTRY_BYTES;
+pub(super) const MAX_BYTES: usize = 5 + LeaderEpochs::MIN_BYTES + MAX_EARLIER * EpochEnd::MIN_BYTES;
 
 /// The leader epochs of a log at the time when a share partition's state was last loaded or reset.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,22 +68,15 @@ impl EpochHistory {
     }
 
     /// The tagged fields that carry `history`.
-    pub fn to_tags(history: Option<&EpochHistory>) -> BTreeMap<i32, Bytes> {
-        let Some(history) = history else { return BTreeMap::new() };
-        let mut bytes = history.leader_epoch.to_be_bytes().to_vec();
-        for &(epoch, end) in &history.earlier {
-            bytes.put_i32(epoch);
-            bytes.put_i64(end);
-        }
-        BTreeMap::from([(EPOCH_HISTORY_TAG, bytes.into())])
+    pub fn to_tags(history: Option<&EpochHistory>) -> Tags {
+        let Some(EpochHistory { leader_epoch, earlier }) = history.cloned() else { return Tags::new() };
+        Tags::new().with_field(EPOCH_HISTORY, LeaderEpochs { leader_epoch, earlier })
     }
 
     /// The history in `tags`, if they have one.
-    pub fn from_tags(tags: &BTreeMap<i32, Bytes>) -> Option<EpochHistory> {
-        let mut bytes = &tags.get(&EPOCH_HISTORY_TAG)?[..];
-        let leader_epoch = bytes.try_get_i32().ok()?;
-        let entries = bytes.chunks_exact(ENTRY_BYTES).take(MAX_EARLIER);
-        Some(EpochHistory { leader_epoch, earlier: entries.map(|mut it| (it.get_i32(), it.get_i64())).collect() })
+    pub fn from_tags(tags: &Tags) -> Option<EpochHistory> {
+        let LeaderEpochs { leader_epoch, earlier } = tags.field(EPOCH_HISTORY)?;
+        Some(EpochHistory { leader_epoch, earlier: earlier.iter().take(MAX_EARLIER).copied().collect() })
     }
 }
 

@@ -2,10 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
-use bytes::{Bytes, BytesMut};
 use jackdaw_broker_core::config::schemas;
 use jackdaw_broker_core::metadata::names::is_internal;
-use jackdaw_protocol::messages::Encodable;
 use jackdaw_protocol::store_report::{StoreReport, TopicReport};
 
 use crate::api::shared::group::wire;
@@ -15,8 +13,12 @@ use crate::http::metrics::restore;
 use crate::partition::traffic::{Cause, Flow};
 use crate::topics::Topic;
 
-/// The encoded report. If its topics exceed `limit`, it has none and the reason, so the rest of the response stays usable.
-pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit: &mut ResponseLimit) -> Option<Bytes> {
+/// The report. If its topics exceed `limit`, it has none and the reason, so the rest of the response stays usable.
+pub(super) fn of(
+    broker: &Broker,
+    is_wanted: impl Fn(&Topic) -> bool,
+    limit: &mut ResponseLimit,
+) -> Option<StoreReport> {
     let interval_ms = broker.config().get("diskless.upload.interval.ms")?.trim().parse().ok()?;
     let flag = |name| i8::from(broker.config().get(name).is_some_and(|it| it.trim().eq_ignore_ascii_case("true")));
     let mut report = StoreReport::default()
@@ -42,9 +44,7 @@ pub(super) fn encode(broker: &Broker, is_wanted: impl Fn(&Topic) -> bool, limit:
             Err(too_large) => report.topics_error = Some(wire(&too_large.message())),
         }
     }
-    let mut encoded = BytesMut::new();
-    report.encode(&mut encoded, 0).ok()?;
-    Some(encoded.freeze())
+    Some(report)
 }
 
 fn describe(broker: &Broker, topic: &Topic) -> TopicReport {

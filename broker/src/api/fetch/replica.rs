@@ -2,11 +2,11 @@
 
 use std::sync::atomic::Ordering;
 
-use jackdaw_protocol::extensions::POINTERS_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::fetch::Request;
 use jackdaw_protocol::messages::{FetchRequest, ResponseError};
 use jackdaw_security::acl::Operation;
-use jackdaw_tiered::diskless::Pointer;
+use jackdaw_tiered::diskless;
 
 use crate::api::Context;
 use crate::broker::Broker;
@@ -60,7 +60,7 @@ pub(super) fn is_electable(broker: &Broker, partition: &Partition, replica: i32)
 
 /// Whether the request accepts this release's pointers instead of the records of diskless partitions.
 pub(super) fn accepts_pointers(request: &FetchRequest) -> bool {
-    request.unknown_tagged_fields.get(&POINTERS_TAG).is_some_and(|format| format == Pointer::REQUEST)
+    request.field(fields::POINTER_FORMAT) == Some(diskless::FORMAT)
 }
 
 /// Counts the records of diskless partitions that a response carries itself.

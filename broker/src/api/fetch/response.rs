@@ -2,9 +2,7 @@
 
 use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::{NO_SESSION, SessionError, TopicKey};
-use jackdaw_protocol::extensions::{
-    COPY_SOURCE_TAG, LOCAL_START_TAG, POINTERS_TAG, REMOVAL_OFFSET_TAG, REPLICATED_OFFSET_TAG, START_OVER_TAG,
-};
+use jackdaw_protocol::extensions::fields;
 use jackdaw_protocol::fetch::{
     BATCHES_SINCE, FLEXIBLE_SINCE, LEADER_HINTS_SINCE, PartitionBody, PartitionHead, ResponseHead, ResponseWriter,
 };
@@ -134,7 +132,7 @@ impl Encoder<'_> {
                         }
                         let mut body = PartitionBody::default();
                         if let ReadFailure::MovedToTieredStorage { local_start } = failure {
-                            body.extensions.push((LOCAL_START_TAG, Bytes::copy_from_slice(&local_start.to_be_bytes())));
+                            body.extensions.push(fields::LOCAL_START.encode(&local_start));
                         }
                         if self.version >= LEADER_HINTS_SINCE && needs_leader(head.error_code) {
                             let hints = hints.get_or_insert_with(|| LeaderHints::new(self.broker, self.connection));
@@ -177,14 +175,13 @@ fn head_of(index: i32, offsets: Offsets) -> PartitionHead {
 }
 
 fn body_of(mut read: PartitionRead) -> PartitionBody {
-    let encode = |offset: i64| Bytes::copy_from_slice(&offset.to_be_bytes());
     let mut extensions = Vec::new();
-    extensions.extend(read.compaction.replicated_offset.map(|offset| (REPLICATED_OFFSET_TAG, encode(offset))));
-    extensions.extend(read.compaction.removal_offset.map(|offset| (REMOVAL_OFFSET_TAG, encode(offset))));
-    extensions.extend(read.compaction.must_start_over.then(|| (START_OVER_TAG, Bytes::new())));
-    extensions.extend(read.compaction.source.map(|source| (COPY_SOURCE_TAG, source.encode())));
+    extensions.extend(read.compaction.replicated_offset.map(|offset| fields::REPLICATED_OFFSET.encode(&offset)));
+    extensions.extend(read.compaction.removal_offset.map(|offset| fields::REMOVAL_OFFSET.encode(&offset)));
+    extensions.extend(read.compaction.must_start_over.then(|| fields::START_OVER.encode(&())));
+    extensions.extend(read.compaction.source.map(|source| fields::COPY_SOURCE.encode(&source)));
     if read.has_pointers {
-        extensions.push((POINTERS_TAG, std::mem::take(&mut read.records)));
+        extensions.push((fields::POINTERS.tag, std::mem::take(&mut read.records)));
     }
     PartitionBody {
         aborted: read.aborted.map(|txns| txns.iter().map(|txn| (txn.producer_id, txn.first_offset)).collect()),

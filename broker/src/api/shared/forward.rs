@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use futures_util::future::BoxFuture;
-use jackdaw_protocol::extensions::COMPARED_TAG;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
     CreateTopicsRequest, Decodable, DefaultPrincipalData, Encodable, EnvelopeRequest, HeaderVersion, Request,
@@ -153,9 +153,9 @@ fn send_envelope(broker: Arc<Broker>, mut envelope: EnvelopeRequest, api_key: i1
     Box::pin(async move {
         if !disabled.is_empty() {
             // The rejection is not left to the controller, because one of an earlier release ignores the tag.
-            let compared = Comparison::default().complete(&broker, &disabled).await.into_tag();
+            let compared = Comparison::default().complete(&broker, &disabled).await.into_passed();
             let compared = compared.map_err(|rejected| (ResponseError::InvalidConfig, rejected.to_string()))?;
-            envelope.unknown_tagged_fields.insert(COMPARED_TAG, compared);
+            envelope = envelope.with_field(fields::COMPARED, compared);
         }
         let within = Duration::from_millis(broker.config().request_timeout_ms);
         let response = call_controller(&broker, &envelope, within).await.map_err(|error| {

@@ -6,6 +6,7 @@ use jackdaw_broker_core::controller::registration::{Application, Beat, BrokerEpo
 use jackdaw_broker_core::controller::testing;
 use jackdaw_broker_core::metadata::record::{Endpoint, PartitionState, Record};
 use jackdaw_protocol::messages::ElectLeadersRequest;
+use uuid::Uuid;
 
 use super::*;
 use crate::control_plane::members;
@@ -302,12 +303,11 @@ async fn the_refusal_of_a_registration_reaches_the_broker_in_words() {
         replica_fetch_max_bytes: Some(fetch),
         ..Extras::default()
     };
-    let small = serde_json::to_vec(&extras(1000)).unwrap();
-    let request = request.with_unknown_tagged_field(REGISTRATION_TAG, small.into());
+    let request = request.with_field(fields::EXTRAS, Json::of(&extras(1000)));
     let answer = broker.ask(4, request.clone()).await;
     assert_eq!((answer.error_code, answer.broker_epoch), (ResponseError::InvalidConfig.code(), -1));
     assert!(is_final(answer.error_code));
-    let words = reason(answer.error_code, answer.unknown_tagged_fields.get(&REGISTRATION_TAG));
+    let words = reason(answer.error_code, answer.field(fields::REJECTION));
     assert!(words.contains("replica.fetch.max.bytes=1000 of broker 2"), "{words}");
     assert!(words.contains("message.max.bytes=1048588 of broker 1"), "{words}");
     let elsewhere = broker.ask(4, request.with_cluster_id(text("elsewhere"))).await;
@@ -317,7 +317,7 @@ async fn the_refusal_of_a_registration_reaches_the_broker_in_words() {
 #[test]
 fn an_error_that_comes_without_words_is_told_by_its_name_and_its_code() {
     assert_eq!(reason(74, None), "FencedLeaderEpoch (74)");
-    assert_eq!(reason(74, Some(&Bytes::from_static(b"its own"))), "its own");
+    assert_eq!(reason(74, Some("its own".to_owned())), "its own");
 }
 
 #[tokio::test(flavor = "multi_thread")]

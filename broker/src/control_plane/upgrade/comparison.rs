@@ -3,15 +3,12 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use jackdaw_broker_core::controller::log_election::{PartitionId, locate};
 use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
 use jackdaw_broker_core::metadata::rewinds;
-use jackdaw_protocol::extensions::{
-    LONGER_LOGS_TAG, MISSING_LOGS_TAG, RELATIONS_TAG, read_partition_values, read_partitions, write_longs,
-    write_partition_values, write_partitions,
-};
-use jackdaw_protocol::messages::ListOffsetsResponse;
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::extensions::values::{Boundary, ComparedLog, LogPosition};
+use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use jackdaw_storage::Log;
 
 use crate::broker::Broker;
@@ -43,42 +40,45 @@ enum Relation {
     Skipped = 7,
 }
 
-/// The response to `COMMITTED_ENDS_TAG`.
-pub(crate) fn committed_ends(broker: &Broker, requested: &Bytes) -> Bytes {
+/// The response to [`fields::WANTS_COMMITTED_ENDS`], or else to [`fields::WANTS_LONGER_LOGS`]. May wait for a sync.
+pub(crate) fn compare_logs(broker: &Broker, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+    let Some(requested) = request.field(fields::WANTS_COMMITTED_ENDS) else {
+        return longer_logs(broker, &request.field(fields::WANTS_LONGER_LOGS).unwrap_or_default());
+    };
     let end_of = |(id, index): PartitionId| {
         let Some(partition) = broker.topics.partition_by_id(id, index) else {
-            return [UNKNOWN, epoch_of_unreadable(broker, (id, index))];
+            return Boundary { offset: UNKNOWN, epoch: epoch_of_unreadable(broker, (id, index)) };
         };
         let log = partition.log();
         let high_watermark = log.high_watermark();
         let [epoch] = epochs_before(&log, [high_watermark]).unwrap_or([PENDING]);
-        [high_watermark, epoch]
+        Boundary { offset: high_watermark, epoch }
     };
-    write_longs(&read_partitions(requested).into_iter().take(REPORTED_AT_ONCE).flat_map(end_of).collect::<Vec<_>>())
+    let ends: Vec<_> = requested.into_iter().take(REPORTED_AT_ONCE).map(end_of).collect();
+    ListOffsetsResponse::default().with_field(fields::COMMITTED_ENDS, ends)
 }
 
-/// The response to [`LONGER_LOGS_TAG`]. A log that continues the caller's adopts its log start offset, if that is later.
-/// May wait for a sync.
-pub(crate) fn longer_logs(broker: &Broker, requested: &Bytes) -> ListOffsetsResponse {
+/// A log that continues the caller's adopts its log start offset, if that is later.
+fn longer_logs(broker: &Broker, requested: &[LogPosition]) -> ListOffsetsResponse {
     let (broker_epoch, mut longer, mut others) = (broker.lifecycle.epoch(), Vec::new(), Vec::new());
     let mut missing = Vec::new();
-    for (id, position) in read_partition_values(requested).into_iter().take(REPORTED_AT_ONCE) {
+    for position in requested.iter().take(REPORTED_AT_ONCE) {
+        let id = position.partition;
+        let log = |last_epoch, end_offset| ComparedLog { partition: id, broker_epoch, last_epoch, end_offset };
         if broker.topics.missing_logs().lacks_disk(id) {
             missing.push(id);
         }
-        match relation(broker, id, position) {
-            Some((Relation::Continues, epoch, end)) => longer.push((id, [broker_epoch, epoch, end])),
-            Some((relation, epoch, end)) => others.push((id, [broker_epoch, epoch, end, relation as i64])),
+        match relation(broker, position) {
+            Some((Relation::Continues, epoch, end)) => longer.push(log(epoch, end)),
+            Some((relation, epoch, end)) => others.push((log(epoch, end), relation as i64)),
             None if is_quarantined(broker, id) && !is_offline(broker, id) => {}
-            None => {
-                others.push((id, [broker_epoch, epoch_of_unreadable(broker, id), UNKNOWN, Relation::Offline as i64]))
-            }
+            None => others.push((log(epoch_of_unreadable(broker, id), UNKNOWN), Relation::Offline as i64)),
         }
     }
     ListOffsetsResponse::default()
-        .with_unknown_tagged_field(LONGER_LOGS_TAG, write_partition_values(longer.into_iter()))
-        .with_unknown_tagged_field(RELATIONS_TAG, write_partition_values(others.into_iter()))
-        .with_unknown_tagged_field(MISSING_LOGS_TAG, write_partitions(&missing))
+        .with_field(fields::LONGER_LOGS, longer)
+        .with_field(fields::RELATIONS, others)
+        .with_field(fields::MISSING_LOGS, missing)
 }
 
 fn is_quarantined(broker: &Broker, (id, index): PartitionId) -> bool {
@@ -93,8 +93,9 @@ fn may_start_by_retention(log: &Log) -> bool {
 }
 
 /// The relation of this broker's log to the one at `position`, its last leader epoch, and its end offset.
-fn relation(broker: &Broker, id: PartitionId, position: [i64; 5]) -> Option<(Relation, i64, i64)> {
-    let [start, end, last_epoch, committed, committed_epoch] = position;
+fn relation(broker: &Broker, position: &LogPosition) -> Option<(Relation, i64, i64)> {
+    let LogPosition { partition: id, start, end: Boundary { offset: end, epoch: last_epoch }, .. } = *position;
+    let Boundary { offset: committed, epoch: committed_epoch } = position.committed;
     let partition = broker.topics.partition_by_id(id.0, id.1)?;
     let (log, flusher, node, image) = (partition.log(), partition.flusher(), broker.node_id(), broker.topics.image());
     if !(0..=end).contains(&start) || log.quarantine().is_some() || !flusher.dir().is_online() {

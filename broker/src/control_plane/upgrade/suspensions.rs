@@ -6,11 +6,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::controller::log_election::{PartitionId, locate};
+use jackdaw_broker_core::controller::log_election::locate;
 use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, is_counted_on};
 use jackdaw_broker_core::metadata::eligibility::crash_wait;
 use jackdaw_broker_core::metadata::image::PartitionImage;
-use jackdaw_protocol::extensions::{RESUME_TAG, write_partition_values};
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::extensions::values::{Resumption, Successor};
 use jackdaw_storage::LogDir;
 use serde::Deserialize;
 use uuid::Uuid;
@@ -49,7 +50,7 @@ pub(crate) async fn resume(broker: Arc<Broker>, dir: Arc<LogDir>) {
         let is_due = broker.clock.monotonic() - began >= crash_wait(&broker.topics.image(), broker.node_id());
         // The controller ignores an outdated entry without an error, so only the metadata shows the result.
         if is_due
-            && let Err(refused) = register_with(&broker, RESUME_TAG, write_partition_values(entries.into_iter())).await
+            && let Err(refused) = register_with(&broker, &|it| it.with_field(fields::RESUME, entries.clone())).await
         {
             return broker.lifecycle.give_up(refused.reason);
         }
@@ -59,27 +60,25 @@ pub(crate) async fn resume(broker: Arc<Broker>, dir: Arc<LogDir>) {
     }
 }
 
-/// The entry for [`RESUME_TAG`], if the suspension still holds.
-fn entry(broker: &Broker, replica: &Replica) -> Option<(PartitionId, [i64; 3])> {
+/// The entry for [`fields::RESUME`], if the suspension still holds.
+fn entry(broker: &Broker, replica: &Replica) -> Option<Resumption> {
     let (id, image) = ((replica.topic_id, replica.partition), broker.topics.image());
     let (_, partition) = locate(&image, id)?;
     let holds = (partition.leader, partition.leader_epoch) == (PartitionImage::NO_LEADER, replica.leader_epoch)
         && !is_counted_on(partition, broker.node_id())
         && broker.topics.partition_by_id(id.0, id.1)?.log().log_end_offset() == replica.end_offset;
-    holds.then(|| (id, [broker.node_id().into(), broker.lifecycle.epoch(), partition.partition_epoch.into()]))
+    let successor = Successor { partition: id, broker: broker.node_id(), broker_epoch: broker.lifecycle.epoch() };
+    holds.then_some(Resumption { successor, partition_epoch: partition.partition_epoch })
 }
 
 fn read(dir: &LogDir) -> Option<Stored> {
-    let parsed = match dir.read_suspensions() {
-        Ok(bytes) => serde_json::from_slice(&bytes?).map_err(|error| error.to_string()),
-        Err(error) => Err(error.to_string()),
-    };
-    let warn = |error: &String| {
+    let warn = |error: &dyn std::fmt::Display| {
         tracing::warn!(
-            dir = %dir.path().display(), error,
+            dir = %dir.path().display(), %error,
             "cannot read the file suspended-replicas; a partition that waits after a crash may need \
              `jackdaw topic elect --unclean`"
         );
     };
-    parsed.inspect_err(warn).ok()
+    let bytes = dir.read_suspensions().inspect_err(|error| warn(error)).ok()??;
+    serde_json::from_slice(&bytes).inspect_err(|error| warn(error)).ok()
 }

@@ -8,45 +8,11 @@
 //!
 //! The follower keeps this in memory only. After its restart, just the leader of the same epoch lets it continue.
 
-use bytes::{Buf, BufMut, Bytes};
+pub(crate) use jackdaw_protocol::extensions::values::CopySource as Source;
 use jackdaw_storage::Log;
 
 /// How many of its latest leader epochs a leader reports.
-const EPOCHS: usize = 16;
-
-/// The state of a leader's log before it was read for a follower that is behind its cleaned offset.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Source {
-    pub(super) cleaned_offset: i64,
-    /// The leader has removed nothing ahead of this follower since its log ended here.
-    pub(super) kept_from: Option<i64>,
-    /// Leader epochs with their end offsets, the latest first.
-    pub(super) epochs: Vec<(i32, i64)>,
-}
-
-impl Source {
-    /// The value of [`COPY_SOURCE_TAG`](jackdaw_protocol::extensions::COPY_SOURCE_TAG).
-    pub(crate) fn encode(&self) -> Bytes {
-        let mut bytes = Vec::new();
-        bytes.put_i64(self.cleaned_offset);
-        bytes.put_i64(self.kept_from.unwrap_or(-1));
-        for &(epoch, end_offset) in &self.epochs {
-            bytes.put_i32(epoch);
-            bytes.put_i64(end_offset);
-        }
-        bytes.into()
-    }
-
-    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Source> {
-        let (cleaned_offset, kept_from) = (bytes.try_get_i64().ok()?, bytes.try_get_i64().ok()?);
-        let epochs = std::iter::from_fn(|| Some((bytes.try_get_i32().ok()?, bytes.try_get_i64().ok()?)));
-        Some(Source {
-            cleaned_offset,
-            kept_from: (kept_from >= 0).then_some(kept_from),
-            epochs: epochs.take(EPOCHS).collect(),
-        })
-    }
-}
+pub(crate) const EPOCHS: usize = 16;
 
 /// What a follower knows of a log that it has copied from its start.
 #[derive(Debug)]

@@ -8,12 +8,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use jackdaw_broker_core::share::partition::Owner;
+pub(crate) use jackdaw_protocol::PartitionId;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use uuid::Uuid;
-
-/// A topic's id and a partition's index.
-pub(crate) type PartitionId = (Uuid, i32);
 
 /// Where share partitions notify a session.
 pub(crate) struct Inbox {

@@ -4,27 +4,7 @@
 //! records here, so local start offsets that differ only by segment boundaries or the timing of local retention pass.
 
 use jackdaw_broker_core::metadata::image::PartitionImage;
-
-/// What a replica has on its disk.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct LocalLog {
-    /// The local start offset.
-    pub(super) start: i64,
-    /// The first local offset within `local.retention.ms`; `i64::MAX` if there is none.
-    pub(super) first_recent: i64,
-    /// Whether it has `local.retention.bytes`, so that all earlier records are past that limit.
-    pub(super) is_full: bool,
-}
-
-impl LocalLog {
-    pub(super) fn encode(log: Option<LocalLog>) -> [i64; 3] {
-        log.map_or([-1; 3], |log| [log.start, log.first_recent, log.is_full.into()])
-    }
-
-    pub(super) fn decode([start, first_recent, is_full]: [i64; 3]) -> Option<LocalLog> {
-        (start >= 0).then_some(LocalLog { start, first_recent, is_full: is_full == 1 })
-    }
-}
+use jackdaw_protocol::extensions::values::LocalLog;
 
 /// What prevents the change in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

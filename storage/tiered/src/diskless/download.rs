@@ -22,7 +22,8 @@ pub struct Download {
 impl Download {
     /// `partitions` has the pointers of each partition, in the order of its offsets.
     pub fn new(partitions: Vec<Vec<Pointer>>) -> Download {
-        let mut ranges: Vec<_> = partitions.iter().flatten().map(|it| (it.object, it.range())).collect();
+        let range = |it: &Pointer| u64::from(it.position)..u64::from(it.position) + u64::from(it.len);
+        let mut ranges: Vec<_> = partitions.iter().flatten().map(|it| (it.object, range(it))).collect();
         ranges.sort_unstable_by_key(|(object, range)| (*object, range.start));
         ranges.dedup_by(|(object, next), (previous_object, previous)| {
             let is_near = object == previous_object && next.start <= previous.end + MAX_GAP;
@@ -54,10 +55,10 @@ impl Download {
     }
 
     fn slice(&self, bodies: &[Bytes], pointer: &Pointer) -> Result<Bytes> {
-        let start = pointer.range().start;
+        let start = u64::from(pointer.position);
         let index = self.ranges.partition_point(|(object, it)| (*object, it.start) <= (pointer.object, start)) - 1;
         let (body, at) = (&bodies[index], (start - self.ranges[index].1.start) as usize);
-        match body.get(at..at + pointer.bytes()) {
+        match body.get(at..at + pointer.len as usize) {
             Some(slice) if crc32c(slice) == pointer.crc => Ok(body.slice_ref(slice)),
             _ => Err(Error::corrupt(&key(pointer.object), format!("the slice at byte {start} fails its checksum"))),
         }

@@ -1,10 +1,9 @@
 //! A shared object is an envelope without a body, followed by *slices*: runs of unchanged batches of one partition. It has no
 //! index, because only the receivers of its pointers read it.
 
-use std::ops::Range;
-
-use bytes::{Buf, BufMut, Bytes};
+use bytes::Bytes;
 use jackdaw_protocol::crc::crc32c;
+pub use jackdaw_protocol::extensions::values::Pointer;
 use uuid::Uuid;
 
 use crate::layout::envelope::seal_as;
@@ -13,52 +12,10 @@ use crate::layout::envelope::seal_as;
 pub(super) const DIR: &str = "diskless";
 const MAGIC: [u8; 4] = *b"JDSO";
 /// The format of objects and pointers.
-const FORMAT: u16 = 1;
-const POINTER_LEN: usize = 28;
+pub const FORMAT: u16 = 1;
 
 pub(super) fn key(id: Uuid) -> String {
     format!("{DIR}/{id}")
-}
-
-/// The place of a slice.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pointer {
-    pub(super) object: Uuid,
-    position: u32,
-    len: u32,
-    /// The checksum of a batch covers neither its offset nor its leader epoch, and would accept another partition's batch.
-    pub(super) crc: u32,
-}
-
-impl Pointer {
-    /// What a follower sends to show that it reads this format.
-    pub const REQUEST: &'static [u8] = &FORMAT.to_be_bytes();
-
-    /// The size of the slice.
-    pub fn bytes(&self) -> usize {
-        self.len as usize
-    }
-
-    pub(super) fn range(&self) -> Range<u64> {
-        u64::from(self.position)..u64::from(self.position) + u64::from(self.len)
-    }
-
-    /// Appends the pointer to a list.
-    pub fn encode(&self, list: &mut Vec<u8>) {
-        list.put_u128(self.object.as_u128());
-        [self.position, self.len, self.crc].into_iter().for_each(|field| list.put_u32(field));
-    }
-
-    /// Decodes a list; `None` if it ends within a pointer.
-    pub fn decode_all(list: &[u8]) -> Option<Vec<Pointer>> {
-        let decode = |mut fields: &[u8]| Pointer {
-            object: Uuid::from_u128(fields.get_u128()),
-            position: fields.get_u32(),
-            len: fields.get_u32(),
-            crc: fields.get_u32(),
-        };
-        list.len().is_multiple_of(POINTER_LEN).then(|| list.chunks(POINTER_LEN).map(decode).collect())
-    }
 }
 
 /// An object that is being built. Its name is random, so an upload never replaces another.

@@ -1,7 +1,8 @@
 use bytes::Bytes;
+use jackdaw_protocol::extensions::fields::{POINTERS, Packed};
 use uuid::Uuid;
 
-use super::{Download, Pointer, SharedObject};
+use super::{Download, SharedObject};
 
 /// Serves a download from `objects`, after `change` has altered each response.
 fn serve(download: &Download, objects: &[&SharedObject], change: impl Fn(&mut Vec<u8>)) -> crate::Result<Vec<Bytes>> {
@@ -19,9 +20,9 @@ fn objects_and_pointers_have_format_1() {
     let (mut object, mut list) = (SharedObject::default(), Vec::new());
     object.id = Uuid::from_bytes([7; 16]);
     let pointer = object.push("123456789".into());
-    pointer.encode(&mut list);
+    pointer.pack(&mut list);
     assert_eq!(list, [&[7; 16][..], &[0, 0, 0, 10, 0, 0, 0, 9, 0xe3, 0x06, 0x92, 0x83]].concat());
-    assert_eq!((Pointer::decode_all(&list), Pointer::decode_all(&list[1..])), (Some(vec![pointer]), None));
+    assert_eq!((POINTERS.decode(&list), POINTERS.decode(&list[1..])), (Ok(vec![pointer]), Ok(Vec::new())));
     let stored = object.chunks.concat();
     assert_eq!((&stored[..6], &stored[10..]), (&b"JDSO\0\x01"[..], &b"123456789"[..]));
 }

@@ -15,6 +15,8 @@ pub(super) fn expand(item: &ItemMacro) -> std::result::Result<Vec<Item>, String>
         "api" => api,
         "structs" => structs,
         "described" => described,
+        // Their items are in hidden modules.
+        "tagged_fields" | "packed_structs" => return Ok(Vec::new()),
         "coded" => |input| {
             let (attribute, name, variants) = (attribute(input)?, input.parse::<Ident>()?, next_block(input)?);
             Ok(format!("{attribute} pub enum {name} {{ {} }}", entries(&variants, ',', |name| name)?))

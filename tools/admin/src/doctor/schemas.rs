@@ -1,8 +1,9 @@
 //! The check for stored schemas that do not parse, which another registry may have left in `_schemas`.
 
 use jackdaw_client::ClientError;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::DescribeNodeRequest;
-use jackdaw_schemas::registry::audit::{Audit, Report, SCHEMA_AUDIT_TAG};
+use jackdaw_schemas::registry::audit::{Audit, Report};
 
 use super::finding::{Finding, Severity};
 use crate::survey::{Cause, Survey, Unknown};
@@ -34,15 +35,13 @@ pub(super) async fn gather(survey: &Survey<'_>, brokers: &[i32]) -> Audit {
 }
 
 async fn report(survey: &Survey<'_>, broker: i32) -> Result<Option<Report>, ClientError> {
-    let mut request = DescribeNodeRequest::default().with_max_topics(0);
-    request.unknown_tagged_fields.insert(SCHEMA_AUDIT_TAG, Default::default());
+    let request = DescribeNodeRequest::default().with_max_topics(0).with_field(fields::WANTS_SCHEMA_AUDIT, ());
     let mut report: Option<Report> = None;
     for _ in 0..MAX_REQUESTS {
         let response = survey.send(broker, &request).await?;
         ClientError::check("stored schemas", response.error_code, response.error_message.as_deref())?;
-        report = response.unknown_tagged_fields.get(&SCHEMA_AUDIT_TAG).map(|json| {
-            serde_json::from_slice(json).unwrap_or_else(|error| Err(format!("sent a malformed report: {error}")))
-        });
+        let parsed = response.field(fields::SCHEMA_AUDIT).map(|json| json.parse());
+        report = parsed.map(|it| it.unwrap_or_else(|error| Err(format!("sent a malformed report: {error}"))));
         if !matches!(&report, Some(Ok(audit)) if audit.unchecked > 0) {
             break;
         }

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use jackdaw_admin::{liveness, members};
 use jackdaw_client::{Client, ClientError, topic_name};
-use jackdaw_protocol::extensions::{ELECT_REPLICA, REPLICA_TAG, write_brokers};
+use jackdaw_protocol::extensions::ELECT_REPLICA;
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use jackdaw_protocol::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_protocol::messages::{AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, ResponseError};
@@ -124,9 +125,7 @@ pub async fn request_elections(
     let request = match election {
         Election::Preferred => request.with_election_type(0),
         Election::Unclean => request.with_election_type(1),
-        Election::Replica(id) => {
-            request.with_election_type(ELECT_REPLICA).with_unknown_tagged_field(REPLICA_TAG, write_brokers(&[id]))
-        }
+        Election::Replica(id) => request.with_election_type(ELECT_REPLICA).with_field(fields::REPLICA, id),
     };
     let answer = client.controller().await?.send(&request).await?;
     let results =

@@ -2,12 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use uuid::Uuid;
+pub use jackdaw_protocol::PartitionId;
 
 use crate::metadata::image::{Image, PartitionImage};
-
-/// A topic id and a partition index.
-pub type PartitionId = (Uuid, i32);
 
 /// A value for each partition without a leader. It is reset when the leader epoch changes.
 #[derive(Default)]

@@ -2,13 +2,9 @@
 
 use std::fmt;
 
+use jackdaw_protocol::PartitionId;
+use jackdaw_protocol::extensions::values::LogReport;
 use serde::Serialize;
-use uuid::Uuid;
-
-use super::leaderless::PartitionId;
-
-/// The topic id, the index, the leader epoch, the kind of state, the last epoch, and the end offset.
-const REPORT_BYTES: usize = 16 + 4 + 4 + 1 + 4 + 8;
 
 const INTACT: u8 = 0;
 const RECREATED: u8 = 1;
@@ -87,41 +83,31 @@ pub struct Report {
     pub state: ReplicaState,
 }
 
-/// The reports as bytes. States that only the controller derives are left out.
-pub fn encode_reports(reports: &[Report]) -> Vec<u8> {
+/// The reports as they are sent. States that only the controller derives are left out.
+pub fn encode_reports(reports: &[Report]) -> Vec<LogReport> {
     const NONE: LogEnd = LogEnd { last_epoch: None, end_offset: 0 };
-    let mut bytes = Vec::with_capacity(reports.len() * REPORT_BYTES);
-    for report in reports {
-        let (kind, end) = match report.state {
+    let encode = |&Report { partition, leader_epoch, state }| {
+        let (state, LogEnd { last_epoch, end_offset }) = match state {
             ReplicaState::Intact(end) => (INTACT, end),
             ReplicaState::Recreated => (RECREATED, NONE),
             ReplicaState::Outdated(end) => (OUTDATED, end),
             ReplicaState::Corrupt(end) => (CORRUPT, end),
             ReplicaState::Offline => (OFFLINE, NONE),
-            ReplicaState::NotReported | ReplicaState::Absent | ReplicaState::EarlierRelease => continue,
+            ReplicaState::NotReported | ReplicaState::Absent | ReplicaState::EarlierRelease => return None,
         };
-        bytes.extend(report.partition.0.as_bytes());
-        bytes.extend(report.partition.1.to_be_bytes());
-        bytes.extend(report.leader_epoch.to_be_bytes());
-        bytes.push(kind);
-        bytes.extend(end.last_epoch.unwrap_or(-1).to_be_bytes());
-        bytes.extend(end.end_offset.to_be_bytes());
-    }
-    bytes
+        Some(LogReport { partition, leader_epoch, state, last_epoch, end_offset })
+    };
+    reports.iter().filter_map(encode).collect()
 }
 
-/// The reports of [`encode_reports`]. An incomplete one, or one with a state of a later release, is left out.
-pub fn decode_reports(bytes: &[u8]) -> Vec<Report> {
-    bytes.chunks_exact(REPORT_BYTES).filter_map(decode).collect()
+/// The reports of [`encode_reports`]. One with a state of a later release is left out.
+pub fn decode_reports(reports: &[LogReport]) -> Vec<Report> {
+    reports.iter().filter_map(decode).collect()
 }
 
-fn decode(mut bytes: &[u8]) -> Option<Report> {
-    let input = &mut bytes;
-    let partition = (Uuid::from_bytes(take(input)?), i32::from_be_bytes(take(input)?));
-    let (leader_epoch, [kind]) = (i32::from_be_bytes(take(input)?), take(input)?);
-    let last_epoch = Some(i32::from_be_bytes(take(input)?)).filter(|epoch| *epoch >= 0);
-    let end = LogEnd { last_epoch, end_offset: i64::from_be_bytes(take(input)?) };
-    let state = match kind {
+fn decode(&LogReport { partition, leader_epoch, state, last_epoch, end_offset }: &LogReport) -> Option<Report> {
+    let end = LogEnd { last_epoch, end_offset };
+    let state = match state {
         INTACT => ReplicaState::Intact(end),
         RECREATED => ReplicaState::Recreated,
         OUTDATED => ReplicaState::Outdated(end),
@@ -130,10 +116,4 @@ fn decode(mut bytes: &[u8]) -> Option<Report> {
         _ => return None,
     };
     Some(Report { partition, leader_epoch, state })
-}
-
-fn take<const N: usize>(input: &mut &[u8]) -> Option<[u8; N]> {
-    let (first, rest) = input.split_first_chunk()?;
-    *input = rest;
-    Some(*first)
 }

@@ -5,22 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use uuid::Uuid;
+use jackdaw_protocol::PartitionId;
+use jackdaw_protocol::extensions::values::{Resumption, Successor};
 
 use super::suspects::{REPORTED_AT_ONCE, awaited_by, has_other_eligible, is_counted_on, without};
 use crate::metadata::election::{Election, Goal, is_enough, least, rules, settle};
 use crate::metadata::eligibility::may_lead_at_once;
 use crate::metadata::image::{Image, PartitionImage};
 use crate::metadata::record::{ElectionDefaults, Record};
-
-/// The replica that continues the log of a registering broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Successor {
-    pub partition: (Uuid, i32),
-    pub broker: i32,
-    /// In which it compared the logs.
-    pub broker_epoch: i64,
-}
 
 /// The records that replace `broker` by its successors in the ELR. Every release can apply them.
 pub fn transfers(image: &Image, broker: i32, successors: &[Successor], defaults: ElectionDefaults) -> Vec<Record> {
@@ -53,9 +45,9 @@ fn transfer(image: &Image, broker: i32, successor: &Successor, defaults: Electio
 }
 
 /// The records that remove `broker` from the ELR of these partitions. It stays where it has no replica to wait for.
-pub fn suspensions(image: &Image, broker: i32, partitions: &[(Uuid, i32)], defaults: ElectionDefaults) -> Vec<Record> {
+pub fn suspensions(image: &Image, broker: i32, partitions: &[PartitionId], defaults: ElectionDefaults) -> Vec<Record> {
     let defaults = least(image, defaults);
-    let suspension = |&(id, partition): &(Uuid, i32)| {
+    let suspension = |&(id, partition): &PartitionId| {
         let (topic, index) = (image.topic_by_id(id)?, usize::try_from(partition).ok()?);
         topic
             .partitions
@@ -70,9 +62,9 @@ pub fn suspensions(image: &Image, broker: i32, partitions: &[(Uuid, i32)], defau
 
 /// The records that add suspended replicas, or their successors, to the ELR. Each comes with the partition epoch in which
 /// its broker saw that nothing was committed since the suspension, and is ignored in any other.
-pub fn resumptions(image: &Image, reported: &[(Successor, i32)], defaults: ElectionDefaults) -> Vec<Record> {
+pub fn resumptions(image: &Image, reported: &[Resumption], defaults: ElectionDefaults) -> Vec<Record> {
     let defaults = least(image, defaults);
-    let resumption = |&(successor, partition_epoch): &(Successor, i32)| {
+    let resumption = |&Resumption { successor, partition_epoch }| {
         let (id, index) = successor.partition;
         let topic = image.topic_by_id(id)?;
         let mut partition = topic.partitions.get(usize::try_from(index).ok()?)?.clone();
@@ -100,7 +92,8 @@ pub fn resumptions(image: &Image, reported: &[(Successor, i32)], defaults: Elect
         state.partition_epoch = partition_epoch + 1;
         Some(Record::PartitionChanged { id, partition: index, state })
     };
-    let distinct: BTreeMap<_, _> = reported.iter().take(REPORTED_AT_ONCE).map(|it| (it.0.partition, it)).collect();
+    let distinct: BTreeMap<_, _> =
+        reported.iter().take(REPORTED_AT_ONCE).map(|it| (it.successor.partition, it)).collect();
     distinct.into_values().filter_map(resumption).collect()
 }
 

@@ -1,9 +1,11 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use jackdaw_protocol::extensions::fields::{COPY_SOURCE, Packed};
+
 use super::*;
 
 fn source(cleaned_offset: i64, kept_from: Option<i64>, epochs: &[(i32, i64)]) -> Source {
-    Source::decode(&Source { cleaned_offset, kept_from, epochs: epochs.to_vec() }.encode()).unwrap()
+    COPY_SOURCE.decode(&Source { cleaned_offset, kept_from, epochs: epochs.to_vec() }.to_packed()).unwrap()
 }
 
 /// Offsets 0 to 10 of a log that is cleaned below 80.

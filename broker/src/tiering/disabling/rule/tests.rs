@@ -1,3 +1,5 @@
+use jackdaw_protocol::extensions::fields::Packed;
+
 use super::*;
 
 fn log(start: i64, first_recent: i64) -> LocalLog {
@@ -7,7 +9,7 @@ fn log(start: i64, first_recent: i64) -> LocalLog {
 /// Checks the replicas on brokers 0 and 1, with their reports as they arrive.
 fn check_two(isr: &[i32], logs: &[LocalLog]) -> Result<(), Obstacle> {
     let partition = PartitionImage { isr: isr.into(), ..PartitionImage::new([0, 1].into()) };
-    check(&partition, |id| LocalLog::decode(LocalLog::encode(logs.get(id as usize).copied())))
+    check(&partition, |id| Packed::unpack(&mut &logs.get(id as usize).copied().to_packed()[..]).unwrap())
 }
 
 #[test]

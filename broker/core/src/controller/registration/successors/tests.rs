@@ -53,8 +53,12 @@ fn last_eligible_replica_is_not_suspended() {
 fn eligibility_resumes_only_in_the_expected_partition_epoch() {
     let mut cluster = cluster();
     let (replica, epoch) = (successor(&cluster, 2), cluster.partition("t", 0).partition_epoch);
-    assert_eq!(resumptions(cluster.image(), &[(replica, epoch - 1)], DEFAULTS), [], "[DATA_LOSS]");
-    let records = resumptions(cluster.image(), &[(replica, epoch)], DEFAULTS);
+    assert_eq!(
+        resumptions(cluster.image(), &[Resumption { successor: replica, partition_epoch: epoch - 1 }], DEFAULTS),
+        [],
+        "[DATA_LOSS]"
+    );
+    let records = resumptions(cluster.image(), &[Resumption { successor: replica, partition_epoch: epoch }], DEFAULTS);
     cluster.apply(&records[0]);
     assert_eq!(cluster.partition("t", 0).elr(), [3, 2]);
 }
