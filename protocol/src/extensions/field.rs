@@ -62,7 +62,7 @@ pub trait Extended: Sized {
 }
 
 /// The API key, the message, and the path from it to a structure.
-pub type Place = (i16, Kind, &'static [&'static str]);
+pub type StructurePath = (i16, Kind, &'static [&'static str]);
 
 /// A field, as the guard and the reference page see it.
 pub struct Declaration {
@@ -73,7 +73,7 @@ pub struct Declaration {
     pub doc: &'static str,
 }
 
-/// Generates a [`Field`] for each line, and the list `ALL`. A block begins with its structure and the places of that.
+/// Generates a [`Field`] for each line, and the list `ALL`. A block begins with its structure and the paths to it.
 macro_rules! tagged_fields {
     ($($owner:ident $(in $api:ident $kind:ident $(.$step:ident)*),* {
         $($name:ident: $type:ty = $tag:expr, $doc:literal;)+
@@ -82,7 +82,7 @@ macro_rules! tagged_fields {
         $(tagged_fields!(@impl $owner);)*
         tagged_fields!(@impl Tags,);
 
-        pub static ALL: &[(&[Place], &[Declaration])] = &[$((
+        pub static ALL: &[(&[StructurePath], &[Declaration])] = &[$((
             &[$((<pastey::paste!([<$api Request>])>::KEY, $crate::guard::Kind::$kind, &[$(stringify!($step)),*])),*],
             &[$(Declaration {
                 name: stringify!($name), tag: $tag, min_bytes: <$type>::MIN_BYTES, type_name: stringify!($type), doc: $doc,

@@ -1,7 +1,7 @@
 //! Our own tagged fields, by message. `docs/reference/protocol-extensions.md` is generated from this list.
 
 use super::field::tagged_fields;
-pub use super::field::{Declaration, Extended, Field, Place, Tags};
+pub use super::field::{Declaration, Extended, Field, StructurePath, Tags};
 use super::values::*;
 use crate::PartitionId;
 pub use crate::codec::packed::{Json, Packed};

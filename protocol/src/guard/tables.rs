@@ -94,6 +94,6 @@ pub(super) fn min_bytes_of_extension(key: i16, kind: Kind, structure: &[Field], 
     };
     let is_here = |path: &[&str]| path.iter().try_fold(message.fields, inner).is_some_and(|it| ptr::eq(it, structure));
     let mut all = crate::extensions::fields::ALL.iter();
-    let (_, declared) = all.find(|(places, _)| places.iter().any(|at| (at.0, at.1) == (key, kind) && is_here(at.2)))?;
+    let (_, declared) = all.find(|(paths, _)| paths.iter().any(|at| (at.0, at.1) == (key, kind) && is_here(at.2)))?;
     declared.iter().find(|field| field.tag.cast_unsigned() == tag).map(|field| field.min_bytes)
 }

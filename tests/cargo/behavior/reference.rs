@@ -197,12 +197,12 @@ fn protocol_extension_reference_is_current() {
         "ElectLeaders has the additional election type {ELECT_REPLICA}, `ELECT_REPLICA`.\n\n## Tagged fields"
     )
     .unwrap();
-    for (places, declared) in fields::ALL {
-        let name = |(key, kind, path): &fields::Place| {
+    for (paths, declared) in fields::ALL {
+        let name = |(key, kind, path): &fields::StructurePath| {
             [&[format!("{}{kind:?}", guard::api(*key).unwrap().name).as_str()], *path].concat().join(".")
         };
-        let names = places.iter().map(name).collect::<Vec<_>>().join(", ");
-        let title = if places.is_empty() { "Stored records" } else { &names };
+        let names = paths.iter().map(name).collect::<Vec<_>>().join(", ");
+        let title = if paths.is_empty() { "Stored records" } else { &names };
         writeln!(page, "\n### {title}\n\n| tag | field | type | meaning |\n|--:|---|---|---|").unwrap();
         for field in *declared {
             writeln!(page, "| {} | `{}` | `{}` | {} |", field.tag, field.name, field.type_name, field.doc).unwrap();

@@ -11,7 +11,7 @@ use jackdaw_broker_core::controller::log_election::{LogEnd, Report, decode_repor
 use jackdaw_broker_core::controller::registration::Extras;
 use jackdaw_broker_core::metadata::write_times::DirTimes;
 use jackdaw_protocol::PartitionId;
-use jackdaw_protocol::extensions::fields::{self, Declaration, Extended, Field, Json, Packed, Place};
+use jackdaw_protocol::extensions::fields::{self, Declaration, Extended, Field, Json, Packed, StructurePath};
 use jackdaw_protocol::extensions::values::*;
 use jackdaw_protocol::guard::shape::{self, Holds};
 use jackdaw_protocol::guard::{self, Fault, Kind};
@@ -117,25 +117,25 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
     }
 }
 
-fn message((key, kind, _): Place) -> &'static shape::Message {
+fn message((key, kind, _): StructurePath) -> &'static shape::Message {
     guard::api(key).map(|api| if kind == Kind::Request { &api.request } else { &api.response }).unwrap()
 }
 
-fn structure(place: Place) -> &'static [shape::Field] {
-    place.2.iter().fold(message(place).fields, |outer, name| match outer.iter().find(|it| it.name == *name) {
+fn structure(path: StructurePath) -> &'static [shape::Field] {
+    path.2.iter().fold(message(path).fields, |outer, name| match outer.iter().find(|it| it.name == *name) {
         Some(shape::Field { holds: Holds::Array { fields, .. }, .. }) => fields,
-        _ => panic!("{place:?} has no array {name}"),
+        _ => panic!("{path:?} has no array {name}"),
     })
 }
 
-fn places() -> impl Iterator<Item = (Place, &'static [Declaration])> {
-    fields::ALL.iter().flat_map(|(places, declared)| places.iter().map(|place| (*place, *declared)))
+fn paths() -> impl Iterator<Item = (StructurePath, &'static [Declaration])> {
+    fields::ALL.iter().flat_map(|(paths, declared)| paths.iter().map(|path| (*path, *declared)))
 }
 
 /// Our own fields in a structure of the guard's tables.
 pub(crate) fn declared_in(wanted: &[shape::Field]) -> &'static [Declaration] {
     static ALL: LazyLock<Vec<(&[shape::Field], &[Declaration])>> =
-        LazyLock::new(|| places().map(|(place, declared)| (structure(place), declared)).collect());
+        LazyLock::new(|| paths().map(|(path, declared)| (structure(path), declared)).collect());
     ALL.iter().find(|it| std::ptr::eq(it.0, wanted)).map_or(&[], |it| it.1)
 }
 
@@ -154,27 +154,27 @@ fn write(out: &mut Writer, structure: &[shape::Field], version: i16, path: &[&st
     out.tags(if path.is_empty() { tags } else { &[] });
 }
 
-fn check(place: Place, tag: i32, content: &[u8]) -> Result<(), Fault> {
-    let (message, mut out) = (message(place), Writer::new(true));
-    write(&mut out, message.fields, message.newest, place.2, &[(tag.cast_unsigned(), content)]);
-    let check = if place.1 == Kind::Request { guard::check_request } else { guard::check_response };
-    check(place.0, message.newest, &out.finish()).map_err(|error| error.fault)
+fn check(path: StructurePath, tag: i32, content: &[u8]) -> Result<(), Fault> {
+    let (message, mut out) = (message(path), Writer::new(true));
+    write(&mut out, message.fields, message.newest, path.2, &[(tag.cast_unsigned(), content)]);
+    let check = if path.1 == Kind::Request { guard::check_request } else { guard::check_response };
+    check(path.0, message.newest, &out.finish()).map_err(|error| error.fault)
 }
 
 #[test]
 fn the_guard_rejects_a_short_field_and_accepts_a_longer_or_unknown_one() {
-    for (place, declared) in places() {
-        assert_eq!(check(place, 30_000, &[]), Ok(()), "{place:?}");
+    for (path, declared) in paths() {
+        assert_eq!(check(path, 30_000, &[]), Ok(()), "{path:?}");
         for &Declaration { name, tag, min_bytes, .. } in declared {
             let content = recorded(name);
-            assert_eq!(check(place, tag, &content), Ok(()), "{name}");
-            assert_eq!(check(place, tag, &[&content[..], &[7]].concat()), Ok(()), "{name}");
+            assert_eq!(check(path, tag, &content), Ok(()), "{name}");
+            assert_eq!(check(path, tag, &[&content[..], &[7]].concat()), Ok(()), "{name}");
             for remaining in 0..min_bytes {
                 let fault = Fault::Truncated { claimed: min_bytes, remaining };
-                assert_eq!(check(place, tag, &content[..remaining]), Err(fault), "{name}");
+                assert_eq!(check(path, tag, &content[..remaining]), Err(fault), "{name}");
             }
-            if let [outer @ .., _] = place.2 {
-                assert_eq!(check((place.0, place.1, outer), tag, &[]), Ok(()), "{name} in another structure");
+            if let [outer @ .., _] = path.2 {
+                assert_eq!(check((path.0, path.1, outer), tag, &[]), Ok(()), "{name} in another structure");
             }
         }
     }
@@ -182,8 +182,8 @@ fn the_guard_rejects_a_short_field_and_accepts_a_longer_or_unknown_one() {
 
 #[test]
 fn no_structure_has_a_tag_twice() {
-    for (places, declared) in fields::ALL {
-        let mut tags: BTreeSet<_> = places.iter().flat_map(|place| structure(*place)).map(|it| it.tag).collect();
+    for (paths, declared) in fields::ALL {
+        let mut tags: BTreeSet<_> = paths.iter().flat_map(|path| structure(*path)).map(|it| it.tag).collect();
         declared.iter().for_each(|field| assert!(tags.insert(field.tag), "the tag of {} is taken", field.name));
     }
 }
