@@ -1,7 +1,7 @@
 //! Selects the tiered logs that have something to upload, so that an idle log costs nothing.
 //!
 //! A log is queued when its tiering changes, when it rolls, and with the first append to a segment. It stays queued until
-//! everything that can become uploadable without another append is tiered.
+//! its rolled segments are tiered, and its active one has no upload age to reach.
 
 use std::sync::Arc;
 

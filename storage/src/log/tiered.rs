@@ -55,8 +55,7 @@ impl Log {
         }
     }
 
-    /// Rolls the active segment if it has reached the upload age. Returns whether the log has records that will become
-    /// uploadable without another append.
+    /// Rolls the active segment if it has reached the upload age. Returns whether a later roll or upload is pending.
     pub(crate) fn roll_for_upload(&self, tiering: Tiering, now_ms: i64) -> Result<bool, StorageError> {
         let next = tiering.tiered_end.max(self.log_start_offset());
         if tiering.upload_age_ms < 0 {
@@ -64,7 +63,8 @@ impl Log {
         }
         // An append that holds the lock may be about to add the first record.
         let Some(mut writer) = self.writer.try_lock() else { return Ok(true) };
-        if writer.end.size > 0 && writer.end.offset > next {
+        // Even if another replica has uploaded its records, because a later append to it would not queue the log.
+        if writer.end.size > 0 {
             self.check_writable()?;
             let since_ms = self.first_append_ms(&mut writer, now_ms)?;
             if now_ms.saturating_sub(since_ms) >= tiering.upload_age_ms {
@@ -73,7 +73,7 @@ impl Log {
                 return self.tend().map(|()| true);
             }
         }
-        Ok(writer.end.offset > next)
+        Ok(writer.end.size > 0 || writer.end.offset > next)
     }
 
     fn local_plan(&self, segments: &[Arc<Segment>], tiering: Tiering, now_ms: i64) -> Result<LocalPlan, StorageError> {

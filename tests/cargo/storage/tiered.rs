@@ -164,6 +164,19 @@ fn the_active_segment_becomes_uploadable_at_the_upload_age() {
 }
 
 #[test]
+fn the_upload_age_applies_to_an_active_segment_whose_records_another_replica_has_uploaded() {
+    let temp = fast_temp();
+    let dir = open(temp.path(), &tiny());
+    let log = create(&dir, &tiny());
+    append(&log, &batch(&["a"])).unwrap();
+    log.set_tiering(Some(Tiering { tiered_end: 1, upload_age_ms: 1000, ..KEEP }));
+    assert!(dir.upload_candidates(NOW).is_empty());
+    append(&log, &batch(&["b"])).unwrap();
+    log.set_high_watermark(2);
+    assert_eq!((dir.upload_candidates(NOW + 1000).len(), log.uploadable_end()), (1, 2));
+}
+
+#[test]
 fn an_append_after_a_restart_does_not_reset_the_upload_age() {
     let (temp, config) = (fast_temp(), LogConfig { segment_ms: i64::MAX, ..tiny() });
     let dir = open(temp.path(), &config);
