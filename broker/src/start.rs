@@ -421,6 +421,13 @@ impl Running {
         }
         let levels = features::check_this_build(broker.topics.quorum().catalog().image());
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
+        let start_controller =
+            || [self.liveness.spawn(members::run(broker.clone())), spawn::task(log_elections::run(broker.clone()))];
+        // Fencing and elections must not wait for this node's log directories. An only voter may still have to import its metadata.
+        let is_alone = broker.cluster.is_alone();
+        if !is_alone {
+            tasks.extend(start_controller());
+        }
         monitor.enter(Phase::Starting("opening the partitions"));
         spawn::in_place(|| lifecycle::store_incarnation(&broker));
         spawn::in_place(|| broker.topics.inspect_disks());
@@ -475,10 +482,11 @@ impl Running {
         tasks.push(spawn::task(crate::balancer::rounds::run(broker.clone())));
         tasks.push(spawn::task(crate::balancer::reports::run(broker.clone())));
         tasks.push(spawn::task(log_reports::run(broker.clone())));
-        tasks.push(spawn::task(log_elections::run(broker.clone())));
         tasks.push(spawn::task(write_times::commit(broker.clone())));
         monitor.attach(broker.clone());
-        tasks.push(self.liveness.spawn(members::run(broker.clone())));
+        if is_alone {
+            tasks.extend(start_controller());
+        }
         tasks.push(spawn::task(growth::run(broker.clone())));
         tasks.push(spawn::task(credential_upkeep::run(broker.clone())));
         tasks.push(spawn::task(crate::mirror::tasks::run(broker.clone())));

@@ -1,5 +1,6 @@
 //! Somebody goes, and the others go on.
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use jackdaw_test_support::messages::InitProducerIdRequest;
@@ -29,6 +30,23 @@ fn a_partition_goes_on_when_its_leader_is_killed_and_the_killed_one_catches_up()
     cluster.wait_leader("orders", 0, |id| id != next);
     cluster.produce("orders", 0, &producer.batch(20, 10));
     assert_eq!(texts(&cluster.read_all("orders", 0)), expected(30));
+}
+
+#[test]
+fn a_controller_whose_startup_hangs_on_a_log_directory_still_fences_and_elects() {
+    let mut cluster = ClusterOptions::nodes(3).and_brokers(2).set("min.insync.replicas", 2).start();
+    [4, 5].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.create_topic("orders", 1, 5, &[]);
+    cluster.wait_isr("orders", 0, &[1, 2, 3, 4, 5]);
+    (1..=5).for_each(|id| cluster.kill(id));
+    for id in 1..=3 {
+        // Startup reads this file once it has joined the quorum, and a FIFO blocks that.
+        assert!(Command::new("mkfifo").arg(cluster.data_dir(id).join("missing-disk")).status().unwrap().success());
+        cluster.launch(id);
+    }
+    cluster.start_node(4);
+    let leader = |cluster: &Cluster| Some(cluster.metadata_of(4, Some("orders"))?.topics[0].partitions[0].leader_id.0);
+    cluster.wait_for("broker 4 to lead", |cluster| (leader(cluster)? == 4).then_some(()));
 }
 
 #[test]
