@@ -151,6 +151,8 @@ pub struct Partition {
     tier: LazyTierState,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
     sync_required_below: AtomicI64,
+    /// The last writer was a coordinator, or needed the whole ISR. Followers can sync its records before it waits, if it ever does.
+    commits_after_sync: AtomicBool,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
     replicated_offset: AtomicI64,
     /// On a follower that has copied a compacted log: what lets it continue under another leader.
@@ -205,6 +207,7 @@ impl Partition {
         // After a crash, the unsynced end of the log may hold a marker.
         let sync_required_below = if is_internal(&topic) { i64::MAX } else { log.log_end_offset() };
         Arc::new(Partition {
+            commits_after_sync: AtomicBool::new(is_internal(&topic)),
             sync_required_below: AtomicI64::new(sync_required_below),
             is_diskless: AtomicBool::new(config.is_diskless() && !is_internal(&topic)),
             topic,

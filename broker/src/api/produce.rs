@@ -519,7 +519,9 @@ fn admit(
             "the leadership is moving to another broker: retry",
         ));
     }
-    if waits_for_isr(acks, partition) && !partition.has_min_isr() {
+    let needs_isr = waits_for_isr(acks, partition);
+    partition.set_commits_after_sync(needs_isr);
+    if needs_isr && !partition.has_min_isr() {
         let (wanted, in_sync) = partition.in_sync();
         let reason =
             format!("the ISR size is {in_sync}, but min.insync.replicas is {wanted}: no records were appended");

@@ -150,10 +150,25 @@ impl Partition {
 
     /// The high watermark once the followers have reached `offset`. Consumers get a record of acks=all only after this leader has
     /// synced it too, because it stays eligible through a power failure.
-    pub(super) fn limit_to_own_sync(&self, offset: i64) -> i64 {
+    pub(super) fn limit_to_own_sync(self: &Arc<Self>, offset: i64) -> i64 {
         let on_disk = self.on_disk();
         let is_unsynced = |wait: &Wait| on_disk < wait.offset && wait.offset <= offset;
-        if on_disk < offset && self.waits.lock().list.iter().any(is_unsynced) { on_disk } else { offset }
+        if on_disk >= offset {
+            offset
+        } else if self.waits.lock().list.iter().any(is_unsynced) {
+            on_disk
+        } else if self.commits_after_sync.load(Ordering::Relaxed) {
+            self.ask_for_sync();
+            on_disk
+        } else {
+            offset
+        }
+    }
+
+    /// Precedes a producer's append.
+    #[inline]
+    pub(crate) fn set_commits_after_sync(&self, needs_isr: bool) {
+        self.commits_after_sync.store(needs_isr, Ordering::Relaxed);
     }
 
     /// Exempts the log below `end` from `write.caching` if the appended batches include a marker. Returns whether that
@@ -227,7 +242,7 @@ impl Partition {
         }
         let mut waits = self.waits.lock();
         waits.sent = waits.sent.max(offset);
-        !waits.list.is_empty()
+        !waits.list.is_empty() || self.commits_after_sync.load(Ordering::Relaxed)
     }
 
     /// To be called after a change of the replicas in sync: where none is left but this one, no follower asks any more.

@@ -590,3 +590,18 @@ fn record_of_acks_all_is_not_readable_before_the_leader_has_synced_it() {
     here.partition.synced(Ok(here.partition.log().flush().unwrap()));
     assert_eq!(here.partition.log().high_watermark(), 1);
 }
+
+#[test]
+fn record_of_a_coordinator_is_committed_after_the_leaders_sync_although_nothing_waits_for_it() {
+    let here = here(2);
+    here.is(1, 3);
+    here.partition.set_commits_after_sync(true);
+    let (_, epoch) = here.append("a");
+    [2, 3].into_iter().for_each(|id| here.fetch(id, epoch, 1));
+    let deadline = std::time::Instant::now() + Duration::from_secs(30);
+    while here.partition.log().high_watermark() == 0 {
+        assert!(std::time::Instant::now() < deadline, "the record is never committed");
+        std::thread::yield_now();
+    }
+    assert_eq!(here.partition.log().durable_offset(), 1);
+}
