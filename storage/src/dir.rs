@@ -136,6 +136,7 @@ impl LogDir {
             cleaned: Default::default(),
             found_damage: Default::default(),
             suspects,
+            synced_logs: Default::default(),
             discarded: Default::default(),
             writeback: Default::default(),
         });
@@ -252,7 +253,9 @@ impl LogDir {
     #[doc(hidden)]
     pub fn clear_suspects(&self) -> Result<(), StorageError> {
         self.lost_logs.clear(&self.shared.disk)?;
-        self.shared.suspects.clear(&self.shared.disk)
+        self.shared.suspects.clear(&self.shared.disk)?;
+        let synced = || self.logs().iter().filter(|log| log.may_be_synced()).map(|log| log.key()).collect();
+        self.shared.synced_logs.rewrite(&self.shared.disk, synced)
     }
 
     /// What [`LogDir::set_missing_disks`] has stored; `unknown` stands for ids that it could not store. Internal to Jackdaw.

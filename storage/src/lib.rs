@@ -160,6 +160,7 @@ mod segment_list;
 mod sketch;
 mod suspects;
 mod swap;
+mod synced_logs;
 mod tiering;
 mod times;
 mod walk;

@@ -89,6 +89,13 @@ pub(crate) struct Loaded {
     pub(crate) cut_bytes: u64,
 }
 
+/// Before its first flush, a power failure can take any file of a log.
+fn may_have_been_synced(request: &LoadRequest<'_>) -> bool {
+    let is_listed =
+        |shared: Arc<dyn Directory>| shared.synced_logs().may_contain(request.disk, &request.topic, request.partition);
+    request.clean || request.recovery_point != Some(0) || request.shared.upgrade().is_none_or(is_listed)
+}
+
 /// Loads one partition.
 pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     let disk = request.disk;
@@ -101,7 +108,7 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     if request.detects_restore && !listing.was_quarantined {
         restored::set_aside_below_start(&request, &listing)?;
     }
-    if listing.logs.is_empty() {
+    if listing.logs.is_empty() && may_have_been_synced(&request) {
         disk.remove_file(&request.path.join(LOG_START_FILE))?; // the log may begin again at a lower offset
         request.suspects.add(disk, &request.topic, request.partition, "its directory has no segment")?;
     }

@@ -124,6 +124,11 @@ impl Suspects {
         Ok(())
     }
 
+    /// Whether anything in the directory is suspect, even if the file lists no log that is left.
+    pub(crate) fn is_stored(&self) -> bool {
+        self.0.lock().stored != Stored::Nothing
+    }
+
     pub(crate) fn contains(&self, topic: &str, partition: i32) -> bool {
         let state = self.0.lock();
         !state.logs.is_empty() && state.logs.contains(&(topic.to_owned(), partition))

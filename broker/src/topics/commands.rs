@@ -8,11 +8,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use jackdaw_broker_core::config::{Config, TopicConfig};
+use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::controller::size_rule;
 use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::catalog::{
     AddPartitions, AddPartitionsError, Catalog, CheckConfigs, CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK, Rules,
 };
+use jackdaw_broker_core::metadata::eligibility::initial_elrs;
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::placement::{Broker, State};
 use jackdaw_broker_core::metadata::record::Record;
@@ -57,7 +59,10 @@ impl Topics {
         results: &mut [Result<Record, E>],
         validate_only: bool,
     ) {
-        let records: Vec<Record> = results.iter().flatten().cloned().collect();
+        let mut records: Vec<Record> = results.iter().flatten().cloned().collect();
+        let elrs = results.iter().flatten().flat_map(|record| initial_elrs(writer.catalog.image(), record));
+        // More could exceed the size of a command.
+        records.extend(elrs.take(REPORTED_AT_ONCE));
         let checked = if validate_only {
             let checked = growth::check(writer.catalog.image(), &records, &self.store.config.load().memory);
             checked.map_err(|error| ChangeError::from(error).into())

@@ -3,7 +3,7 @@
 //!
 //! | evidence | files | module |
 //! |---|---|---|
-//! | recovery found records missing, or an operator has marked the logs | `suspect-logs`, `lost-logs` | `storage/src/suspects.rs` |
+//! | recovery found records missing, or an operator has marked the logs | `suspect-logs`, `lost-logs`, `synced-logs` | `storage/src/suspects.rs` |
 //! | a log directory is absent | `missing-disk` | `known_dirs`, `missing_disks` |
 //! | the broker has several logs of a partition, or a stray | `*-stray`, `superseded` | `found_logs`, `strays` |
 //! | the log is not the copy that the controller has recorded | `copy-id`, `accept-outdated-logs` | `current_copy` |
@@ -32,6 +32,7 @@ use std::sync::atomic::Ordering;
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::controller::restore::awaits_first_startup;
+use jackdaw_broker_core::metadata::copy_ids;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_storage::Log;
 
@@ -96,6 +97,12 @@ impl Hosting {
     ) -> (Verdict, Withheld) {
         let (id, log) = ((topic.id, index), found.take(topic, index));
         let has_existed = log.is_some() || found.lacks_disk || self.has_lost_log(&topic.name, index);
+        if let Some(((_, unsynced), recorded)) = log.as_ref().zip(copy_ids::of(image, self.node_id, id))
+            && self.was_never_synced((topic, index), &log, found)
+        {
+            // A power failure may have taken its id.
+            Hosting::write_copy_id(unsynced, recorded.id);
+        }
         let verdict = match &log {
             Some((dir, log)) if !self.check_copy(image, id, (*dir, log), found) => Verdict::Suspect,
             Some(_) if self.dirs.iter().any(|it| it.dir().is_suspect(&topic.name, index)) => Verdict::Suspect,
@@ -110,6 +117,10 @@ impl Hosting {
                 return (Verdict::Absent, None);
             }
             None if !has_existed && awaits_first_startup(image, self.node_id) => Verdict::Intact,
+            None if self.was_never_synced((topic, index), &log, found) => {
+                self.verdicts.never_synced.lock().push(id);
+                Verdict::Intact
+            }
             None => Verdict::Suspect,
         };
         let has_loss = found.has_other_disks || (verdict == Verdict::Suspect && has_existed);
@@ -119,6 +130,15 @@ impl Hosting {
             found.unreplicated.push((format!("{}-{index}", topic.name), end));
         }
         (verdict, log)
+    }
+
+    /// Whether this broker has stopped before the first sync of any copy of a log.
+    fn was_never_synced(&self, (topic, index): (&TopicImage, i32), log: &Withheld, found: &FoundLogs) -> bool {
+        let has_all_disks = found.absent.is_empty() && !found.has_other_disks && !found.lacks_disk;
+        has_all_disks
+            && !topic.partitions[index as usize].is_recovering()
+            && log.as_ref().is_none_or(|(_, log)| log.high_watermark() == 0)
+            && !self.dirs.iter().any(|it| it.dir().may_have_synced(&topic.name, index))
     }
 
     /// Reports the suspect logs that have no other replica.

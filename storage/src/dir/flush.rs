@@ -105,5 +105,8 @@ fn sync_jobs(disk: &Disk, jobs: &[(usize, FlushJob<'_>, EpochFile)]) -> Result<(
     for (_, job, epochs) in jobs {
         renamed |= job.commit_epochs(*epochs)?;
     }
-    if renamed { disk.sync_file_system() } else { Ok(()) }
+    if renamed {
+        disk.sync_file_system()?;
+    }
+    FlushJob::list_new_logs(jobs.iter().map(|(_, job, _)| job))
 }

@@ -1,7 +1,7 @@
 //! The logs that a directory's checkpoint names and startup did not find, and the opposite: the *gained* logs.
 //!
-//! A log that the metadata assigns to the broker is missing either because it was lost, or because it was never created. Only the
-//! checkpoint shows which, and startup rewrites it. So the names are stored in [`LOST_LOGS`] first, until the broker has hosted its
+//! A log that the metadata assigns to the broker is missing either because it was lost, or because it was never created. The
+//! checkpoint shows a loss, and startup rewrites it. So the names are stored in [`LOST_LOGS`] first, until the broker has hosted its
 //! logs. They include logs that were moved just before a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -138,6 +138,14 @@ impl LogDir {
     #[doc(hidden)]
     pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
         self.lost_offsets(topic, partition).is_some()
+    }
+
+    /// Whether a log of this name may have had durable records here before this startup. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn may_have_synced(&self, topic: &str, partition: i32) -> bool {
+        self.has_lost_log(topic, partition)
+            || self.shared.suspects.is_stored()
+            || self.shared.synced_logs.may_contain(&self.shared.disk, topic, partition)
     }
 
     /// The checkpointed log start offset and high watermark of that log. Internal to Jackdaw.

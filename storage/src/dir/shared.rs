@@ -27,6 +27,7 @@ use crate::names::{NAME_MAX, set_aside_name};
 use crate::producers::Producers;
 use crate::segment::{End, Segment};
 use crate::suspects::Suspects;
+use crate::synced_logs::SyncedLogs;
 use crate::writeback::Writeback;
 
 /// By topic and partition.
@@ -51,6 +52,7 @@ pub(crate) struct Shared {
     pub(crate) agenda: Agenda,
     pub(super) found_damage: FoundDamage,
     pub(super) suspects: Suspects,
+    pub(super) synced_logs: SyncedLogs,
     pub(super) discarded: Store,
     pub(super) writeback: Writeback,
 }
@@ -350,6 +352,10 @@ impl Directory for Shared {
     fn leave_journal_below(&self, log: &Key, offset: i64, is_awaited: &dyn Fn() -> bool) -> Result<(), StorageError> {
         let flush = |keys: &[Key]| self.flush_named_in_background(keys, is_awaited);
         self.journal.leave(&self.disk, &flush, (log, offset), is_awaited)
+    }
+
+    fn synced_logs(&self) -> &SyncedLogs {
+        &self.synced_logs
     }
 
     fn discarded(&self) -> &Store {

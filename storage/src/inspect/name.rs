@@ -16,6 +16,7 @@ use crate::segment_list::{HAS_SEGMENT_LISTS, is_segment_list_file};
 use crate::suspects::{
     ACCEPT_OUTDATED_LOGS, COPY_ID, LOG_ENDS, MISSING_DISK, POSSIBLE_LOSS, SUSPECT_LOGS, SUSPENDED_REPLICAS,
 };
+use crate::synced_logs::SYNCED_LOGS;
 use crate::write_time::LAST_WRITE_TIME;
 
 /// Kafka's cleaner keeps here how far each partition is compacted.
@@ -184,6 +185,7 @@ pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
         PREVIOUS_EPOCH | LAST_WRITE_TIME => Some("lets the controller detect an old copy of this directory"),
         POSSIBLE_LOSS => Some("lists the partitions that may have lost records"),
         LOST_LOGS => Some("lists the logs that startup did not find, or did not expect"),
+        SYNCED_LOGS => Some("lets startup distinguish a new log from a lost one"),
         COPY_ID => Some("lets startup detect an outdated copy of this log"),
         LOG_ENDS => Some("lets startup verify a log that was copied from another directory"),
         ACCEPT_OUTDATED_LOGS => Some("lets the next startup use outdated copies of logs"),

@@ -4,6 +4,7 @@ use super::Log;
 use crate::discard::Store;
 use crate::error::StorageError;
 use crate::journal::Key;
+use crate::synced_logs::SyncedLogs;
 
 /// The directory of a log, as the log sees it.
 pub(crate) trait Directory: Send + Sync {
@@ -18,6 +19,8 @@ pub(crate) trait Directory: Send + Sync {
     fn queue_for_roll(&self, log: &Log);
     /// A tiered log may have records to upload, now or later.
     fn queue_for_upload(&self, log: &Log);
+    /// The logs that have had a flush.
+    fn synced_logs(&self) -> &SyncedLogs;
     /// So many more bytes were appended.
     fn queue_for_writeback(&self, log: &Log, bytes: u32);
     /// A read met damage at `offset`.

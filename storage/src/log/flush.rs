@@ -77,6 +77,11 @@ impl Log {
         self.writer.lock().has_more_than_records()
     }
 
+    /// False only for an empty log before its first flush. Never waits.
+    pub(crate) fn may_be_synced(&self) -> bool {
+        self.log_end_offset() > 0 || self.writer.try_lock().is_none_or(|writer| !writer.fresh)
+    }
+
     /// A flush to be carried out together with others; `None` if one is going on right now.
     pub(crate) fn try_flush_job(&self) -> Option<Result<FlushJob<'_>, StorageError>> {
         Some(self.flush_job(self.flush_lock.try_lock()?))
@@ -205,7 +210,19 @@ impl<'a> FlushJob<'a> {
         if self.sync_names {
             disk.sync_dir(&self.log.path)?;
         }
-        Ok(epochs)
+        FlushJob::list_new_logs([self]).map(|()| epochs)
+    }
+
+    /// The last step of the first flush of logs of one directory.
+    pub(crate) fn list_new_logs<'job>(jobs: impl IntoIterator<Item = &'job Self>) -> Result<(), StorageError>
+    where
+        'a: 'job,
+    {
+        let mut logs = jobs.into_iter().filter(|job| job.fresh).map(|job| job.log).peekable();
+        let Some((first, shared)) = logs.peek().and_then(|log| Some((*log, log.shared.upgrade()?))) else {
+            return Ok(());
+        };
+        shared.synced_logs().add(&first.disk, &Vec::from_iter(logs.map(Log::key)))
     }
 
     /// Takes the directory offline if somebody has removed the file that holds the records: they are gone with the process.

@@ -2,6 +2,7 @@
 
 mod copied_logs;
 mod missing_disks;
+mod new_logs;
 mod rollbacks;
 pub(crate) mod snapshots;
 
@@ -22,16 +23,26 @@ use crate::{Producer, expected, texts};
 const COUNT: usize = 10;
 const WRITE_TIME: &str = "last-write-time";
 
-/// A controller, and a topic on brokers 2 and 3. Both are eligible and down: broker 2 has shut down, and then broker 3 has crashed.
-fn cluster_after_a_crash() -> Cluster {
+/// A controller, and brokers 2 and 3.
+fn start_cluster() -> Cluster {
     let mut cluster = ClusterOptions::nodes(1).and_brokers(2).set("min.insync.replicas", 2).start();
     [2, 3].into_iter().for_each(|id| cluster.launch(id));
     cluster.wait_for("three brokers", |cluster| (cluster.metadata_of(1, None)?.brokers.len() == 3).then_some(()));
+    cluster
+}
+
+fn create_topic(cluster: &Cluster) {
     let mut create = requests::create_request("orders", -1, &[]);
     create.topics[0].replication_factor = -1;
     create.topics[0].assignments =
         vec![CreatableReplicaAssignment::default().with_broker_ids(vec![BrokerId(2), BrokerId(3)])];
     assert_eq!(cluster.client(1).call(7, &create).topics[0].error_code, 0);
+}
+
+/// A topic on brokers 2 and 3. Both are eligible and down: broker 2 has shut down, and then broker 3 has crashed.
+fn cluster_after_a_crash() -> Cluster {
+    let mut cluster = start_cluster();
+    create_topic(&cluster);
     cluster.wait_isr("orders", 0, &[2, 3]);
     let producer = Producer::new(&cluster);
     for number in 0..COUNT {

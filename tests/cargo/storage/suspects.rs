@@ -118,6 +118,42 @@ fn power_failure_during_startup_keeps_a_log_suspect() {
     }
 }
 
+#[test]
+fn new_log_counts_as_lost_only_if_it_has_vanished_after_a_sync() {
+    let id = Uuid::from_u128(7);
+    for operations in 0.. {
+        let temp = fast_temp();
+        let disk = Arc::new(Faulty::new(temp.path()));
+        let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+        dir.clear_suspects().unwrap();
+        disk.cut_power_after(operations);
+        let log = dir.create(TOPIC, id, 0, tiny());
+        let is_synced = log.is_ok_and(|log| append(&log, &batch(&["first"])).is_ok() && log.flush().is_ok());
+        drop(dir.checkpoint());
+        for seed in 0..8 {
+            let left = fast_temp();
+            disk.materialize(left.path(), &mut StdRng::seed_from_u64(seed));
+            if is_synced {
+                fs::remove_dir_all(partition_path(left.path())).unwrap();
+                match seed % 4 {
+                    0 => fs::create_dir(partition_path(left.path())).unwrap(),
+                    1 => fs::remove_file(left.path().join("synced-logs")).unwrap(),
+                    2 => fs::write(left.path().join("synced-logs"), "").unwrap(),
+                    _ => fs::write(left.path().join("recovery-point-offset-checkpoint"), "0\n0\n").unwrap(),
+                }
+            }
+            for startup in 0..2 {
+                let dir = open(left.path(), &tiny());
+                let is_lost = dir.is_suspect(TOPIC, 0) || (dir.logs().is_empty() && dir.may_have_synced(TOPIC, 0));
+                assert_eq!(is_lost, is_synced, "startup {startup} after {operations} operations, seed {seed}");
+            }
+        }
+        if !disk.is_off() {
+            break;
+        }
+    }
+}
+
 /// A name, a change to a file, and whether it makes the log suspect.
 type Change = (&'static str, fn(&mut Vec<u8>), bool);
 

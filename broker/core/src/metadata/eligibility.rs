@@ -3,6 +3,7 @@
 //! - A replica whose broker is fenced or restarts joins the ELR, however large the ISR still is. The leader commits nothing
 //!   without it until an AlterPartition request has *confirmed* the smaller ISR, which clears the ELR. A leader that has crashed
 //!   confirms nothing, so after a power failure every replica of the last ISR is eligible.
+//! - A new partition with only one running replica has the others in its ELR.
 //! - When the ISR is empty and there is a choice, the active controller elects from the ELR (`controller/log_election/eligible.rs`).
 //!
 //! `tests/model/elections.pml` checks these rules exhaustively.
@@ -12,6 +13,7 @@ use std::time::Duration;
 use super::features::ELECTION_VERSION;
 use super::image::{Image, PartitionImage};
 use super::placement::broker_setting;
+use super::record::{PartitionState, Record};
 
 /// The size of the ISR from which a change that no leader has requested clears the ELR.
 pub(crate) fn unconfirmed_min_isr(image: &Image, partition: &PartitionImage, min_insync_replicas: i32) -> i32 {
@@ -26,6 +28,24 @@ pub(crate) fn may_lead_at_once(image: &Image, partition: &PartitionImage, replic
     };
     image.is_active(replica)
         && (partition.isr.contains(&replica) || !needs_logs() || !ELECTION_VERSION.is_enabled(image))
+}
+
+/// The records that follow one which creates partitions. Without them, a partition would wait for its only running replica, although
+/// that cannot have committed anything.
+pub fn initial_elrs(image: &Image, record: &Record) -> Vec<Record> {
+    let (Record::TopicCreated { id, assignments, .. } | Record::PartitionsAdded { id, assignments }) = record else {
+        return Vec::new();
+    };
+    let first = image.topic_by_id(*id).map_or(0, |topic| topic.partitions.len() as i32);
+    let with_elr = |(partition, replicas): (i32, &Vec<i32>)| {
+        let (isr, elr): (Vec<i32>, Vec<i32>) = replicas.iter().partition(|replica| image.is_active(**replica));
+        (isr.len() == 1 && !elr.is_empty() && ELECTION_VERSION.is_enabled(image)).then(|| {
+            let state =
+                PartitionState { leader: isr[0], isr, elr, ..PartitionImage::new(replicas.as_slice().into()).state() };
+            Record::PartitionChanged { id: *id, partition, state }
+        })
+    };
+    (first..).zip(assignments).filter_map(with_elr).collect()
 }
 
 /// A broker's `crash.leader.election.wait.ms`.

@@ -36,6 +36,7 @@ impl Topics {
                  records since then"
             );
             self.hosting.verdicts.rolled_back_to_ms.get_or_init(|| dir.write_time());
+            replicas.append(&mut self.hosting.verdicts.never_synced.lock());
             for log in dir.logs() {
                 let Some(topic) = image.topic(log.topic()) else { continue };
                 let id = (topic.id, log.partition());

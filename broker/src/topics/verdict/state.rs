@@ -29,6 +29,8 @@ pub(in crate::topics) enum Verdict {
 pub(in crate::topics) struct Verdicts {
     /// Until they rejoin the ISR or are in the report of possible losses.
     pub(super) suspects: Mutex<HashSet<PartitionId>>,
+    /// The missing logs that no directory has synced. That proves nothing if one was rolled back.
+    pub(super) never_synced: Mutex<Vec<PartitionId>>,
     pub(super) missing_logs: MissingLogs,
     pub(super) copies: Mutex<FoundCopies>,
     pub(super) recorded_write_times: Mutex<DirTimes>,
