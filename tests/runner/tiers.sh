@@ -6,7 +6,7 @@
 
 tables=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # These run after the lanes, because their clients or compilers need both cores.
-runs_alone=(rolling-restart exactly-once packages)
+runs_alone=(rolling-restart exactly-once simulate packages)
 
 table() { sed '/^#/d; /^$/d' "$tables/$1.txt"; } # NAME
 except() { grep -vxFf <(printf '%s\n' "$@"); }   # NAME...: the other lines of its input
@@ -99,7 +99,7 @@ run_rows() { # ROW...
 
 run_checks() { # CHECK...
   local selected
-  export CHAOS_SECONDS=${CHAOS_SECONDS:-180} JACKDAW_WITHOUT_RUST_CLIENT=1
+  export CHAOS_SECONDS=${CHAOS_SECONDS:-120} JACKDAW_WITHOUT_RUST_CLIENT=1
   mapfile -t selected < <(rows "$@")
   ((${#selected[@]})) || return 0
   [[ ${selected[0]} != gate* ]] || need gate

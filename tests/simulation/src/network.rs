@@ -58,7 +58,7 @@ pub struct Network {
     next_arrival: i64,
     /// No later socket has been used.
     used: usize,
-    is_partitioned: [[bool; PROCESSES]; PROCESSES],
+    pub is_partitioned: [[bool; PROCESSES]; PROCESSES],
     is_powered_off: [bool; PROCESSES],
     random: SmallRng,
 }

@@ -42,7 +42,11 @@ extern "C" fn socket(domain: i32, _kind: i32, _protocol: i32) -> i32 {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn bind(fd: i32, address: *const sockaddr_in, _len: u32) -> i32 {
-    with_socket(fd, |world, socket| world.network.sockets[socket].port = u16::from_be((*address).sin_port))
+    with_socket(fd, |world, socket| {
+        if let port @ 1.. = u16::from_be((*address).sin_port) {
+            world.network.sockets[socket].port = port;
+        }
+    })
 }
 
 #[unsafe(no_mangle)]

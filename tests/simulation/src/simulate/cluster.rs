@@ -5,39 +5,30 @@ use std::fs;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::process::{Child, ExitStatus};
+use std::sync::Arc;
 
 use jackdaw_chaos::external::{self, Clients};
 use jackdaw_simulation::disks::{Condition, DISKS_PER_NODE};
 use jackdaw_simulation::scheduler::{PROCESSES, Wait};
 use jackdaw_simulation::world;
+use jackdaw_tiered::mock::MockS3;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
-use crate::plan::{METADATA_DISK, Setup, VOTERS, mount_point};
+use crate::plan::{Setup, mount_point};
 use crate::volume::Volume;
-use crate::{Result, launcher};
+use crate::{Result, launcher, settings};
 
 /// The process of an operator's command.
 pub(crate) const COMMAND: usize = PROCESSES - 1;
 
-const SETTINGS: &str = "\
-controller.listener.names=CONTROLLER
-auto.create.topics.enable=false
-min.insync.replicas=2
-offsets.topic.replication.factor=3
-offsets.topic.num.partitions=1
-transaction.state.log.replication.factor=3
-transaction.state.log.num.partitions=1
-share.coordinator.state.topic.replication.factor=3
-share.coordinator.state.topic.num.partitions=1
-group.initial.rebalance.delay.ms=0
-log.dir.io.timeout.ms=5000
-log.retention.check.interval.ms=2000
-metadata.log.max.record.bytes.between.snapshots=16384";
-
-/// What a node logs when it distrusts a log, and when it reports a possible loss.
-const SUSPICIONS: [&str; 3] = ["may have lost records", "was rolled back", "are suspect"];
+/// What a node logs of unsynced writes that make a log suspect: sectors or segments out of order, and committed records of `acks=1`.
+const UNSYNCED_WRITES: [&str; 3] = ["torn", "was never synced", "may have lost records topic=\"mixed-acks\""];
+/// What the controller logs of a suspect replica, before its broker's id.
+const REMOVAL: &str = "whose records it may have lost broker=";
+/// What a node logs when it reports a possible loss.
 const LOSS_ALARM: &str = "serving what is left";
+const UNOPENED_DIR: &str = "cannot open a log directory";
 
 pub(crate) fn real_dir(node: usize, disk: usize) -> PathBuf {
     mount_point(node, disk)[1..].into()
@@ -54,16 +45,19 @@ fn disk_index(node: usize, disk: usize) -> usize {
 pub(crate) struct Cluster<'a> {
     setup: &'a Setup,
     random: StdRng,
+    pub(crate) store: Option<Arc<MockS3>>,
     children: BTreeMap<usize, Child>,
     /// By their disks' indexes.
     volumes: Vec<Volume>,
     unmounted: BTreeMap<usize, Volume>,
+    /// For each process, the length of its log at its last start.
+    log_starts: [usize; PROCESSES],
     /// For each node, the length of its log at each power cut.
     power_cuts: [Vec<u64>; PROCESSES],
     /// The victim has had a disk fault since the last full recovery, so it may exit or lack records.
     pub(crate) is_victim_degraded: bool,
-    /// No disk has had a fault, or lost power.
-    are_disks_intact: bool,
+    /// One of those faults could lose data.
+    may_victim_be_suspect: bool,
 }
 
 impl<'a> Cluster<'a> {
@@ -71,18 +65,22 @@ impl<'a> Cluster<'a> {
         world(|world| {
             (world.scheduler.stall_one_in, world.network.max_latency) = (setup.stall_one_in, setup.max_latency)
         });
+        let (store, store_settings) = setup.has_store.then(external::start_store).transpose()?.unzip();
+        let common = [Clients::broker_settings(), store_settings.unwrap_or_default(), overrides.to_vec()].concat();
         let mut cluster = Cluster {
             setup,
+            store,
             random: StdRng::seed_from_u64(!seed),
             children: BTreeMap::new(),
             volumes: (0..disk_index(setup.nodes + 1, 0)).map(Volume::empty).collect(),
             unmounted: BTreeMap::new(),
+            log_starts: Default::default(),
             power_cuts: Default::default(),
             is_victim_degraded: false,
-            are_disks_intact: true,
+            may_victim_be_suspect: false,
         };
         for node in cluster.nodes() {
-            let settings = [cluster.settings(node), Clients::broker_settings(), overrides.to_vec()].concat();
+            let settings = [settings::of(setup, node), common.clone()].concat();
             fs::write(format!("node-{node}.properties"), settings.join("\n"))?;
             cluster.mount(node)?;
             cluster.start(node)?;
@@ -90,42 +88,21 @@ impl<'a> Cluster<'a> {
         Ok(cluster)
     }
 
-    fn settings(&self, node: usize) -> Vec<String> {
-        let voters = Vec::from_iter((1..=VOTERS).map(|voter| format!("{voter}@127.0.{voter}.1:9093")));
-        let dirs = Vec::from_iter((0..self.setup.log_dirs).map(|disk| mount_point(node, disk)));
-        let (role, listener) = if node <= VOTERS {
-            (",controller", format!(",CONTROLLER://127.0.{node}.1:9093"))
-        } else {
-            Default::default()
-        };
-        let (metadata_disk, session) =
-            (if self.setup.has_metadata_disk { METADATA_DISK } else { 0 }, self.setup.session_timeout_ms);
-        vec![
-            SETTINGS.to_owned(),
-            format!("node.id={node}"),
-            format!("process.roles=broker{role}"),
-            format!("listeners=PLAINTEXT://127.0.{node}.1:9092{listener}"),
-            format!("controller.quorum.voters={}", voters.join(",")),
-            format!("log.dirs={}", dirs.join(",")),
-            format!("metadata.log.dir={}", mount_point(node, metadata_disk)),
-            format!("broker.session.timeout.ms={session}"),
-            format!("broker.heartbeat.interval.ms={}", session / 4),
-            format!("replica.lag.time.max.ms={}", session * 3 / 2),
-        ]
-    }
-
     pub(crate) fn nodes(&self) -> RangeInclusive<usize> {
         1..=self.setup.nodes
     }
 
     pub(crate) fn bootstrap(&self) -> Vec<String> {
-        self.nodes().map(|node| format!("127.0.{node}.1:9092")).collect()
+        (1..=self.setup.brokers).map(|node| format!("127.0.{node}.1:9092")).collect()
     }
 
     fn spawn(&mut self, process: usize, line: &str) -> Result {
         let thread = world(|world| world.scheduler.add_thread(process));
-        let child = launcher::simulated("./jackdaw", thread, &log_of(process))?.args(line.split(' ')).spawn()?;
+        let mut command = launcher::simulated("./jackdaw", thread, &log_of(process))?;
+        let child =
+            command.env("JACKDAW_BOOTSTRAP_SERVER", self.bootstrap().join(",")).args(line.split(' ')).spawn()?;
         self.children.insert(process, child);
+        self.log_starts[process] = log_of(process).metadata()?.len() as usize;
         Ok(())
     }
 
@@ -134,7 +111,9 @@ impl<'a> Cluster<'a> {
         let status = self.children.get_mut(&process).map(Child::try_wait).transpose()?.flatten();
         let may_fail = process == COMMAND || (process == self.setup.victim && self.is_victim_degraded);
         match status {
-            Some(status) if !status.success() && !may_fail => Err(format!("node {process} ended with {status}").into()),
+            Some(status) if !status.success() && (!may_fail || status.code().is_none()) => {
+                Err(format!("node {process} ended with {status}").into())
+            }
             _ => Ok(status.inspect(|_| drop(self.children.remove(&process)))),
         }
     }
@@ -155,7 +134,7 @@ impl<'a> Cluster<'a> {
     /// Starts a command, and interrupts the previous one.
     pub(crate) fn command(&mut self, line: &str) -> Result {
         self.kill(COMMAND)?;
-        self.spawn(COMMAND, &format!("{line} -b {}", self.bootstrap().join(",")))
+        self.spawn(COMMAND, line)
     }
 
     pub(crate) fn shut_down(&mut self, node: usize) -> Result {
@@ -184,7 +163,6 @@ impl<'a> Cluster<'a> {
 
     fn power_off(&mut self, node: usize) -> Result {
         self.kill(node)?;
-        self.are_disks_intact = false;
         self.power_cuts[node].push(log_of(node).metadata()?.len());
         world(|world| {
             world.network.power_off(node, world.scheduler.now);
@@ -207,7 +185,8 @@ impl<'a> Cluster<'a> {
         if previous == condition {
             return Ok(());
         }
-        (self.is_victim_degraded, self.are_disks_intact) = (true, false);
+        self.is_victim_degraded = true;
+        self.may_victim_be_suspect |= matches!(condition, Condition::Full | Condition::Failed);
         world(|world| world.scheduler.wake(node, Wait::HungDisk, usize::MAX));
         if previous == Condition::Failed { self.cut_power(node) } else { Ok(()) }
     }
@@ -216,25 +195,30 @@ impl<'a> Cluster<'a> {
     pub(crate) fn swap_disk(&mut self, disk: usize, for_empty: bool) -> Result {
         let (node, index) = (self.setup.victim, disk_index(self.setup.victim, disk));
         self.power_off(node)?;
-        self.is_victim_degraded = true;
+        (self.is_victim_degraded, self.may_victim_be_suspect) = (true, true);
         let other = self.unmounted.remove(&index).filter(|_| !for_empty).unwrap_or_else(|| Volume::empty(index));
         self.unmounted.insert(index, std::mem::replace(&mut self.volumes[index], other));
         self.mount(node)
     }
 
-    /// Crashes the victim, which loses a partition's directory.
-    pub(crate) fn lose_log(&mut self, name: &str) -> Result {
+    /// Crashes the victim, which loses a partition's directory, or only its files.
+    pub(crate) fn lose_log(&mut self, name: &str, keeps_dir: bool) -> Result {
         let node = self.setup.victim;
         self.power_off(node)?;
-        self.is_victim_degraded = true;
-        (0..self.setup.log_dirs).for_each(|disk| self.volumes[disk_index(node, disk)].remove(name));
+        (self.is_victim_degraded, self.may_victim_be_suspect) = (true, true);
+        (0..self.setup.log_dirs).for_each(|disk| self.volumes[disk_index(node, disk)].remove(name, keeps_dir));
         self.mount(node)
     }
 
-    /// Ends the faults of these nodes and between them, and starts those that have exited, as a service manager does.
+    /// Ends the faults of these nodes and between them, and starts those that have exited, as a service manager does. The
+    /// object store recovers only with all nodes.
     pub(crate) fn heal(&mut self, nodes: &[usize]) -> Result {
         if nodes.contains(&self.setup.victim) {
             (0..self.setup.log_dirs).try_for_each(|disk| self.set_condition(disk, Condition::Healthy))?;
+            self.restart_if_dir_is_unopened()?;
+        }
+        if let Some(store) = self.store.as_ref().filter(|_| nodes.len() == self.setup.nodes) {
+            store.heal();
         }
         for node in nodes {
             set_partitioned(*node, nodes, false);
@@ -243,16 +227,31 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
+    /// An operator who has freed space must restart a broker whose startup has lacked it.
+    fn restart_if_dir_is_unopened(&mut self) -> Result {
+        let node = self.setup.victim;
+        if self.is_victim_degraded && fs::read_to_string(log_of(node))?[self.log_starts[node]..].contains(UNOPENED_DIR)
+        {
+            self.kill(node)?;
+        }
+        Ok(())
+    }
+
     /// Panics, incidents and false alarms.
     pub(crate) fn findings_in_logs(&self) -> Result<Vec<String>> {
+        let logs = self.nodes().map(|node| fs::read_to_string(log_of(node))).collect::<Result<Vec<_>, _>>()?;
+        let is_torn = |node: usize| {
+            !self.power_cuts[node].is_empty() && UNSYNCED_WRITES.iter().any(|it| logs[node - 1].contains(it))
+        };
+        let may_be_suspect = |node| is_torn(node) || (node == self.setup.victim && self.may_victim_be_suspect);
         let is_false = |line: &&str| {
-            line.contains(LOSS_ALARM) || (self.are_disks_intact && SUSPICIONS.iter().any(|text| line.contains(text)))
+            let suspect = line.split_once(REMOVAL).and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
+            line.contains(LOSS_ALARM) || suspect.is_some_and(|node| !may_be_suspect(node))
         };
         let mut findings = Vec::new();
-        for node in self.nodes() {
+        for (node, log) in self.nodes().zip(&logs) {
             findings.extend(external::findings_in_log(&log_of(node), node, &self.power_cuts[node]));
-            let log = fs::read_to_string(log_of(node))?;
-            findings.extend(log.lines().find(is_false).map(|line| format!("false alarm of node {node}: {line}")));
+            findings.extend(log.lines().find(is_false).map(|line| format!("false alarm on node {node}: {line}")));
         }
         Ok(findings)
     }

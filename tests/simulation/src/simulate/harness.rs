@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use jackdaw_chaos::external::{Clients, MAIN_TOPIC};
+use jackdaw_chaos::external::{ChaosClient, Clients, MAIN_TOPIC, attempt};
+use jackdaw_client::{Partition, Topic};
 use jackdaw_simulation::scheduler::Trigger;
 use jackdaw_simulation::world;
 use tokio::time::{Instant, sleep};
@@ -22,9 +23,22 @@ const TRIGGER_POLL: Duration = Duration::from_millis(10);
 pub(crate) fn run(seed: u64, settings: &[String]) -> Result {
     let (setup, steps) = plan::draw(seed);
     log(&format!("{setup:?}"));
+    let selected =
+        std::fs::read_to_string(launcher::STEPS)?.split(',').map(str::parse).collect::<Result<Vec<usize>, _>>()?;
+    let steps = steps.iter().enumerate().filter(|(index, _)| selected.contains(index)).map(|(_, step)| step);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut cluster = Cluster::new(&setup, seed, settings)?;
-    let followed = tokio::task::LocalSet::new().block_on(&runtime, follow(&mut cluster, seed, &setup, &steps));
+    let followed = tokio::task::LocalSet::new().block_on(&runtime, async {
+        let clients = Clients::start(cluster.bootstrap(), seed, &setup.workloads).await?;
+        let workloads = Workloads::start(&cluster.bootstrap(), seed, &setup);
+        let mut harness = Harness { setup: &setup, cluster: &mut cluster, clients };
+        for step in steps.chain([&Step::ExpectRecovery]) {
+            log(&format!("{step:?}"));
+            harness.perform(step).await?;
+        }
+        log("verifying");
+        Result::<_>::Ok([harness.stop(workloads).await?, harness.verify().await?].concat())
+    });
     let findings = [followed.unwrap_or_else(|error| vec![error.to_string()]), cluster.findings_in_logs()?].concat();
     Ok(std::fs::write(launcher::FINDINGS, findings.join("\n"))?)
 }
@@ -33,83 +47,154 @@ fn log(text: &str) {
     println!("{} {text}", jiff::Timestamp::now());
 }
 
-async fn follow(cluster: &mut Cluster<'_>, seed: u64, setup: &Setup, steps: &[Step]) -> Result<Vec<String>> {
-    let mut clients = Clients::start(cluster.bootstrap(), seed, &setup.workloads).await?;
-    let workloads = Workloads::start(&cluster.bootstrap(), seed, setup);
-    for step in steps {
-        log(&format!("{step:?}"));
-        perform(step, cluster, &mut clients, setup).await?;
+struct Harness<'a, 'setup> {
+    setup: &'setup Setup,
+    cluster: &'a mut Cluster<'setup>,
+    clients: Clients,
+}
+
+impl Harness<'_, '_> {
+    async fn perform(&mut self, step: &Step) -> Result {
+        let (began, all) = (self.clients.mark_fault(&format!("{step:?}")), self.nodes_without(None));
+        let cluster = &mut *self.cluster;
+        match step {
+            Step::Sleep(duration) => sleep(*duration).await,
+            Step::Await(trigger) => await_event(*trigger).await,
+            Step::Start(node) => cluster.start(*node)?,
+            Step::ShutDown(node) => cluster.shut_down(*node)?,
+            Step::Kill(nodes) => nodes.iter().try_for_each(|node| cluster.kill(*node))?,
+            Step::CutPower(nodes) => nodes.iter().try_for_each(|node| cluster.cut_power(*node))?,
+            Step::Pause(node) => cluster::set_paused(*node, true),
+            Step::Partition(node, others) => cluster::set_partitioned(*node, others, true),
+            Step::Degrade { disk, condition } => cluster.set_condition(*disk, *condition)?,
+            Step::SwapDisk { disk } => cluster.swap_disk(*disk, false)?,
+            Step::ReplaceDisk { disk } => cluster.swap_disk(*disk, true)?,
+            Step::LoseLog { partition, keeps_dir } => {
+                cluster.lose_log(&format!("{MAIN_TOPIC}-{partition}"), *keeps_dir)?
+            }
+            Step::DegradeStore(op, fault) => cluster.store.iter().for_each(|store| store.inject(*op, "", *fault)),
+            Step::Command(line) => cluster.command(line)?,
+            Step::Heal => cluster.heal(&all)?,
+            Step::ExpectServiceWithout(node) => self.expect_service_without(*node, began).await?,
+            Step::ExpectRebuildWithout(node) => {
+                self.expect_success(&plan::cordon_command(self.setup.victim, false)).await?;
+                self.cluster.kill(*node)?;
+                let is_rebuilt = |it: &Partition| it.in_sync.len() >= 3 && !it.replicas.contains(&(*node as i32));
+                self.expect_partitions(Some(*node), "is not rebuilt", is_rebuilt).await?;
+            }
+            Step::ExpectRecovery => {
+                self.expect_records(None, began).await?;
+                self.expect(None, async |it| it.clients.missing().await).await?;
+                self.cluster.is_victim_degraded = false;
+            }
+        }
+        Ok(())
     }
-    log("verifying");
-    let mut findings = workloads.stop();
-    // A node may still be shutting down, and a command may still move replicas.
-    cluster.kill(COMMAND)?;
-    sleep(Duration::from_secs(2)).await;
-    perform(&Step::ExpectRecovery, cluster, &mut clients, setup).await?;
-    let dir_with = |node, name: &str| {
-        let mut dirs = (0..setup.log_dirs).map(|disk| cluster::real_dir(node, disk));
-        let dir = dirs.find(|dir| dir.join(name).exists()).unwrap_or_else(|| cluster::real_dir(node, 0));
-        (!name.starts_with(workloads::TRIMMED)).then_some(dir)
-    };
-    let mut freeze = || cluster.nodes().for_each(|node| cluster::set_paused(node, true));
-    findings.extend(clients.verify(&mut freeze, &dir_with).await?);
-    Ok(findings)
-}
 
-async fn perform(step: &Step, cluster: &mut Cluster<'_>, clients: &mut Clients, setup: &Setup) -> Result {
-    let (began, mut nodes) = (clients.mark_fault(&format!("{step:?}")), Vec::from_iter(cluster.nodes()));
-    match step {
-        Step::Sleep(duration) => sleep(*duration).await,
-        Step::Await(trigger) => await_event(*trigger).await,
-        Step::Start(node) => cluster.start(*node)?,
-        Step::ShutDown(node) => cluster.shut_down(*node)?,
-        Step::Kill(nodes) => nodes.iter().try_for_each(|node| cluster.kill(*node))?,
-        Step::CutPower(nodes) => nodes.iter().try_for_each(|node| cluster.cut_power(*node))?,
-        Step::Pause(node) => cluster::set_paused(*node, true),
-        Step::Partition(node, others) => cluster::set_partitioned(*node, others, true),
-        Step::Degrade { disk, condition } => cluster.set_condition(*disk, *condition)?,
-        Step::SwapDisk { disk } => cluster.swap_disk(*disk, false)?,
-        Step::ReplaceDisk { disk } => cluster.swap_disk(*disk, true)?,
-        Step::LoseLog { partition } => cluster.lose_log(&format!("{MAIN_TOPIC}-{partition}"))?,
-        Step::Command(line) => cluster.command(line)?,
-        Step::Heal => cluster.heal(&nodes)?,
-        Step::ExpectServiceWithout(node) => {
-            // After a disk fault, another node may have the only copy.
-            let absent = if cluster.is_victim_degraded { setup.victim } else { *node };
-            nodes.retain(|node| *node != absent);
-            expect(cluster, &nodes, async || silent_partition(clients, began)).await?;
+    async fn expect_service_without(&mut self, node: usize, since: i64) -> Result {
+        // After a disk fault, another node may have the only copy.
+        let absent = if self.cluster.is_victim_degraded { self.setup.victim } else { node };
+        if world(|world| world.network.is_partitioned[absent].contains(&true)) {
+            // A node that only some others reach can stay the controller or a leader. Only three intact voters always serve despite that.
+            if self.setup.nodes == 3 && !self.cluster.is_victim_degraded {
+                self.expect_records(Some(absent), since).await?;
+            }
+            cluster::set_partitioned(absent, &self.nodes_without(Some(absent)), true);
         }
-        Step::ExpectRecovery => {
-            expect(cluster, &nodes, async || silent_partition(clients, began)).await?;
-            expect(cluster, &nodes, async || clients.missing().await).await?;
-            cluster.is_victim_degraded = false;
-        }
+        self.expect_records(Some(absent), since).await?;
+        self.expect_partitions(Some(absent), "is unavailable", |it| it.leader >= 0 && it.in_sync.len() >= 2).await
     }
-    Ok(())
-}
 
-fn silent_partition(clients: &Clients, since: i64) -> Option<String> {
-    // A response may have been in flight.
-    let since = since + RECOVERY_POLL.as_nanos() as i64;
-    clients.silent_partition(since).map(|partition| format!("{MAIN_TOPIC}-{partition} accepts no records"))
-}
+    async fn stop(&mut self, mut workloads: Workloads) -> Result<Vec<String>> {
+        let is_stalled = async |_: &mut Self| (!workloads.stop()).then(|| "a workload is stalled".to_owned());
+        self.expect(None, is_stalled).await.map(|()| workloads.findings)
+    }
 
-/// Keeps `nodes` healthy until the `problem` ends.
-async fn expect(
-    cluster: &mut Cluster<'_>,
-    nodes: &[usize],
-    mut problem: impl AsyncFnMut() -> Option<String>,
-) -> Result {
-    let deadline = Instant::now() + RECOVERY;
-    loop {
-        cluster.heal(nodes)?;
-        let Some(problem) = problem().await else { return Ok(()) };
-        if Instant::now() > deadline {
-            cluster.command("cluster health")?;
-            sleep(Duration::from_secs(10)).await;
-            return Err(format!("{RECOVERY:?} after nodes {nodes:?} were healed, {problem}").into());
+    async fn verify(mut self) -> Result<Vec<String>> {
+        // A node may still be shutting down, and replicas may still be moving.
+        self.cluster.kill(COMMAND)?;
+        if self.setup.has_balancer {
+            self.expect_success("cluster balancer pause").await?;
         }
-        sleep(RECOVERY_POLL).await;
+        sleep(Duration::from_secs(2)).await;
+        self.expect_partitions(None, "does not have three replicas", |it| it.replicas.len() == 3).await?;
+        self.perform(&Step::ExpectRecovery).await?;
+        if let Some(url) = self.cluster.store.as_ref().map(|store| store.config().url) {
+            for check in ["cluster verify-backup --max-age 10s --from", "log verify --remote"] {
+                self.expect_success(&format!("{check} {url} --config node-1.properties")).await?;
+            }
+        }
+        let dir_with = |node, name: &str| {
+            let mut dirs = (0..self.setup.log_dirs).map(|disk| cluster::real_dir(node, disk));
+            let dir = dirs.find(|dir| dir.join(name).exists()).unwrap_or_else(|| cluster::real_dir(node, 0));
+            (!name.starts_with(workloads::TRIMMED)).then_some(dir)
+        };
+        let mut freeze = || self.cluster.nodes().for_each(|node| cluster::set_paused(node, true));
+        self.clients.verify(&mut freeze, &dir_with).await
+    }
+
+    fn nodes_without(&self, absent: Option<usize>) -> Vec<usize> {
+        self.cluster.nodes().filter(|node| Some(*node) != absent).collect()
+    }
+
+    async fn expect_records(&mut self, absent: Option<usize>, since: i64) -> Result {
+        // A response may have been in flight.
+        let since = since + RECOVERY_POLL.as_nanos() as i64;
+        let problem = |partition| format!("{MAIN_TOPIC}-{partition} accepts no records");
+        self.expect(absent, async |it| it.clients.silent_partition(since).map(problem)).await
+    }
+
+    /// Requires that one of the healed brokers reports all partitions as expected.
+    async fn expect_partitions(
+        &mut self,
+        absent: Option<usize>,
+        problem: &str,
+        is_expected: impl Fn(&Partition) -> bool,
+    ) -> Result {
+        let address = [self.cluster.bootstrap().remove(self.nodes_without(absent)[0] - 1)];
+        let unexpected = |topic: Topic| {
+            let (index, partition) = topic.partitions.iter().find(|(_, it)| !is_expected(it))?;
+            Some(format!("{}-{index} {problem}: {partition:?}", topic.name))
+        };
+        self.expect(absent, async |_| {
+            let topics = attempt(async { ChaosClient::new(&address, 0).get().await?.topics().await }).await;
+            topics.map_or_else(|error| Some(error.to_string()), |topics| topics.into_values().find_map(unexpected))
+        })
+        .await
+    }
+
+    /// Repeats a command until it succeeds.
+    async fn expect_success(&mut self, line: &str) -> Result {
+        log(line);
+        self.cluster.command(line)?;
+        let poll = |cluster: &mut Cluster<'_>| match cluster.reap(COMMAND)? {
+            Some(status) if !status.success() => cluster.command(line).map(|()| false),
+            status => Ok(status.is_some()),
+        };
+        self.expect(None, async |it| match poll(it.cluster) {
+            Ok(has_succeeded) => (!has_succeeded).then(|| format!("`jackdaw {line}` fails")),
+            Err(error) => Some(error.to_string()),
+        })
+        .await
+    }
+
+    /// Keeps all nodes but the `absent` one healthy until the `problem` ends.
+    async fn expect(
+        &mut self,
+        absent: Option<usize>,
+        mut problem: impl AsyncFnMut(&mut Self) -> Option<String>,
+    ) -> Result {
+        let (deadline, nodes) = (Instant::now() + RECOVERY, self.nodes_without(absent));
+        loop {
+            self.cluster.heal(&nodes)?;
+            let Some(problem) = problem(self).await else { return Ok(()) };
+            if Instant::now() > deadline {
+                self.cluster.command("cluster health")?;
+                sleep(Duration::from_secs(10)).await;
+                return Err(format!("{problem}, {RECOVERY:?} after nodes {nodes:?} were healed").into());
+            }
+            sleep(RECOVERY_POLL).await;
+        }
     }
 }
 

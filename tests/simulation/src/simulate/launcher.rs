@@ -9,13 +9,16 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use jackdaw_chaos::external::remove_steps;
 use jackdaw_simulation::scheduler::{SECOND, START};
 use jackdaw_simulation::{Mapping, THREAD_VARIABLE};
 
-use crate::{Args, Result};
+use crate::{Args, Result, plan};
 
 /// The harness writes its findings there, a line for each.
 pub(crate) const FINDINGS: &str = "findings";
+/// The numbers of the steps that it follows.
+pub(crate) const STEPS: &str = "steps";
 /// A thread that keeps the baton this long spins, has crashed, or waits in a call that is not simulated.
 const WATCHDOG: Duration = Duration::from_secs(30);
 
@@ -53,13 +56,26 @@ fn prepare_thread(core: usize) -> Result {
 /// Returns a summary of a seed that passes.
 pub(crate) fn check(args: &Args, seed: u64, core: usize) -> Result<String> {
     prepare_thread(core)?;
-    let mut run = Run::of(args, seed, core)?;
+    let mut steps = args.steps.clone().unwrap_or_else(|| (0..plan::draw(seed).1.len()).collect());
+    let mut run = Run::of(args, seed, &steps, core)?;
+    if args.shrink && !run.findings.is_empty() {
+        remove_steps(&mut steps, &mut |steps| {
+            let shorter =
+                Run::of(args, seed, steps, core).inspect_err(|error| eprintln!("cannot shrink: {error}")).ok()?;
+            let fails = shorter.kind_of_failure() == run.kind_of_failure();
+            if fails {
+                run = shorter;
+            }
+            Some(fails)
+        });
+        run.findings.push(format!("shrunk to --steps {}", join(&steps)));
+    }
     let kept = args.out.join(format!("seed-{seed}"));
     if args.count == 1 {
         print!("{}", run.log);
     }
     if args.twice {
-        let replay = Run::of(args, seed, core)?;
+        let replay = Run::of(args, seed, &steps, core)?;
         if replay.summary != run.summary {
             run.findings.push(format!("the replay differs: {}, then {}", run.summary, replay.summary));
             replay.save(&kept.join("replay"))?;
@@ -72,6 +88,10 @@ pub(crate) fn check(args: &Args, seed: u64, core: usize) -> Result<String> {
     Err(format!("{}; see {}", run.findings.join("; "), kept.display()).into())
 }
 
+fn join(steps: &[usize]) -> String {
+    Vec::from_iter(steps.iter().map(usize::to_string)).join(",")
+}
+
 struct Run {
     summary: String,
     findings: Vec<String>,
@@ -81,10 +101,11 @@ struct Run {
 }
 
 impl Run {
-    fn of(args: &Args, seed: u64, core: usize) -> Result<Run> {
+    fn of(args: &Args, seed: u64, steps: &[usize], core: usize) -> Result<Run> {
         // On tmpfs, the order of a directory's entries depends only on its changes.
         let dir = PathBuf::from(format!("/dev/shm/jackdaw-simulation-{}-{core}", std::process::id()));
         fs::create_dir(&dir)?;
+        fs::write(dir.join(STEPS), join(steps))?;
         let run = Run::in_dir(args, seed, &dir);
         fs::remove_dir_all(&dir)?;
         run
@@ -114,6 +135,11 @@ impl Run {
         });
         let history = fs::read(dir.join("history.jsonl")).ok();
         Ok(Run { summary: summary.unwrap_or_default(), findings, log: merge_logs(dir)?, history })
+    }
+
+    /// The first words of the first finding, without its numbers.
+    fn kind_of_failure(&self) -> Option<String> {
+        self.findings.first().map(|finding| finding.chars().filter(char::is_ascii_alphabetic).take(20).collect())
     }
 
     fn save(&self, dir: &Path) -> Result {

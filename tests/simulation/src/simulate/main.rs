@@ -1,7 +1,7 @@
 //! Runs seeds of the deterministic simulation.
 //!
 //! Reading order: `plan` draws a cluster and its faults from a seed. `launcher` starts this program again, inside a new simulation.
-//! There, `harness` follows the plan with `cluster`, `volume`, the chaos run's workloads and those of `workloads`.
+//! There, `harness` follows the plan with `cluster`, `settings`, `volume`, the chaos run's workloads and those of `workloads`.
 
 #![allow(clippy::disallowed_methods, reason = "a test program uses files and clocks")]
 
@@ -9,6 +9,7 @@ mod cluster;
 mod harness;
 mod launcher;
 mod plan;
+mod settings;
 mod volume;
 mod workloads;
 
@@ -38,6 +39,12 @@ struct Args {
     /// Run each seed twice, and fail unless both runs are identical
     #[arg(long)]
     twice: bool,
+    /// Remove the steps that a failure does not need, and print the others
+    #[arg(long)]
+    shrink: bool,
+    /// Follow only the steps with these numbers
+    #[arg(long, value_delimiter = ',', value_name = "N,N")]
+    steps: Option<Vec<usize>>,
     /// Broker setting for every node (repeatable)
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<String>,

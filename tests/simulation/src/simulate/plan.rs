@@ -2,20 +2,21 @@
 //!
 //! Each seed has only a few kinds of faults, so that they repeat and overlap. Only one node has disk faults, as the fault model requires.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use jackdaw_chaos::external::{MAIN_TOPIC, Selection};
 use jackdaw_simulation::disks::{Condition, MOUNT_PREFIX};
 use jackdaw_simulation::scheduler::{Event, MILLISECOND, Trigger};
+use jackdaw_tiered::mock::{self, Op};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 
-/// The first nodes are also controllers.
-pub(crate) const VOTERS: usize = 3;
+const REPLICAS: usize = 3;
 /// The index of a node's disk for metadata, if that has its own.
 pub(crate) const METADATA_DISK: usize = 2;
-const EPISODES: usize = 4;
+const EPISODES: usize = 3;
 
 pub(crate) fn mount_point(node: usize, disk: usize) -> String {
     format!("{MOUNT_PREFIX}{node}-{disk}")
@@ -23,7 +24,9 @@ pub(crate) fn mount_point(node: usize, disk: usize) -> String {
 
 #[derive(Debug)]
 pub(crate) struct Setup {
+    /// The first nodes are the brokers. One more is the only controller, so that a single broker can run and lead.
     pub(crate) nodes: usize,
+    pub(crate) brokers: usize,
     pub(crate) log_dirs: usize,
     pub(crate) has_metadata_disk: bool,
     /// The node whose disks have faults.
@@ -34,6 +37,15 @@ pub(crate) struct Setup {
     pub(crate) workloads: Selection,
     pub(crate) pipelining: bool,
     pub(crate) deleting_records: bool,
+    /// The topics that are not tiered have backups in it.
+    pub(crate) has_store: bool,
+    pub(crate) has_balancer: bool,
+}
+
+impl Setup {
+    pub(crate) fn voters(&self) -> RangeInclusive<usize> {
+        if self.nodes > self.brokers { self.nodes..=self.nodes } else { 1..=REPLICAS }
+    }
 }
 
 /// Numbers without a name are node ids, and each `disk` is one of the victim's.
@@ -61,10 +73,14 @@ pub(crate) enum Step {
     },
     LoseLog {
         partition: u8,
+        keeps_dir: bool,
     },
+    DegradeStore(Op, mock::Fault),
     Command(String),
     /// Heals the other nodes, and requires that all partitions accept records.
     ExpectServiceWithout(usize),
+    /// Kills a broker, heals the others, and requires that the balancer replaces its replicas.
+    ExpectRebuildWithout(usize),
     Heal,
     /// Heals all nodes, and requires full ISRs too.
     ExpectRecovery,
@@ -83,10 +99,13 @@ enum Fault {
     LoseLog,
     MoveLog,
     Reassign,
+    CreateTopic,
+    Store,
+    Cordon,
 }
 
 const NODE_FAULTS: [Fault; 5] = [Fault::Kill, Fault::PowerCut, Fault::ShutDown, Fault::Pause, Fault::Partition];
-const OTHER_FAULTS: [Fault; 9] = [
+const OTHER_FAULTS: [Fault; 12] = [
     Fault::Disk(Condition::Slow),
     Fault::Disk(Condition::Hung),
     Fault::Disk(Condition::Full),
@@ -96,6 +115,17 @@ const OTHER_FAULTS: [Fault; 9] = [
     Fault::LoseLog,
     Fault::MoveLog,
     Fault::Reassign,
+    Fault::CreateTopic,
+    Fault::Store,
+    Fault::Cordon,
+];
+
+const STORE_FAULTS: [mock::Fault; 5] = [
+    mock::Fault::Down,
+    mock::Fault::Hang,
+    mock::Fault::Throttle,
+    mock::Fault::LoseResponse,
+    mock::Fault::Slow(Duration::from_millis(700)),
 ];
 
 fn pick<T: Copy>(random: &mut StdRng, choices: &[T]) -> T {
@@ -107,30 +137,23 @@ pub(crate) fn draw(seed: u64) -> (Setup, Vec<Step>) {
     let counts = (random.random_range(1..=3), random.random_range(0..=3));
     let mut faults = Vec::from_iter(NODE_FAULTS.choose_multiple(random, counts.0).copied());
     faults.extend(OTHER_FAULTS.choose_multiple(random, counts.1));
-    let (setup, mut steps) = (draw_setup(random, &faults), vec![Step::ExpectRecovery]);
-    for _ in 0..EPISODES {
-        for _ in 0..random.random_range(1..=6) {
-            let fault = pick(random, &faults);
-            draw_fault(random, &setup, fault, &mut steps);
-        }
-        steps.push(draw_sleep(random));
-        if random.random_bool(0.6) {
-            steps.push(Step::ExpectServiceWithout(random.random_range(1..=setup.nodes)));
-        }
-        steps.push(if random.random_bool(0.5) { Step::Heal } else { Step::ExpectRecovery });
-    }
-    steps.push(Step::ExpectRecovery);
+    let setup = draw_setup(random, &faults);
+    let mut planner = Planner { random, setup: &setup, faults, steps: vec![Step::ExpectRecovery] };
+    (0..EPISODES).for_each(|_| planner.add_episode());
+    let steps = planner.steps;
     (setup, steps)
 }
 
 fn draw_setup(random: &mut StdRng, faults: &[Fault]) -> Setup {
     let has = |fault| faults.contains(&fault);
+    let brokers = REPLICAS + usize::from(has(Fault::Reassign) || has(Fault::Cordon));
     Setup {
-        nodes: VOTERS + usize::from(has(Fault::Reassign)),
+        nodes: brokers + usize::from(random.random_bool(0.4)),
+        brokers,
         log_dirs: if has(Fault::MoveLog) { 2 } else { random.random_range(1..=2) },
         // A voter that loses its metadata needs an operator.
         has_metadata_disk: has(Fault::SwapDisk) || has(Fault::ReplaceDisk) || random.random_bool(0.3),
-        victim: random.random_range(1..=VOTERS),
+        victim: random.random_range(1..=REPLICAS),
         session_timeout_ms: pick(random, &[2_000, 9_000]),
         stall_one_in: pick(random, &[0, 5_000, 1_000]),
         max_latency: pick(random, &[1, 1, 10]) * MILLISECOND,
@@ -141,49 +164,126 @@ fn draw_setup(random: &mut StdRng, faults: &[Fault]) -> Setup {
             groups: random.random_bool(0.1),
             transactions: random.random_bool(0.1),
             side_topics: random.random_bool(0.1),
+            tiered: has(Fault::Store) && random.random_bool(0.7),
         },
         pipelining: random.random_bool(0.3),
         deleting_records: random.random_bool(0.3),
+        has_store: has(Fault::Store),
+        has_balancer: has(Fault::Cordon),
     }
 }
 
-fn draw_sleep(random: &mut StdRng) -> Step {
-    let limit = pick(random, &[50, 500, 500, 4_000]);
-    Step::Sleep(Duration::from_millis(random.random_range(0..limit)))
+struct Planner<'a> {
+    random: &'a mut StdRng,
+    setup: &'a Setup,
+    /// The kinds of this seed.
+    faults: Vec<Fault>,
+    steps: Vec<Step>,
 }
 
-fn draw_fault(random: &mut StdRng, setup: &Setup, fault: Fault, steps: &mut Vec<Step>) {
-    let mut nodes = Vec::from_iter(1..=setup.nodes);
-    nodes.shuffle(random);
-    let node = if NODE_FAULTS.contains(&fault) { nodes[0] } else { setup.victim };
-    let (disk, partition) =
-        (random.random_range(0..setup.log_dirs), random.random_range(0..setup.workloads.partitions));
-    if random.random_bool(0.6) {
-        let event = pick(random, &[Event::Write, Event::Sync, Event::Rename, Event::Send, Event::LogLine]);
-        let limit = pick(random, &[3, 10, 40]);
-        steps.extend([Step::Start(node), Step::Await(Trigger { node, event, count: random.random_range(1..=limit) })]);
-    } else {
-        steps.push(draw_sleep(random));
+impl Planner<'_> {
+    fn add_episode(&mut self) {
+        let has_outage = self.random.random_bool(0.35);
+        for _ in 0..self.random.random_range(1..=if has_outage { 3 } else { 6 }) {
+            let nodes = self.shuffled(self.setup.nodes);
+            self.add_fault(&nodes);
+            self.steps.extend(nodes.into_iter().filter(|_| self.random.random_bool(0.3)).map(Step::Start));
+        }
+        if has_outage {
+            self.add_outage();
+        }
+        self.add_sleep();
+        let absent = self.random.random_range(1..=self.setup.brokers);
+        if self.random.random_bool(0.6) {
+            self.steps.push(Step::ExpectServiceWithout(absent));
+        } else if self.setup.has_balancer {
+            self.steps.extend([Step::ExpectRecovery, Step::ExpectRebuildWithout(absent)]);
+        }
+        self.steps.push(if self.random.random_bool(0.5) { Step::Heal } else { Step::ExpectRecovery });
     }
-    let crashing = nodes[..pick(random, &[1, 1, 2, setup.nodes])].to_vec();
-    steps.push(match fault {
-        Fault::Kill => Step::Kill(crashing),
-        Fault::PowerCut => Step::CutPower(crashing),
-        Fault::ShutDown => Step::ShutDown(node),
-        Fault::Pause => Step::Pause(node),
-        Fault::Partition => Step::Partition(node, nodes[1..pick(random, &[2, setup.nodes])].to_vec()),
-        Fault::Disk(condition) => Step::Degrade { disk, condition },
-        Fault::SwapDisk => Step::SwapDisk { disk },
-        Fault::ReplaceDisk => Step::ReplaceDisk { disk },
-        Fault::LoseLog => Step::LoseLog { partition },
-        Fault::MoveLog => Step::Command(format!(
-            "log-dir move {MAIN_TOPIC} -p {partition} --broker {node} --to {} --yes",
-            mount_point(node, disk)
-        )),
-        Fault::Reassign => Step::Command(format!(
-            "topic reassign {MAIN_TOPIC} --replicas {},{},{} --yes",
-            nodes[0], nodes[1], nodes[2]
-        )),
-    });
-    steps.extend(nodes.into_iter().filter(|_| random.random_bool(0.3)).map(Step::Start));
+
+    /// All brokers stop, and two return, one after the other. An outdated replica can lead only while the better ones are down.
+    fn add_outage(&mut self) {
+        for broker in self.shuffled(self.setup.brokers) {
+            let stops = [Step::ShutDown(broker), Step::Kill(vec![broker]), Step::CutPower(vec![broker])];
+            self.steps.extend(stops.choose(self.random).cloned());
+            self.add_sleep();
+        }
+        for broker in self.shuffled(self.setup.brokers).into_iter().take(2) {
+            let mut nodes = self.shuffled(self.setup.nodes);
+            nodes.sort_by_key(|node| *node != broker);
+            self.add_fault(&nodes);
+            self.steps.push(Step::Start(broker));
+            self.add_sleep();
+        }
+    }
+
+    fn shuffled(&mut self, count: usize) -> Vec<usize> {
+        let mut nodes = Vec::from_iter(1..=count);
+        nodes.shuffle(self.random);
+        nodes
+    }
+
+    fn add_sleep(&mut self) {
+        let limit = pick(self.random, &[50, 500, 500, 4_000]);
+        self.steps.push(Step::Sleep(Duration::from_millis(self.random.random_range(0..limit))));
+    }
+
+    /// A fault of the first of all `nodes`, or of the victim.
+    fn add_fault(&mut self, nodes: &[usize]) {
+        let fault = pick(self.random, &self.faults);
+        let node = if NODE_FAULTS.contains(&fault) { nodes[0] } else { self.setup.victim };
+        if self.random.random_bool(0.6) {
+            let event = pick(self.random, &[Event::Write, Event::Sync, Event::Rename, Event::Send, Event::LogLine]);
+            let limit = pick(
+                self.random,
+                if matches!(event, Event::Rename | Event::LogLine) { &[1, 3, 10] } else { &[3, 10, 40] },
+            );
+            let count = self.random.random_range(1..=limit);
+            self.steps.extend([Step::Start(node), Step::Await(Trigger { node, event, count })]);
+        } else {
+            self.add_sleep();
+        }
+        let step = self.draw_step(fault, node, nodes);
+        self.steps.push(step);
+    }
+
+    fn draw_step(&mut self, fault: Fault, node: usize, nodes: &[usize]) -> Step {
+        let (brokers, Planner { random, setup, steps, .. }) = (self.shuffled(self.setup.brokers), self);
+        let (disk, partition) =
+            (random.random_range(0..setup.log_dirs), random.random_range(0..setup.workloads.partitions));
+        let crashing = nodes[..pick(random, &[1, 1, 2, setup.nodes])].to_vec();
+        match fault {
+            Fault::Kill => Step::Kill(crashing),
+            Fault::PowerCut => Step::CutPower(crashing),
+            Fault::ShutDown => Step::ShutDown(node),
+            Fault::Pause => Step::Pause(node),
+            Fault::Partition => Step::Partition(node, nodes[1..pick(random, &[2, setup.nodes])].to_vec()),
+            Fault::Disk(condition) => Step::Degrade { disk, condition },
+            Fault::SwapDisk => Step::SwapDisk { disk },
+            Fault::ReplaceDisk => Step::ReplaceDisk { disk },
+            Fault::LoseLog => Step::LoseLog { partition, keeps_dir: random.random() },
+            Fault::MoveLog => Step::Command(format!(
+                "log-dir move {MAIN_TOPIC} -p {partition} --broker {node} --to {} --yes",
+                mount_point(node, disk)
+            )),
+            Fault::Reassign => Step::Command(format!(
+                "topic reassign {MAIN_TOPIC} --replicas {},{},{} --yes",
+                brokers[0], brokers[1], brokers[2]
+            )),
+            Fault::CreateTopic => {
+                Step::Command(format!("topic create idle-{} --partitions 2 --replication-factor 3", steps.len()))
+            }
+            Fault::Store if random.random_bool(0.3) => {
+                Step::Command(format!("config set --topic {MAIN_TOPIC} diskless.enable={}", random.random_bool(0.7)))
+            }
+            Fault::Store => Step::DegradeStore(pick(random, &[Op::Any, Op::Put, Op::Get]), pick(random, &STORE_FAULTS)),
+            Fault::Cordon => Step::Command(cordon_command(node, random.random_bool(0.7))),
+        }
+    }
+}
+
+/// The balancer empties a cordoned broker.
+pub(crate) fn cordon_command(broker: usize, is_cordoned: bool) -> String {
+    format!("config set --broker {broker} cordoned.log.dirs={}", if is_cordoned { "*" } else { "" })
 }

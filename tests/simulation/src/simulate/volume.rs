@@ -86,9 +86,12 @@ impl Volume {
         }
     }
 
-    /// Removes an entry of the root directory.
-    pub(crate) fn remove(&mut self, name: &str) {
-        self.inodes.entry(self.root).or_default().names.remove(name.as_bytes());
+    /// Empties a directory in the root, and removes it unless it `keeps_dir`.
+    pub(crate) fn remove(&mut self, name: &str, keeps_dir: bool) {
+        let names = &mut self.inodes.entry(self.root).or_default().names;
+        if let Some(dir) = if keeps_dir { names.get(name.as_bytes()).copied() } else { names.remove(name.as_bytes()) } {
+            self.inodes.remove(&dir);
+        }
     }
 
     /// Replaces the real files under `path`.

@@ -1,5 +1,7 @@
-//! The workloads that the chaos run lacks without librdkafka: pipelining producers, and DeleteRecords. Each runs until its first finding.
+//! The workloads that the chaos run lacks without librdkafka: pipelining producers, and DeleteRecords. Each ends with its first finding.
 
+use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use jackdaw_chaos::external::{ChaosClient, DATA_LOSS, attempt};
@@ -22,23 +24,31 @@ const IN_FLIGHT: i32 = 5;
 const PAUSE: Duration = Duration::from_millis(100);
 const TIMEOUT_MS: u16 = 2_000;
 
-pub(crate) struct Workloads(JoinSet<String>);
+pub(crate) struct Workloads {
+    tasks: JoinSet<Option<String>>,
+    is_stopping: Rc<Cell<bool>>,
+    pub(crate) findings: Vec<String>,
+}
 
 impl Workloads {
     pub(crate) fn start(bootstrap: &[String], seed: u64, setup: &Setup) -> Workloads {
-        let mut tasks = JoinSet::new();
+        let (mut tasks, is_stopping) = (JoinSet::new(), Rc::new(Cell::new(false)));
         if setup.pipelining {
-            tasks.spawn_local(pipeline(ChaosClient::new(bootstrap, seed)));
+            tasks.spawn_local(pipeline(ChaosClient::new(bootstrap, seed), is_stopping.clone()));
         }
         if setup.deleting_records {
-            tasks.spawn_local(delete_records(ChaosClient::new(bootstrap, seed)));
+            tasks.spawn_local(delete_records(ChaosClient::new(bootstrap, seed), is_stopping.clone()));
         }
-        Workloads(tasks)
+        Workloads { tasks, is_stopping, findings: Vec::new() }
     }
 
-    pub(crate) fn stop(mut self) -> Vec<String> {
-        let ended = std::iter::from_fn(|| self.0.try_join_next());
-        ended.map(|finding| finding.unwrap_or_else(|panic| panic.to_string())).collect()
+    /// Lets each workload complete its current round. Returns whether all have ended.
+    pub(crate) fn stop(&mut self) -> bool {
+        self.is_stopping.set(true);
+        while let Some(ended) = self.tasks.try_join_next() {
+            self.findings.extend(ended.unwrap_or_else(|panic| Some(panic.to_string())));
+        }
+        self.tasks.is_empty()
     }
 }
 
@@ -85,10 +95,10 @@ async fn produce(
 }
 
 /// One new producer after the other sends its first batches. The oldest unacknowledged one is never out of order.
-async fn pipeline(mut client: ChaosClient) -> String {
+async fn pipeline(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) -> Option<String> {
     retry(&mut client, async |client| create(client, PIPELINED).await).await;
     let mut last_offset = -1;
-    loop {
+    while !is_stopping.get() {
         let id = retry(&mut client, async |client| {
             let response =
                 client.any().await?.send(&InitProducerIdRequest::default().with_transactional_id(None)).await?;
@@ -110,16 +120,17 @@ async fn pipeline(mut client: ChaosClient) -> String {
             Ok(None)
         });
         if let Some(finding) = finding.await {
-            return format!("{DATA_LOSS} batch {oldest} of producer {id} in {PIPELINED}-0 {finding}");
+            return Some(format!("{DATA_LOSS} batch {oldest} of producer {id} in {PIPELINED}-0 {finding}"));
         }
     }
+    None
 }
 
 /// Deletes each record that it has produced. No later leader has a log start offset below an acknowledged deletion.
-async fn delete_records(mut client: ChaosClient) -> String {
+async fn delete_records(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) -> Option<String> {
     retry(&mut client, async |client| create(client, TRIMMED).await).await;
     let mut deleted_before = 0;
-    loop {
+    while !is_stopping.get() {
         let returned_from = retry(&mut client, async |client| {
             let appended = produce(client, TRIMMED, [BatchBuilder::new(Codec::None)]).await?.remove(0);
             ClientError::check("produce", appended.error_code, None)?;
@@ -135,8 +146,11 @@ async fn delete_records(mut client: ChaosClient) -> String {
             Ok(None)
         });
         if let Some(start) = returned_from.await {
-            return format!("deleted records have returned: {TRIMMED}-0 starts at {start} instead of {deleted_before}");
+            return Some(format!(
+                "deleted records have returned: {TRIMMED}-0 starts at {start} instead of {deleted_before}"
+            ));
         }
         sleep(3 * PAUSE).await;
     }
+    None
 }

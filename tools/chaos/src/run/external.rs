@@ -8,9 +8,13 @@ use std::time::Duration;
 
 use jackdaw_checker::Weight;
 use jackdaw_checker::entry::Mark;
+use jackdaw_tiered::mock::MockS3;
 
 use super::admin::Admin;
+use super::environment::store::ObjectStore;
+pub use super::operator::shrink::remove_steps;
 use super::random_config::{Drawn, Fixed};
+use super::report::bucket::Contents;
 use super::report::verdict::{self, Ended};
 use super::report::{incidents, loss};
 use super::session::{self, COPIES, SOURCES, TOPIC, keys_of};
@@ -43,6 +47,8 @@ pub struct Selection {
     pub transactions: bool,
     /// Topics with compaction, retention and weaker acks.
     pub side_topics: bool,
+    /// Needs an object store.
+    pub tiered: bool,
 }
 
 /// Running workloads. Their history is stored in the working directory.
@@ -70,14 +76,16 @@ impl Clients {
                 copiers: writers,
                 consumer_members: members,
                 share_members: members,
+                tiered: selection.tiered,
                 ..Fixed::default().draw(seed)
             };
             let mut admin = Admin::new(&bootstrap);
             let groups = broker_assigned::prepare(&mut admin, &drawn, &[], &mut Vec::new()).await?;
             let main = (TOPIC, selection.partitions.into());
             let [sources, copies] = [SOURCES, COPIES].map(|topic| selection.transactions.then_some(topic));
+            let configs = [selection.topic_configs.clone(), drawn.tiering_settings()].concat();
             for (name, partitions) in [Some(main), sources, copies].into_iter().flatten() {
-                admin.create(name, partitions, 3, &selection.topic_configs, PATIENCE).await?;
+                admin.create(name, partitions, 3, &configs, PATIENCE).await?;
             }
             let load = Arc::new(Load {
                 bootstrap,
@@ -145,7 +153,9 @@ impl Clients {
             session::stop_consumers(&mut admin, &mut workload, &load, &recorder, &mut ended).await?;
             session::read_all(&mut admin, &mut workload, &load, &recorder, &mut ended).await?;
             freeze();
-            let replicas = verdict::compare_replicas(dir_with, &ended.ends, None, Path::new("."))?;
+            let partitions = ended.ends.iter().map(|(name, ..)| name.clone()).collect();
+            let tiered = load.drawn.tiered.then_some(Contents { partitions, ..Contents::default() });
+            let replicas = verdict::compare_replicas(dir_with, &ended.ends, tiered.as_ref(), Path::new("."))?;
             let report = verdict::check(Path::new(HISTORY))?;
             let anomalies = report.findings.iter().filter(|found| found.weight == Weight::Error).map(|found| {
                 let text = format!("{}: {}", found.kind.name(), found.shown.first().map_or("", |first| &first.what));
@@ -155,6 +165,12 @@ impl Clients {
             Ok(anomalies.chain(differences).chain(ended.complaints).chain(recorder.complaints()).collect())
         })
     }
+}
+
+/// Starts a mock object store in this process, and returns it with the settings of a node.
+pub fn start_store() -> Outcome<(Arc<MockS3>, Vec<String>)> {
+    let store = ObjectStore::start(std::iter::empty())?;
+    Ok((Arc::clone(&store.s3), store.broker_settings()))
 }
 
 /// The panics and incidents in a node's log. `power_cuts` has the length of that log at each one.

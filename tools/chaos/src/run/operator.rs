@@ -18,7 +18,7 @@ pub(super) mod ledger;
 mod plan;
 pub(super) mod rehearsal;
 mod shell;
-mod shrink;
+pub(super) mod shrink;
 mod step;
 mod trial;
 

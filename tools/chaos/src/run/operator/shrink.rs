@@ -11,23 +11,9 @@ pub(super) fn shrink(mut steps: Vec<Step>, mut fails: impl FnMut(&[Step]) -> Opt
 }
 
 fn search(steps: &mut Vec<Step>, fails: &mut impl FnMut(&[Step]) -> Option<bool>) -> Option<()> {
-    let mut length = (steps.len() / 4).max(1);
     loop {
+        remove_steps(steps, fails)?;
         let before = steps.clone();
-        // From the end, because later steps depend on earlier ones.
-        let mut end = steps.len();
-        while end > 0 {
-            let start = end.saturating_sub(length);
-            let candidate = [&steps[..start], &steps[end..]].concat();
-            if !candidate.is_empty() && fails(&candidate)? {
-                *steps = candidate;
-            }
-            end = start;
-        }
-        if length > 1 {
-            length /= 2;
-            continue;
-        }
         for (index, step) in steps.clone().into_iter().enumerate() {
             for modifier in step.modifiers {
                 let mut candidate = steps.clone();
@@ -40,6 +26,27 @@ fn search(steps: &mut Vec<Step>, fails: &mut impl FnMut(&[Step]) -> Option<bool>
         if *steps == before {
             return Some(());
         }
+    }
+}
+
+/// Removes steps until the sequence needs each one to fail, or until `fails` returns `None`.
+pub fn remove_steps<T: Clone>(steps: &mut Vec<T>, fails: &mut impl FnMut(&[T]) -> Option<bool>) -> Option<()> {
+    let mut length = (steps.len() / 4).max(1);
+    loop {
+        // From the end, because later steps depend on earlier ones.
+        let (before, mut end) = (steps.len(), steps.len());
+        while end > 0 {
+            let start = end.saturating_sub(length);
+            let candidate = [&steps[..start], &steps[end..]].concat();
+            if !candidate.is_empty() && fails(&candidate)? {
+                *steps = candidate;
+            }
+            end = start;
+        }
+        if length == 1 && steps.len() == before {
+            return Some(());
+        }
+        length = (length / 2).max(1);
     }
 }
 
