@@ -83,6 +83,10 @@ fn assert_nothing_is_lost(mut cluster: Cluster) {
         is_alone(cluster.metadata_of(1, None)?.brokers.iter().map(|broker| broker.node_id.0).collect()).then_some(())
     });
     assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] a suspect replica leads");
+    let described = cluster.client(1).call(0, &DescribeTopicPartitionsRequest::default());
+    let partition = &described.topics[0].partitions[0];
+    let mut eligible = partition.isr_nodes.iter().chain(partition.eligible_leader_replicas.iter().flatten());
+    assert!(eligible.all(|id| id.0 != 3), "[DATA_LOSS] a suspect replica is still eligible");
     cluster.start_node(2);
     cluster.wait_isr("orders", 0, &[2, 3]);
     assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");

@@ -598,9 +598,9 @@ fn record_of_a_coordinator_is_committed_after_the_leaders_sync_although_nothing_
     here.partition.set_commits_after_sync(true);
     let (_, epoch) = here.append("a");
     [2, 3].into_iter().for_each(|id| here.fetch(id, epoch, 1));
-    let deadline = std::time::Instant::now() + Duration::from_secs(30);
+    let deadline = here.view.now() + Duration::from_secs(30);
     while here.partition.log().high_watermark() == 0 {
-        assert!(std::time::Instant::now() < deadline, "the record is never committed");
+        assert!(here.view.now() < deadline, "the record is never committed");
         std::thread::yield_now();
     }
     assert_eq!(here.partition.log().durable_offset(), 1);

@@ -16,6 +16,8 @@ use crate::{Result, launcher};
 /// How long service may take to resume. It covers the timeouts of a disk, a session and a follower in a row.
 const RECOVERY: Duration = Duration::from_secs(45);
 const RECOVERY_POLL: Duration = Duration::from_millis(300);
+/// How long a broker runs alone. An election first waits for the others.
+const LONE_ELECTION: Duration = Duration::from_secs(5);
 /// How long a step waits for its event.
 const TRIGGER: Duration = Duration::from_secs(2);
 const TRIGGER_POLL: Duration = Duration::from_millis(10);
@@ -75,6 +77,12 @@ impl Harness<'_, '_> {
             Step::DegradeStore(op, fault) => cluster.store.iter().for_each(|store| store.inject(*op, "", *fault)),
             Step::Command(line) => cluster.command(line)?,
             Step::Heal => cluster.heal(&all)?,
+            Step::RunAlone(broker) => {
+                // Their hosts refuse connections, so that they are fenced without a timeout.
+                cluster.heal(&all)?;
+                (1..=self.setup.brokers).filter(|other| other != broker).try_for_each(|other| cluster.kill(other))?;
+                sleep(LONE_ELECTION).await;
+            }
             Step::ExpectServiceWithout(node) => self.expect_service_without(*node, began).await?,
             Step::ExpectRebuildWithout(node) => {
                 self.expect_success(&plan::cordon_command(self.setup.victim, false)).await?;

@@ -77,6 +77,8 @@ pub(crate) enum Step {
     },
     DegradeStore(Op, mock::Fault),
     Command(String),
+    /// Heals all nodes but kills the other brokers, and waits long enough for this one to be elected.
+    RunAlone(usize),
     /// Heals the other nodes, and requires that all partitions accept records.
     ExpectServiceWithout(usize),
     /// Kills a broker, heals the others, and requires that the balancer replaces its replicas.
@@ -192,6 +194,9 @@ impl Planner<'_> {
         if has_outage {
             self.add_outage();
         }
+        if self.setup.nodes > self.setup.brokers && self.random.random_bool(0.5) {
+            self.add_lone_return();
+        }
         self.add_sleep();
         let absent = self.random.random_range(1..=self.setup.brokers);
         if self.random.random_bool(0.6) {
@@ -202,7 +207,7 @@ impl Planner<'_> {
         self.steps.push(if self.random.random_bool(0.5) { Step::Heal } else { Step::ExpectRecovery });
     }
 
-    /// All brokers stop, and two return, one after the other. An outdated replica can lead only while the better ones are down.
+    /// All brokers stop, and two return, one after the other.
     fn add_outage(&mut self) {
         for broker in self.shuffled(self.setup.brokers) {
             let stops = [Step::ShutDown(broker), Step::Kill(vec![broker]), Step::CutPower(vec![broker])];
@@ -210,12 +215,29 @@ impl Planner<'_> {
             self.add_sleep();
         }
         for broker in self.shuffled(self.setup.brokers).into_iter().take(2) {
-            let mut nodes = self.shuffled(self.setup.nodes);
-            nodes.sort_by_key(|node| *node != broker);
-            self.add_fault(&nodes);
+            self.add_fault_of(broker);
             self.steps.push(Step::Start(broker));
             self.add_sleep();
         }
+    }
+
+    /// All brokers crash at once, so they stay eligible. One has further faults, and returns alone: an outdated replica can
+    /// lead only while the better ones are down.
+    fn add_lone_return(&mut self) {
+        let brokers = self.shuffled(self.setup.brokers);
+        let broker = pick(self.random, &[brokers[0], self.setup.victim]);
+        if self.random.random_bool(0.5) {
+            self.steps.push(Step::ExpectRecovery);
+        }
+        self.steps.push(if self.random.random() { Step::Kill(brokers) } else { Step::CutPower(brokers) });
+        (0..2).for_each(|_| self.add_fault_of(broker));
+        self.steps.push(Step::RunAlone(broker));
+    }
+
+    fn add_fault_of(&mut self, node: usize) {
+        let mut nodes = self.shuffled(self.setup.nodes);
+        nodes.sort_by_key(|other| *other != node);
+        self.add_fault(&nodes);
     }
 
     fn shuffled(&mut self, count: usize) -> Vec<usize> {
