@@ -28,6 +28,8 @@ const UNSYNCED_WRITES: [&str; 3] = ["torn", "was never synced", "may have lost r
 const REMOVAL: &str = "whose records it may have lost broker=";
 /// What a node logs when it reports a possible loss.
 const LOSS_ALARM: &str = "serving what is left";
+/// Why a log is suspect whose torn end looks like corruption.
+const AMBIGUOUS_END: &str = "recovery truncates it";
 const UNOPENED_DIR: &str = "cannot open a log directory";
 
 pub(crate) fn real_dir(node: usize, disk: usize) -> PathBuf {
@@ -52,6 +54,8 @@ pub(crate) struct Cluster<'a> {
     unmounted: BTreeMap<usize, Volume>,
     /// For each process, the length of its log at its last start.
     log_starts: [usize; PROCESSES],
+    /// The same at the last full recovery.
+    recovered_at: [usize; PROCESSES],
     /// For each node, the length of its log at each power cut.
     power_cuts: [Vec<u64>; PROCESSES],
     /// The victim has had a disk fault since the last full recovery, so it may exit or lack records.
@@ -75,6 +79,7 @@ impl<'a> Cluster<'a> {
             volumes: (0..disk_index(setup.nodes + 1, 0)).map(Volume::empty).collect(),
             unmounted: BTreeMap::new(),
             log_starts: Default::default(),
+            recovered_at: Default::default(),
             power_cuts: Default::default(),
             is_victim_degraded: false,
             may_victim_be_suspect: false,
@@ -235,6 +240,25 @@ impl<'a> Cluster<'a> {
             self.kill(node)?;
         }
         Ok(())
+    }
+
+    /// All replicas are in sync.
+    pub(crate) fn note_recovery(&mut self) -> Result {
+        self.is_victim_degraded = false;
+        for node in self.nodes() {
+            self.recovered_at[node] = log_of(node).metadata()?.len() as usize;
+        }
+        Ok(())
+    }
+
+    /// Whether a power failure since then has left one of these nodes with a log that looks corrupt.
+    pub(crate) fn has_ambiguous_log(&self, nodes: &[usize]) -> Result<bool> {
+        for node in nodes.iter().copied().filter(|node| !self.power_cuts[*node].is_empty()) {
+            if fs::read_to_string(log_of(node))?[self.recovered_at[node]..].contains(AMBIGUOUS_END) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Panics, incidents and false alarms.

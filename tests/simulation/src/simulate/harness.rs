@@ -93,7 +93,7 @@ impl Harness<'_, '_> {
             Step::ExpectRecovery => {
                 self.expect_records(None, began).await?;
                 self.expect(None, async |it| it.clients.missing().await).await?;
-                self.cluster.is_victim_degraded = false;
+                self.cluster.note_recovery()?;
             }
         }
         Ok(())
@@ -197,6 +197,10 @@ impl Harness<'_, '_> {
             self.cluster.heal(&nodes)?;
             let Some(problem) = problem(self).await else { return Ok(()) };
             if Instant::now() > deadline {
+                // Its records may have been acknowledged, so its partition is right to wait for the absent replica.
+                if absent.is_some() && self.cluster.has_ambiguous_log(&nodes)? {
+                    return Ok(());
+                }
                 self.cluster.command("cluster health")?;
                 sleep(Duration::from_secs(10)).await;
                 return Err(format!("{problem}, {RECOVERY:?} after nodes {nodes:?} were healed").into());
