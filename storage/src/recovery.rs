@@ -114,6 +114,11 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     }
     if listing.was_quarantined {
         quarantine::look_again(&mut request)?;
+    } else if let Some((&base, 0)) = listing.logs.first_key_value().filter(|_| listing.logs.len() == 1)
+        && request.suspects.contains(&request.topic, request.partition)
+    {
+        // An interrupted startup may have created it in place of lost segments, before it lowered the checkpoint.
+        request.recovery_point = request.recovery_point.map(|point| point.min(base));
     }
     let remote = listing.has_local_start.then(|| RemotePart::read(&mut request, &mut listing)).transpose()?;
     let topic_id = read_topic_id(disk, &request.path)?;

@@ -131,7 +131,7 @@ impl Suspects {
 
     pub(crate) fn contains(&self, topic: &str, partition: i32) -> bool {
         let state = self.0.lock();
-        !state.logs.is_empty() && state.logs.contains(&(topic.to_owned(), partition))
+        state.all || (!state.logs.is_empty() && state.logs.contains(&(topic.to_owned(), partition)))
     }
 
     /// Removes the file. It needs no sync: a file that returns only makes intact replicas rejoin the ISR.

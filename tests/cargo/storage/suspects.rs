@@ -119,6 +119,28 @@ fn power_failure_during_startup_keeps_a_log_suspect() {
 }
 
 #[test]
+fn power_failure_during_startup_does_not_quarantine_the_replacement_of_a_lost_log() {
+    for operations in 0.. {
+        let temp = crashed();
+        open(temp.path(), &tiny()).finish_recovery().unwrap();
+        fs::remove_dir_all(partition_path(temp.path())).unwrap();
+        fs::create_dir(partition_path(temp.path())).unwrap();
+        let disk = Arc::new(Faulty::new(temp.path()));
+        disk.cut_power_after(operations);
+        let mut options = LogDirOptions::new(1);
+        options.faults = Some(disk.clone());
+        drop(LogDir::open(temp.path(), options, &|_| tiny(), &|_| {}));
+        let left = fast_temp();
+        disk.materialize(left.path(), &mut StdRng::seed_from_u64(operations));
+        let dir = open(left.path(), &tiny());
+        assert!(dir.is_suspect(TOPIC, 0) && !dir.has_quarantined_logs(), "after {operations} operations");
+        if !disk.is_off() {
+            break;
+        }
+    }
+}
+
+#[test]
 fn new_log_counts_as_lost_only_if_it_has_vanished_after_a_sync() {
     let id = Uuid::from_u128(7);
     for operations in 0.. {
