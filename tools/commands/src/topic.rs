@@ -1,5 +1,6 @@
 //! `jackdaw topic`: create, list, describe, alter, trim and delete topics.
 
+mod alter;
 mod describe;
 mod tiers;
 pub mod trim;
@@ -9,7 +10,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use jackdaw_admin::topics::id_text;
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
-use jackdaw_client::{Client, ClientError, RESOURCE_TOPIC, human, pattern, topic_name};
+use jackdaw_client::{Client, ClientError, human, pattern, topic_name};
 use jackdaw_protocol::messages::{
     CreatePartitionsRequest, ResponseError, create_partitions_request::CreatePartitionsTopic,
 };
@@ -19,7 +20,7 @@ use jackdaw_terminal::runtime;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::{cluster, config};
+use crate::cluster;
 
 /// Kafka's number for a value set on the topic itself.
 pub(crate) const SOURCE_TOPIC: i8 = 1;
@@ -56,7 +57,7 @@ enum TopicCommand {
         names: Vec<String>,
     },
     /// Add partitions or change topic configs
-    Alter(AlterArgs),
+    Alter(alter::AlterArgs),
     /// Reassign the partitions of topics to other brokers, or change their replication factor
     Reassign(cluster::topic::ReassignArgs),
     /// Run a preferred or unclean leader election
@@ -83,24 +84,6 @@ struct CreateArgs {
     /// Succeed if the topic already exists
     #[arg(long)]
     if_not_exists: bool,
-    /// Only validate the request
-    #[arg(long)]
-    dry_run: bool,
-}
-
-#[derive(Debug, Args)]
-struct AlterArgs {
-    #[arg(value_name = "TOPIC")]
-    name: String,
-    /// Increase the number of partitions to this total
-    #[arg(short, long)]
-    partitions: Option<i32>,
-    /// Set a topic config, such as retention.ms=7d; may be repeated
-    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = human::setting)]
-    configs: Vec<(String, String)>,
-    /// Reset a topic config to its default; may be repeated
-    #[arg(short, long = "delete-config", value_name = "KEY")]
-    delete_configs: Vec<String>,
     /// Only validate the request
     #[arg(long)]
     dry_run: bool,
@@ -134,7 +117,7 @@ async fn execute(args: TopicArgs) -> Result<(), CliError> {
         TopicCommand::List { names, internal } => return list(&client, names, *internal, args.output).await,
         TopicCommand::Describe { names } => return describe::describe(&client, names, args.output).await,
         TopicCommand::Create(args) => create(&client, args, &mut report).await,
-        TopicCommand::Alter(args) => alter(&client, args, &mut report).await,
+        TopicCommand::Alter(args) => alter::alter(&client, args, &mut report).await,
         TopicCommand::Reassign(args) => cluster::topic::reassign(&client, args, &mut report).await,
         TopicCommand::Elect(args) => cluster::topic::elect(&client, args, &mut report).await,
         TopicCommand::Trim(args) => trim::trim(&client, args, &mut report).await,
@@ -221,34 +204,6 @@ async fn list(client: &Client, names: &[String], internal: bool, output: OutputA
 
 fn id_list(ids: &[i32]) -> String {
     ids.iter().map(i32::to_string).collect::<Vec<_>>().join(",")
-}
-
-async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result<(), CliError> {
-    if args.partitions.is_none() && args.configs.is_empty() && args.delete_configs.is_empty() {
-        return Err(CliError::Usage(
-            "nothing to alter: give --partitions, --config KEY=VALUE or --delete-config KEY".to_owned(),
-        ));
-    }
-    let name = &args.name;
-    let would = if args.dry_run { "would set" } else { "set" };
-    if !args.configs.is_empty() || !args.delete_configs.is_empty() {
-        config::alter::apply(client, (RESOURCE_TOPIC, name), &args.configs, &args.delete_configs, args.dry_run).await?;
-        for (key, value) in &args.configs {
-            let entry = json!({"topic": name, "config": key, "value": value, "result": would});
-            report.done(format!("{would} {key}={value} on topic {name}"), entry)?;
-        }
-        config::alter::note_deleted_backups(&args.configs, report)?;
-        for key in &args.delete_configs {
-            let entry = json!({"topic": name, "config": key, "value": null, "result": would});
-            report.done(format!("{would} {key} back to its default on topic {name}"), entry)?;
-        }
-    }
-    if let Some(count) = args.partitions {
-        create_partitions(client, name, count, args.dry_run).await?;
-        let entry = json!({"topic": name, "partitions": count, "result": would});
-        report.done(format!("{would} topic {name} to {count} partitions"), entry)?;
-    }
-    Ok(())
 }
 
 /// Increases the number of partitions to `count`.
