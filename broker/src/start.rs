@@ -156,20 +156,25 @@ fn check_kerberos(config: &Config, authentication: &Authentication) -> Result<()
 impl Broker {
     /// Opens the log directories, binds the listeners and serves. Must run on a multi-thread tokio runtime.
     pub async fn start(config: Config) -> Result<Running, StartError> {
-        Broker::start_with_progress(config, |_| {}).await
+        Broker::start_with_progress(config, |_| {}, false).await
     }
 
     /// Like [`Broker::start`], and calls `progress` with the description of each step. Internal to Jackdaw.
+    /// With `is_held`, the node serves, but `/readyz` fails until [`Running::release_readiness`].
     ///
     /// A future is compiled in the crate that polls it, with every task that it spawns. Behind this function the server is
     /// compiled once, at this crate's level of optimization.
     #[inline(never)]
     #[doc(hidden)]
-    pub fn start_with_progress(config: Config, progress: fn(&str)) -> BoxFuture<'static, Result<Running, StartError>> {
-        Box::pin(Broker::start_up(config, progress))
+    pub fn start_with_progress(
+        config: Config,
+        progress: fn(&str),
+        is_held: bool,
+    ) -> BoxFuture<'static, Result<Running, StartError>> {
+        Box::pin(Broker::start_up(config, progress, is_held))
     }
 
-    async fn start_up(config: Config, progress: fn(&str)) -> Result<Running, StartError> {
+    async fn start_up(config: Config, progress: fn(&str), is_held: bool) -> Result<Running, StartError> {
         let clock = Arc::new(Clock::new());
         let authentication = Arc::new(Authentication::new(&config, clock.clone()));
         authentication.set_metadata_state(MetadataState::Missing);
@@ -196,6 +201,7 @@ impl Broker {
         }
         let registry_port = RegistryPort::reserve(&config).await?;
         let mut metrics_listener = MetricsListener::new(&early.clock, progress);
+        metrics_listener.monitor.hold_readiness(is_held);
         if let Some((host, port)) = config.metrics_listener() {
             metrics_listener.listen(DedicatedRuntime::start("metrics")?, host, port).await?;
         }
@@ -394,6 +400,12 @@ impl Broker {
 }
 
 impl Running {
+    /// Lets `/readyz` succeed on a node that was started with `is_held`.
+    #[doc(hidden)]
+    pub fn release_readiness(&self) {
+        self.metrics_listener.monitor.hold_readiness(false);
+    }
+
     /// Catches up with the cluster, opens the partitions, registers, and serves.
     async fn begin(
         &mut self,

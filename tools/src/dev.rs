@@ -14,6 +14,7 @@ mod scratch;
 
 use std::ffi::OsString;
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -21,7 +22,8 @@ use clap::Args;
 use jackdaw_client::consumer::start::Bounds;
 use jackdaw_client::registry::URL_VARIABLE;
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
-use jackdaw_client::{Client, ClientError, READ_UNCOMMITTED};
+use jackdaw_client::{Client, ClientError, Entrance, READ_UNCOMMITTED};
+use jackdaw_commands::apply::{self, Declared};
 use jackdaw_console::{Console, Options, Supervision};
 use jackdaw_storage::ProcessUsage;
 use jackdaw_terminal::output::{self, CliError};
@@ -36,6 +38,11 @@ use crate::serve::{runs_in_image, version};
 const CONSOLE_PORT: u16 = 9080;
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 const READY_POLL: Duration = Duration::from_millis(5);
+/// With these settings, ACLs can be stored, and restrict no client.
+const OPEN_AUTHORIZER: [(&str, &str); 2] = [
+    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    ("super.users", "User:ANONYMOUS"),
+];
 
 /// Start a broker with throw-away data, for development and tests
 ///
@@ -49,6 +56,9 @@ pub(crate) struct DevArgs {
     /// Create a topic, with one partition unless a number is given; may be repeated
     #[arg(short, long = "topic", value_name = "NAME[:PARTITIONS]", value_delimiter = ',', value_parser = new_topic)]
     topics: Vec<(String, i32)>,
+    /// Apply a YAML file of topics and users, with at most one replica on each node; may be repeated
+    #[arg(long, value_name = "FILE")]
+    apply: Vec<PathBuf>,
     /// Number of nodes; topics get up to three replicas
     #[arg(short, long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
@@ -98,14 +108,20 @@ pub(crate) fn run(args: &DevArgs) -> ExitCode {
 }
 
 async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
+    let mut declared = Declared::read(&args.apply)?;
+    declared.limit_replicas(args.nodes.cast_signed());
+    let authorizer = OPEN_AUTHORIZER.into_iter().filter(|_| declared.has_acls());
+    let mut overrides = Vec::from_iter(authorizer.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    overrides.extend_from_slice(&args.overrides);
     let mut signals = Signals::listen().map_err(CliError::io("cannot handle signals"))?;
     // A published port does not reach a container's loopback address.
     let host = args.host.unwrap_or(if runs_in_image() { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST });
     // Declared before the nodes, so that it is deleted after they have exited.
     let scratch = Scratch::create()?;
     let console = (!args.no_console).then(|| bind_console(args, host, &scratch)).transpose()?;
-    let mut nodes = Nodes::start(args.nodes, host, args.port, registry_port(args), &args.overrides, scratch.path())?;
-    let ready = tokio::time::timeout(READY_TIMEOUT, prepare(&mut nodes, &args.topics));
+    let mut nodes =
+        Nodes::start(args.nodes, host, args.port, registry_port(args, &declared), &overrides, scratch.path())?;
+    let ready = tokio::time::timeout(READY_TIMEOUT, prepare(&mut nodes, args, &declared));
     tokio::select! {
         ready = ready => ready.map_err(|_| not_ready())??,
         signal = signals.next() => {
@@ -145,11 +161,17 @@ fn not_ready() -> CliError {
     CliError::Failed(format!("the brokers were not ready within {limit} s: set JACKDAW_LOG=info to see why"))
 }
 
-fn registry_port(args: &DevArgs) -> RegistryPort {
+fn topic_names<'a>(args: &'a DevArgs, declared: &'a Declared) -> impl Iterator<Item = &'a str> {
+    args.topics.iter().map(|(name, _)| name.as_str()).chain(declared.topic_names())
+}
+
+fn registry_port(args: &DevArgs, declared: &Declared) -> RegistryPort {
     match args.schema_registry_port {
         Some(port) => RegistryPort::Exactly(port),
         // That topic is for another registry, whose writes the built-in one would reject.
-        None if args.no_schema_registry || args.topics.iter().any(|(name, _)| name == "_schemas") => RegistryPort::Off,
+        None if args.no_schema_registry || topic_names(args, declared).any(|name| name == "_schemas") => {
+            RegistryPort::Off
+        }
         None if args.port == 0 => RegistryPort::Exactly(0),
         None => RegistryPort::Preferred,
     }
@@ -176,7 +198,7 @@ fn bind_console(args: &DevArgs, host: Ipv4Addr, scratch: &Scratch) -> Result<Con
 }
 
 /// Creates the topics, and returns when a client's first request succeeds, whichever node it goes to.
-async fn prepare(nodes: &mut Nodes, topics: &[(String, i32)]) -> Result<(), CliError> {
+async fn prepare(nodes: &mut Nodes, args: &DevArgs, declared: &Declared) -> Result<(), CliError> {
     nodes.listening().await?;
     let addresses = nodes.addresses();
     let mut clients = Vec::new();
@@ -187,14 +209,20 @@ async fn prepare(nodes: &mut Nodes, topics: &[(String, i32)]) -> Result<(), CliE
         }
         clients.push(client);
     }
-    let Some(first) = clients.first().filter(|_| !topics.is_empty()) else { return Ok(()) };
-    create_topics(first, topics).await?;
-    for (name, partitions) in topics {
+    let Some((first, address)) = clients.first().zip(addresses.first()) else { return Ok(()) };
+    if !args.topics.is_empty() {
+        create_topics(first, &args.topics).await?;
+    }
+    if !args.apply.is_empty() {
+        apply::at_startup(declared, address.clone(), Entrance::default(), Duration::ZERO, apply::warn).await?;
+    }
+    for name in topic_names(args, declared) {
+        let mut partitions = Vec::new();
         for client in &clients {
-            client.ready_topic(name, false).await?;
+            partitions = client.ready_topic(name, false).await?.partitions.into_keys().collect();
         }
         // Leaders respond once they have created their logs.
-        Bounds::fetch(first, name, &(0..*partitions).collect::<Vec<_>>(), READ_UNCOMMITTED).await?;
+        Bounds::fetch(first, name, &partitions, READ_UNCOMMITTED).await?;
     }
     Ok(())
 }

@@ -21,8 +21,8 @@ use std::sync::LazyLock;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use jackdaw_commands::{
-    acl, broker, client_list, config, doctor, feature, group, log_dir, mirror, quota, schema, token, topic, txn, user,
-    zookeeper_bridge,
+    acl, apply, broker, client_list, config, doctor, feature, group, log_dir, mirror, quota, schema, token, topic, txn,
+    user, zookeeper_bridge,
 };
 use jackdaw_console::top;
 use jackdaw_records::{consume, produce};
@@ -48,6 +48,8 @@ enum Command {
     Console(jackdaw_console::ConsoleArgs),
     Profile(profile::ProfileArgs),
     Topic(topic::TopicArgs),
+    Apply(apply::ApplyArgs),
+    Export(apply::export::ExportArgs),
     Produce(produce::ProduceArgs),
     Consume(consume::ConsumeArgs),
     Schema(schema::SchemaArgs),
@@ -133,6 +135,8 @@ pub fn run() -> ExitCode {
         }
         Command::Profile(args) => output::finish(profile::run(&args)),
         Command::Topic(args) => topic::run(args),
+        Command::Apply(args) => apply::run(&args),
+        Command::Export(args) => apply::export::run(&args),
         Command::Produce(args) => produce::run(args),
         Command::Consume(args) => consume::run(args),
         Command::Schema(args) => schema::run(args),

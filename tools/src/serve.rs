@@ -1,5 +1,6 @@
 //! `jackdaw serve`: builds the configuration, starts a broker, and shuts it down cleanly on a signal.
 
+mod declarations;
 pub(crate) mod formatted;
 pub(crate) mod log_dedup;
 pub(crate) mod log_escape;
@@ -32,6 +33,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use declarations::{Declarations, Endpoint};
 use formatted::Formatted;
 
 /// Start a broker
@@ -59,6 +61,11 @@ pub(crate) struct ServeArgs {
     /// Other users of this machine can see the arguments of a process, but not its environment.
     #[arg(long, value_name = "USER", env = "JACKDAW_ADD_SCRAM", hide_env_values = true)]
     add_scram: Vec<String>,
+    /// Apply a YAML file of topics and users before reporting ready, as `jackdaw apply` does; may be repeated
+    ///
+    /// The node connects to itself, with the client properties in the file that JACKDAW_COMMAND_CONFIG names, if any.
+    #[arg(long, value_name = "FILE", env = "JACKDAW_APPLY", value_delimiter = ',')]
+    apply: Vec<String>,
     /// Exit at once when standard input closes, so that the nodes of `jackdaw dev` do not outlive it
     #[arg(long, hide = true)]
     exit_with_stdin: bool,
@@ -99,7 +106,11 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
     if let Err(error) = exit_on_signals_while_loading() {
         return fail(&error);
     }
-    let env = ConfigSources::process_env();
+    let mut env = ConfigSources::process_env();
+    let declarations = match Declarations::read(&args.apply, &mut env) {
+        Ok(declarations) => declarations,
+        Err(error) => return fail(&error),
+    };
     let sources = ConfigSources {
         file: args.config,
         env: env.clone(),
@@ -133,7 +144,7 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
         Err(error) => return fail(&error),
     };
     formatted::remove_placeholders(&loaded.config.log_dirs);
-    runtime.block_on(serve(loaded.config, console, args.logs_as_kafka || is_in_image(&env)))
+    runtime.block_on(serve(loaded.config, console, &declarations, args.logs_as_kafka || is_in_image(&env)))
 }
 
 /// Whether this process runs in Jackdaw's container image.
@@ -176,6 +187,15 @@ fn listeners_for_console(config: &Config) -> Vec<embedded::Listener> {
         advertised_port: listener.advertised_port,
     };
     config.listeners.iter().map(describe).collect()
+}
+
+fn endpoints(running: &Running) -> Vec<Endpoint> {
+    let describe = |listener: &Listener| {
+        let (name, bound) = running.listening.iter().find(|(name, _)| *name == listener.name)?;
+        let advertised_host = running.broker.advertised(name).map(|(host, _)| host.to_string());
+        Some(Endpoint { protocol: listener.protocol.name(), bound: *bound, advertised_host })
+    };
+    running.broker.config().listeners.iter().filter_map(describe).collect()
 }
 
 fn request_runtime(config: &Config) -> std::io::Result<Runtime> {
@@ -257,7 +277,12 @@ impl Stop {
     }
 }
 
-async fn serve(config: Config, console: Option<Embedded>, logs_as_kafka: bool) -> ExitCode {
+async fn serve(
+    config: Config,
+    console: Option<Embedded>,
+    declarations: &Declarations,
+    logs_as_kafka: bool,
+) -> ExitCode {
     // Before the start, so that no signal is missed; each of them hears all.
     let (mut stop, mut stop_start) = match Stop::listen().and_then(|stop| Ok((stop, Stop::listen()?))) {
         Ok(both) => both,
@@ -271,7 +296,7 @@ async fn serve(config: Config, console: Option<Embedded>, logs_as_kafka: bool) -
         std::process::exit(0);
     });
     let log_dirs = config.log_dirs.clone();
-    let started = Broker::start_with_progress(config, |step| notify::status(&format!("starting: {step}"))).await;
+    let started = Broker::start_with_progress(config, |step| notify::status(&format!("starting: {step}")), true).await;
     while_starting.abort();
     let running = match started {
         Ok(running) => running,
@@ -283,15 +308,24 @@ async fn serve(config: Config, console: Option<Embedded>, logs_as_kafka: bool) -
     // The broker is useful without its console.
     let (console_url, _supervisor) =
         console.and_then(|it| it.inspect_err(|error| tracing::error!("{error}")).ok()).unzip();
-    announce(&running, console_url);
-    if logs_as_kafka {
-        announce_as_kafka(&running.broker.config());
-    }
-    notify::status("");
-    notify::tell(notify::READY);
+    let serving = async {
+        if let Err(error) = declarations.apply(&endpoints(&running)).await {
+            return format!("cannot apply the declared topics and users: {error}");
+        }
+        running.release_readiness();
+        announce(&running, console_url);
+        if logs_as_kafka {
+            announce_as_kafka(&running.broker.config());
+        }
+        notify::status("");
+        notify::tell(notify::READY);
+        std::future::pending().await
+    };
     let refused = tokio::select! {
+        biased;
+        error = serving => Some(error),
         () = stop.asked() => None,
-        refused = running.broker.lifecycle.refused() => Some(refused),
+        refused = running.broker.lifecycle.refused() => Some(refused.to_string()),
     };
     tracing::info!("stopping: beginning a controlled shutdown");
     notify::tell(notify::STOPPING);

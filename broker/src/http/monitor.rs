@@ -1,6 +1,7 @@
 //! What the metrics listener knows of its node, from before the broker exists until after it has stopped.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwapOption;
 use jackdaw_broker_core::clock::Clock;
@@ -21,6 +22,8 @@ pub(crate) struct Monitor {
     workers: Handle,
     phase: Mutex<Phase>,
     progress: fn(&str),
+    /// Whether the node is unready although it serves.
+    is_held: AtomicBool,
     /// Set once the logs are open. Before that, counts of partitions would be zero instead of unknown.
     sampler: ArcSwapOption<Sampler>,
     /// Held while a response is rendered, so that scrapes use one core at most.
@@ -36,6 +39,7 @@ impl Monitor {
             workers: Handle::current(),
             phase: Mutex::new(Phase::Starting("looking for the controllers")),
             progress: |_| {},
+            is_held: AtomicBool::new(false),
             sampler: ArcSwapOption::empty(),
             rendering: Arc::default(),
             isr: IsrCheck::default(),
@@ -60,6 +64,19 @@ impl Monitor {
         *self.phase.lock()
     }
 
+    pub(crate) fn hold_readiness(&self, is_held: bool) {
+        self.is_held.store(is_held, Ordering::SeqCst);
+    }
+
+    fn phase_for_readiness(&self) -> Phase {
+        match self.phase() {
+            Phase::Serving if self.is_held.load(Ordering::SeqCst) => {
+                Phase::Starting("applying the declared topics and users")
+            }
+            phase => phase,
+        }
+    }
+
     /// Adds the broker's metrics to those of the process.
     pub(crate) fn attach(&self, broker: Arc<Broker>) {
         self.sampler.store(Some(Arc::new(Sampler::new(broker, self.workers.clone()))));
@@ -76,13 +93,13 @@ impl Monitor {
     }
 
     pub(super) fn readiness(&self) -> Result<String, String> {
-        health::readiness(self.phase(), self.sampler.load_full().as_ref().map(|sampler| &*sampler.broker))
+        health::readiness(self.phase_for_readiness(), self.sampler.load_full().as_ref().map(|sampler| &*sampler.broker))
     }
 
     pub(super) fn readiness_in_isr(&self) -> Result<String, String> {
         let sampler = self.sampler.load_full();
         let broker = sampler.as_ref().map(|sampler| &*sampler.broker);
-        let reason = health::readiness(self.phase(), broker)?;
+        let reason = health::readiness(self.phase_for_readiness(), broker)?;
         broker.map_or(Ok(()), |broker| self.isr.run(broker)).map(|()| reason)
     }
 

@@ -7,6 +7,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that meets a surprise should stop right there")]
 #![allow(clippy::disallowed_methods, reason = "a test measures how long things take and looks at the files")]
 
+mod apply;
 mod both;
 mod commands;
 mod compaction;

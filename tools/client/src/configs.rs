@@ -45,6 +45,18 @@ pub fn describe_request(kind: i8, names: &[&str], keys: Option<&[&str]>) -> Desc
     DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect())
 }
 
+/// The part of an IncrementalAlterConfigs request for one resource. A key without a value is reset to its default.
+pub fn alter_resource((kind, name): (i8, &str), changes: &[(&str, Option<&str>)]) -> AlterConfigsResource {
+    let change = |&(key, value): &(&str, Option<&str>)| {
+        let operation = if value.is_some() { OP_SET } else { OP_DELETE };
+        AlterableConfig::default().with_name(text(key)).with_config_operation(operation).with_value(value.map(text))
+    };
+    AlterConfigsResource::default()
+        .with_resource_type(kind)
+        .with_resource_name(text(name))
+        .with_configs(changes.iter().map(change).collect())
+}
+
 /// The configs in the response for one resource. `what` is the subject of an error.
 pub fn described(
     what: &str,
@@ -124,14 +136,7 @@ impl Connection {
         changes: &[(&str, Option<&str>)],
         validate_only: bool,
     ) -> Result<(), ClientError> {
-        let change = |&(key, value): &(&str, Option<&str>)| {
-            let operation = if value.is_some() { OP_SET } else { OP_DELETE };
-            AlterableConfig::default().with_name(text(key)).with_config_operation(operation).with_value(value.map(text))
-        };
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(kind)
-            .with_resource_name(text(name))
-            .with_configs(changes.iter().map(change).collect());
+        let resource = alter_resource((kind, name), changes);
         let request =
             IncrementalAlterConfigsRequest::default().with_resources(vec![resource]).with_validate_only(validate_only);
         let result = self.send(&request).await?.responses.pop();

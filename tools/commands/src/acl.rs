@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-pub(crate) use copy::copy;
+pub(crate) use copy::{copy, parse};
 use flags::{Entries, Resources};
 use jackdaw_client::{Client, ClientError, text};
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
@@ -99,7 +99,7 @@ impl Shown {
         }
     }
 
-    fn read(resource: &DescribeAclsResource, acl: &AclDescription) -> Shown {
+    pub(crate) fn read(resource: &DescribeAclsResource, acl: &AclDescription) -> Shown {
         const UNKNOWN: &str = "UNKNOWN";
         Shown {
             resource_type: ResourceType::from_code(resource.resource_type).map_or(UNKNOWN, ResourceType::name),
@@ -126,7 +126,7 @@ impl Shown {
     }
 
     /// In one line.
-    fn line(&self) -> String {
+    pub(crate) fn line(&self) -> String {
         self.row().join(" ")
     }
 
@@ -201,12 +201,14 @@ pub async fn describe(client: &Client, filter: &Filter) -> Result<Vec<DescribeAc
     Ok(response.resources)
 }
 
-fn each_acl(resources: &[DescribeAclsResource]) -> impl Iterator<Item = (&DescribeAclsResource, &AclDescription)> {
+pub(crate) fn each_acl(
+    resources: &[DescribeAclsResource],
+) -> impl Iterator<Item = (&DescribeAclsResource, &AclDescription)> {
     resources.iter().flat_map(|resource| resource.acls.iter().map(move |acl| (resource, acl)))
 }
 
-/// Splits items into requests, in order. Each item comes with the number of ACLs that it counts for.
-fn split<T>(items: impl IntoIterator<Item = (T, usize)>) -> Vec<Vec<T>> {
+/// Splits items into requests, in order. Each item comes with the number of metadata records that it counts for.
+pub(crate) fn split<T>(items: impl IntoIterator<Item = (T, usize)>) -> Vec<Vec<T>> {
     let (mut requests, mut current, mut total) = (Vec::new(), Vec::new(), 0);
     for (item, count) in items {
         if total + count > MAX_PER_REQUEST && !current.is_empty() {

@@ -10,6 +10,7 @@
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
 pub mod acl;
+pub mod apply;
 pub mod broker;
 pub mod client_list;
 pub mod cluster;

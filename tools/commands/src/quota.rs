@@ -230,6 +230,17 @@ async fn list(client: &Client, whose: &Whose, output: OutputArgs) -> Result<(), 
     output::table(&["USER", "CLIENT-ID", "IP", "QUOTA", "VALUE"], &rows.collect::<Vec<_>>())
 }
 
+/// The part of an AlterClientQuotas request for one entity.
+pub(crate) fn entry(names: &[(&str, Option<&str>)], changes: &[(String, Option<f64>)]) -> EntryData {
+    let entity = names
+        .iter()
+        .map(|(kind, name)| EntityData::default().with_entity_type(text(kind)).with_entity_name(name.map(text)));
+    let ops = changes.iter().map(|(key, value)| {
+        OpData::default().with_key(text(key)).with_value(value.unwrap_or_default()).with_remove(value.is_none())
+    });
+    EntryData::default().with_entity(entity.collect()).with_ops(ops.collect())
+}
+
 /// Sets quotas of one entity, and removes those without a value.
 pub async fn alter_quotas(
     client: &Client,
@@ -237,13 +248,7 @@ pub async fn alter_quotas(
     changes: &[(String, Option<f64>)],
     dry_run: bool,
 ) -> Result<(), ClientError> {
-    let entity = names
-        .iter()
-        .map(|(kind, name)| EntityData::default().with_entity_type(text(kind)).with_entity_name(name.map(text)));
-    let ops = changes.iter().map(|(key, value)| {
-        OpData::default().with_key(text(key)).with_value(value.unwrap_or_default()).with_remove(value.is_none())
-    });
-    let entry = EntryData::default().with_entity(entity.collect()).with_ops(ops.collect());
+    let entry = entry(names, changes);
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]).with_validate_only(dry_run);
     let answer = client.controller().await?.send(&request).await?;
     let who = named(names);

@@ -43,7 +43,7 @@ const FIXED: &[&str] = &[
 const REGISTRY_LISTENER: &str = "schema.registry.listener";
 
 /// Prefixes of the environment variables that configure `jackdaw serve`.
-const BROKER_VARIABLES: &[&str] = &["KAFKA_", "CLUSTER_ID", "JACKDAW_IMAGE_", "JACKDAW_ADD_SCRAM"];
+const BROKER_VARIABLES: &[&str] = &["KAFKA_", "CLUSTER_ID", "JACKDAW_IMAGE_", "JACKDAW_ADD_SCRAM", "JACKDAW_APPLY"];
 
 /// Parses `--override`.
 pub(super) fn setting(text: &str) -> Result<(String, String), String> {

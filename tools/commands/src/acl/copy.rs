@@ -54,7 +54,8 @@ pub(crate) async fn copy(
     add(client, &missing, report).await
 }
 
-fn parse(resource: &DescribeAclsResource, entry: &AclDescription) -> Option<Acl> {
+/// `None` for an ACL with an unknown code or an invalid principal.
+pub(crate) fn parse(resource: &DescribeAclsResource, entry: &AclDescription) -> Option<Acl> {
     Some(Acl {
         resource_type: ResourceType::from_code(resource.resource_type)?,
         resource: resource.resource_name.to_string(),

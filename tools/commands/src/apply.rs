@@ -1,0 +1,278 @@
+//! `jackdaw apply`: brings topics, users, ACLs and quotas to the state that Strimzi's documents declare.
+//!
+//! Reading order: `yaml` and `declared` read the files, with the words of `schema`; `state` reads the cluster; `plan` compares
+//! the two; `send` validates and applies the plan. `export` prints a state as documents.
+//!
+//! - Nothing is changed until all files and the whole plan are validated.
+//! - No request deletes a topic or a credential, and no message has a password.
+//! - Every attempt plans again, so one that failed or raced with another node can be repeated.
+
+mod declared;
+pub mod export;
+mod plan;
+mod schema;
+mod send;
+mod state;
+mod yaml;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use jackdaw_client::{Client, Connection, Entrance, human};
+use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
+use jackdaw_terminal::report::Report;
+use jackdaw_terminal::runtime::{self, BoxedWork};
+
+pub use self::declared::Declared;
+use self::plan::Plan;
+use self::send::{Failure, Sender};
+use self::state::State;
+
+const DRIFT_EXIT_CODE: u8 = 4;
+const RETRY_BACKOFF: Duration = Duration::from_millis(250);
+/// How often a rejection is retried while waiting: another node may have applied the same change just before.
+const RACE_RETRIES: u32 = 4;
+/// How long a broker may take to show the changes.
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(30);
+const PROPAGATION_POLL: Duration = Duration::from_millis(100);
+
+/// Create and alter topics, users, ACLs and quotas as YAML files declare them
+///
+/// Reads Strimzi's KafkaTopic and KafkaUser documents, and Secrets with passwords. Validates all changes, prints them,
+/// and applies them. A declared topic or user loses the configs, ACLs and quotas that its document lacks. Other topics
+/// and users are not changed, and none is deleted.
+#[derive(Debug, Args)]
+pub struct ApplyArgs {
+    /// YAML or JSON files; - is standard input
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Only validate and print the plan
+    #[arg(long)]
+    dry_run: bool,
+    /// Change nothing, and exit with 4 if the cluster differs from the files
+    #[arg(long, conflicts_with_all = ["dry_run", "update_passwords"])]
+    check: bool,
+    /// Allow changes that may delete records, such as a shorter retention
+    #[arg(long)]
+    allow_record_deletion: bool,
+    /// Also set the passwords of existing users, which cannot be compared
+    #[arg(long)]
+    update_passwords: bool,
+    /// Retry for this long, such as 5m, while the cluster is unavailable or has too few brokers
+    #[arg(long, value_name = "DURATION", value_parser = human::length)]
+    wait: Option<i64>,
+    #[command(flatten)]
+    connect: ConnectArgs,
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+/// Runs `apply`.
+pub fn run(args: &ApplyArgs) -> ExitCode {
+    let mut has_drift = false;
+    let code = runtime::run(async { execute(args).await.map(|differs| has_drift = args.check && differs) });
+    if has_drift { ExitCode::from(DRIFT_EXIT_CODE) } else { code }
+}
+
+/// Prints a warning to standard error.
+pub fn warn(message: &str) {
+    output::complain(&output::visible(&format!("warning: {message}")));
+}
+
+/// Returns whether the cluster differed from the files.
+async fn execute(args: &ApplyArgs) -> Result<bool, CliError> {
+    let (declared, entrance) = (Declared::read(&args.files)?, args.connect.entrance()?);
+    declared.warnings.iter().for_each(|message| warn(message));
+    let (mut report, mut has_sent) = (Report::new(args.output), false);
+    let wait = Duration::from_millis(args.wait.map_or(0, i64::unsigned_abs));
+    let attempt = async || {
+        let client = Client::connect_by(&args.connect.bootstrap_server, entrance.clone()).await?;
+        attempt(args, &client, &declared, &mut report, &mut has_sent).await
+    };
+    match retry(wait, warn, attempt).await {
+        Ok(differs) => report.end(Ok(())).map(|()| differs),
+        Err(failure) => {
+            failure.messages.iter().for_each(|message| report.failed(message));
+            let outcome =
+                if has_sent { "the plan may be partly applied: run the command again" } else { "nothing was changed" };
+            Err(CliError::Failed(outcome.to_owned()))
+        }
+    }
+}
+
+async fn attempt(
+    args: &ApplyArgs,
+    client: &Client,
+    declared: &Declared,
+    report: &mut Report,
+    has_sent: &mut bool,
+) -> Result<bool, Failure> {
+    let controller = client.controller().await?;
+    let plan = read_plan(client, &controller, declared, args.update_passwords).await?;
+    let (entries, mut sender) = (plan.entries(), Sender::new(&controller, declared, &plan));
+    let mut obstacles = plan.conflicts.clone();
+    for (_, message) in &plan.deletions {
+        match args.allow_record_deletion || args.dry_run || args.check {
+            true => warn(message),
+            false => obstacles.push(format!("{message}: pass --allow-record-deletion to accept that")),
+        }
+    }
+    // A check needs neither Secrets nor the permission to alter anything.
+    let mut secrets = BTreeMap::new();
+    if !args.check {
+        if !obstacles.is_empty() {
+            return Err(Failure::permanent(obstacles));
+        }
+        sender.validate().await?;
+        secrets = passwords(declared, &plan, warn)?;
+    }
+    let unprinted = |error: CliError| Failure::permanent(vec![error.to_string()]);
+    entries.iter().try_for_each(|(line, entry)| report.done(line, entry)).map_err(unprinted)?;
+    for line in &obstacles {
+        report.done(line, serde_json::json!({"action": "conflict", "message": line})).map_err(unprinted)?;
+    }
+    let count = entries.len() + obstacles.len();
+    let changes = if count == 1 { "1 change".to_owned() } else { format!("{count} changes") };
+    let summary = if count == 0 {
+        "no changes".to_owned()
+    } else if args.check || args.dry_run {
+        format!("{changes} needed; nothing was changed")
+    } else {
+        *has_sent = true;
+        sender.apply(&secrets).await?;
+        wait_until_visible(client, &controller, declared, false).await?;
+        format!("applied {changes}")
+    };
+    report.say(summary).map_err(unprinted)?;
+    Ok(count > 0)
+}
+
+/// Applies documents through the node at `address` alone, whose advertised addresses may be unreachable from here. Returns
+/// a line for each change.
+///
+/// Conflicts and changes that may delete records are only warnings, so that an operator's change cannot prevent a restart.
+pub fn at_startup<'a>(
+    declared: &'a Declared,
+    address: String,
+    entrance: Entrance,
+    wait: Duration,
+    warn: fn(&str),
+) -> BoxedWork<'a, Vec<String>> {
+    Box::pin(async move {
+        declared.warnings.iter().for_each(|message| warn(message));
+        let attempt = async || {
+            let client = Client::connect_by(std::slice::from_ref(&address), entrance.clone()).await?.stay();
+            let node = client.any().await?;
+            let mut plan = read_plan(&client, &node, declared, false).await?;
+            plan.skip_deletions();
+            let mut sender = Sender::new(&node, declared, &plan);
+            sender.validate().await?;
+            sender.apply(&passwords(declared, &plan, warn)?).await?;
+            let lines = Vec::from_iter(plan.entries().into_iter().map(|(line, _)| line));
+            if !lines.is_empty() {
+                wait_until_visible(&client, &node, declared, true).await?;
+            }
+            plan.conflicts.iter().for_each(|message| warn(message));
+            for (_, message) in &plan.deletions {
+                warn(&format!(
+                    "{message}, so its configs are unchanged: use `jackdaw apply` with --allow-record-deletion"
+                ));
+            }
+            Ok(lines)
+        };
+        retry(wait, warn, attempt).await.map_err(|failure| CliError::Failed(failure.messages.join("; ")))
+    })
+}
+
+async fn retry<T>(
+    wait: Duration,
+    warn: fn(&str),
+    mut attempt: impl AsyncFnMut() -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let (started, mut rejections, mut reported) = (Instant::now(), 0, String::new());
+    loop {
+        let failure = match attempt().await {
+            Ok(value) => return Ok(value),
+            Err(failure) => failure,
+        };
+        rejections += u32::from(failure.is_permanent);
+        if rejections > RACE_RETRIES || started.elapsed() >= wait {
+            return Err(failure);
+        }
+        if let Some(message) = failure.messages.into_iter().next().filter(|it| !failure.is_permanent && *it != reported)
+        {
+            warn(&format!("waiting for the cluster: {message}"));
+            reported = message;
+        }
+        tokio::time::sleep(RETRY_BACKOFF * (1 + rejections)).await;
+    }
+}
+
+async fn read_plan<'a>(
+    client: &Client,
+    controller: &Connection,
+    declared: &'a Declared,
+    update_passwords: bool,
+) -> Result<Plan<'a>, Failure> {
+    let state = State::read(client, controller, Some(declared)).await?;
+    if let Some(user) = declared.users.values().find(|user| !user.acls.is_empty() && !state.has_authorizer) {
+        let message = "the user has ACLs, but the cluster has no authorizer: set authorizer.class.name on its nodes";
+        return Err(Failure::permanent(vec![user.at.message(message)]));
+    }
+    Ok(Plan::new(declared, &state, update_passwords))
+}
+
+/// The passwords of the credentials that a plan sets.
+fn passwords<'a>(declared: &Declared, plan: &Plan<'a>, warn: fn(&str)) -> Result<BTreeMap<&'a str, String>, Failure> {
+    let mut passwords = BTreeMap::from_iter(plan.credentials.iter().map(|(name, ..)| (*name, String::new())));
+    let mut kept = 0;
+    for (name, user) in declared.users.iter().filter(|(_, user)| !user.mechanisms.is_empty()) {
+        let given = declared.password(name, user);
+        let Some(password) = passwords.get_mut(name.as_str()) else {
+            kept += usize::from(given != Ok(None));
+            continue;
+        };
+        *password = given.map_err(|message| Failure::permanent(vec![message]))?.unwrap_or_else(|| {
+            warn(&user.at.message(format!(
+                "user {name} has no Secret, so its password is random: set one with `jackdaw user add`"
+            )));
+            uuid::Uuid::new_v4().to_string()
+        });
+    }
+    if kept > 0 {
+        warn(&format!(
+            "existing passwords ({kept}) cannot be compared, and are kept: `jackdaw apply` sets them with --update-passwords"
+        ));
+    }
+    Ok(passwords)
+}
+
+/// Returns once the next plan is empty, because brokers apply a change after the controller has responded.
+async fn wait_until_visible(
+    client: &Client,
+    controller: &Connection,
+    declared: &Declared,
+    skips_deletions: bool,
+) -> Result<(), Failure> {
+    let started = Instant::now();
+    loop {
+        let failure = match read_plan(client, controller, declared, false).await {
+            Ok(mut plan) => {
+                if skips_deletions {
+                    plan.skip_deletions();
+                }
+                let Some((line, _)) = plan.entries().into_iter().next() else { return Ok(()) };
+                Failure::permanent(vec![format!("the cluster accepted a change, but does not show it: {line}")])
+            }
+            Err(failure) if failure.is_permanent || !controller.is_open() => return Err(failure),
+            Err(failure) => failure,
+        };
+        if started.elapsed() > PROPAGATION_TIMEOUT {
+            return Err(failure);
+        }
+        tokio::time::sleep(PROPAGATION_POLL).await;
+    }
+}
