@@ -14,6 +14,7 @@ SECURED = {"tls": {"secretName": "tls"}, "auth": {"secretName": "users"}}
 REGISTRY = {"schemaRegistry": {"enabled": True}}
 NODE_PORTS = {"enabled": True, "type": "NodePort", "bootstrap": {"enabled": True}}
 MONITORED = {"monitoring": {"podMonitor": True, "alerts": True, "dashboard": True, "labels": {"release": "metrics"}}}
+TOPIC = "{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: notes}, spec: {partitions: 2}}"
 
 VARIANTS = {
     "default": {},
@@ -48,6 +49,7 @@ VARIANTS = {
             "tlsSecretName": "external-tls",
         },
         "console": {"enabled": True, "readOnly": True, "allowHosts": ["console.example.com"]},
+        "apply": {"documents": TOPIC, "secretName": "files", "args": ["--update-passwords"]},
         "spread": {"zones": "DoNotSchedule"},
         "serviceAccountName": "kafka",
         "priorityClassName": "high",

@@ -11,6 +11,7 @@ from chart import (
     REGISTRY,
     REPOSITORY,
     SECURED,
+    TOPIC,
     VARIANTS,
     check,
     check_rejected,
@@ -141,6 +142,14 @@ def open_ports(objects, labels, is_in_namespace=True):
     return {port["port"] for rule in allowing for port in rule["ports"]}
 
 
+def check_apply():
+    values, job = {"apply": {"documents": TOPIC}}, ("Job", "jackdaw-apply")
+    default, declared = render({}), render(values)
+    check("only documents add the Job that applies them", job in declared and job not in default)
+    check("documents leave the pod template unchanged", pod(default) == pod(declared))
+    check("nothing is applied during a restore", job not in render({**VARIANTS["restore"], **values}))
+
+
 def check_network_policy():
     objects = render(VARIANTS["complete"])
     closed = render({"networkPolicy": {"enabled": True, "clients": [], "metrics": []}})
@@ -187,6 +196,7 @@ check_metadata()
 check_default()
 check_complete()
 check_restore()
+check_apply()
 check_network_policy()
 check_scope()
 check_manual()

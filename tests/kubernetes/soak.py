@@ -23,6 +23,7 @@ from chart import (
     NODE_PORTS,
     REGISTRY,
     SECURED,
+    TOPIC,
     VARIANTS,
     check,
     check_rejected,
@@ -378,6 +379,23 @@ def smoke():
     release.uninstall()
 
 
+def apply():
+    release = Release("apply", {"auth": {"secretName": "users"}, "apply": {"documents": TOPIC, "secretName": "files"}})
+    api.put_secret("apply", "users", {"node": "one", "admin": "two"})
+    user = TOPIC.replace("KafkaTopic", "KafkaUser").replace("partitions: 2", "authentication: {type: scram-sha-512}")
+    api.put_secret("apply", "files", {"users.yaml": user})
+    succeeded(release.helm("install"))
+    found = release.jackdaw("export")
+    check("Helm returns when the topics and users exist", "replicas: 3" in found and "scram-sha-512" in found, found)
+    release.wait_for_rollout()
+    pods = release.uids()
+    release.apply("upgrade", apply={"documents": TOPIC.replace("2", "4")})
+    check("an upgrade adds partitions", "partitions: 4" in release.jackdaw("export") and release.uids() == pods)
+    result = release.helm("upgrade", apply={"documents": TOPIC})
+    check_rejected("an upgrade to fewer partitions fails", result, "cannot be reduced")
+    release.uninstall()
+
+
 def register_schema(release):
     (release.pod().directory / "run/note.avsc").write_text('"string"')
     release.jackdaw("schema", "register", "notes-value", "/run/jackdaw/note.avsc")
@@ -699,7 +717,7 @@ def abort(error):
 
 SCENARIOS = {
     it.__name__: it
-    for it in [variants, smoke, failed_install, combined, secured, endpoints, single, restore, restore_dedicated]
+    for it in [variants, smoke, failed_install, combined, secured, endpoints, single, apply, restore, restore_dedicated]
 }
 
 directory = Path(sys.argv[1])

@@ -133,6 +133,17 @@ monitoring:
   # The labels by which Prometheus selects the PodMonitor and the PrometheusRule.
   labels: {}
 
+# A Job that runs `jackdaw apply` after each installation and upgrade. Helm waits for it.
+apply:
+  # KafkaTopic and KafkaUser documents as text, for example from --set-file apply.documents=topics.yaml.
+  documents: ""
+  # A Secret whose values are further files, such as the Secret documents with the users' passwords.
+  secretName: ""
+  # Further arguments, such as --allow-record-deletion or --update-passwords.
+  args: []
+  # How long it waits for enough brokers. Helm's --timeout, 5 minutes by default, must be longer.
+  waitSeconds: 240
+
 # A Job that runs before each upgrade and rollback, and rejects those that would remove replicas. It also rejects an upgrade
 # that could cause an outage.
 upgradeCheck:

@@ -18,7 +18,7 @@ spec:
             matchLabels:
               {{- include "jackdaw.labels" . | nindent 14 }}
             matchExpressions:
-              - {key: app.kubernetes.io/component, operator: In, values: [broker, controller, check-upgrade]}
+              - {key: app.kubernetes.io/component, operator: In, values: [broker, controller, check-upgrade, apply]}
     - ports: [{port: 9092}, {port: 8081}]
       from:
         - podSelector:
