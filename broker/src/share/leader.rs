@@ -29,8 +29,8 @@
 //! - The first start offset is stored before any record is delivered.
 //! - A record is stored as archiving before its dead letter is written, and as archived after that is durable
 //!   (`share/partition_task/dead_letters.rs`).
-//! - A share partition is dropped with its leader epoch, when a write is fenced, and when it has no session, lock or
-//!   pending write. A new session waits until the loaded state is compared with the stored one, because the group's
+//! - A share partition is dropped with its leader epoch, when a write is fenced, and when it has no session, lock,
+//!   backoff or pending write. A new session waits until the loaded state is compared with the stored one, because the group's
 //!   offsets may have been altered.
 
 pub(crate) mod partition;

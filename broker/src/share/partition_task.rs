@@ -9,8 +9,9 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use jackdaw_broker_core::config::group::ShareOffsetReset;
+use jackdaw_broker_core::config::group::backoff::RedeliveryBackoff;
 use jackdaw_broker_core::share::partition::{SharePartition, Update};
-use jackdaw_broker_core::share::state::{StateError, StateWrite};
+use jackdaw_broker_core::share::state::{DeliveryState, StateError, StateWrite};
 use tokio::time::sleep;
 
 use crate::broker::Broker;
@@ -64,6 +65,10 @@ fn is_outdated(error: &StateError) -> bool {
 impl Task {
     fn settings(&self) -> Settings {
         share::leader::settings(&self.broker.config(), &self.broker.topics.glance().image, &self.led.key.group)
+    }
+
+    fn backoff(&self) -> Option<RedeliveryBackoff> {
+        RedeliveryBackoff::of_group(self.broker.topics.glance().image.group_configs.get(&*self.led.key.group)?)
     }
 
     /// Returns the error for the waiting members, if the state cannot be loaded.
@@ -177,7 +182,11 @@ impl Task {
     async fn call(&self, state_epoch: i32, call: Call) {
         match call {
             Call::Write(update, waiters) => {
+                let releases = update.batches.iter().any(|batch| batch.state == DeliveryState::Available);
                 let result = self.write(state_epoch, update).await;
+                if releases && let Some(backoff) = self.backoff() {
+                    self.led.delay_released(backoff, self.broker.clock.monotonic().as_millis() as u64);
+                }
                 match &result {
                     Err(error) if is_outdated(error) => self.led.close(None),
                     _ => self.led.end_write(result.is_ok()),

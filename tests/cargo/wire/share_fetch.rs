@@ -326,3 +326,21 @@ fn a_throttled_fetch_acquires_nothing() {
     set_quota(true);
     assert_eq!(queue.consumer().fetch(1), [(1, 1, 1)]);
 }
+
+#[test]
+fn a_waiting_fetch_gets_a_released_record_after_its_backoff() {
+    let mut queue = Queue::new(&[("share.redelivery.backoff.ms", "300")]);
+    queue.produce(1);
+    let mut consumer = queue.consumer();
+    assert_eq!(consumer.fetch(1), [(0, 0, 1)]);
+    for (count, pause_ms) in [(2, 300), (3, 600)] {
+        let released = std::time::Instant::now();
+        assert_eq!(consumer.acknowledge(0, 0, &[RELEASE]), 0);
+        // The pause outlasts the group's only session.
+        drop(consumer);
+        consumer = queue.consumer();
+        assert_eq!(consumer.fetch(1), [(0, 0, count)]);
+        let elapsed_ms = released.elapsed().as_millis() as i32;
+        assert!((pause_ms - 1..WAIT_MS).contains(&elapsed_ms), "{elapsed_ms} ms");
+    }
+}

@@ -2,6 +2,8 @@
 //! overrides.
 
 pub(super) mod assignors;
+#[doc(hidden)]
+pub mod backoff;
 mod kinds;
 
 use std::collections::BTreeMap;
@@ -122,6 +124,9 @@ pub fn validate_all(overrides: &BTreeMap<String, String>, broker: &Config) -> Re
     }
     if let Some(topic) = overrides.get(DEAD_LETTER_TOPIC).map(|topic| topic.trim()).filter(|topic| !topic.is_empty()) {
         check_dead_letter_topic(topic)?;
+    }
+    if let Some(backoff) = backoff::RedeliveryBackoff::of_group(overrides) {
+        backoff.validate()?;
     }
     for (beat, session) in BEATS {
         let of = |name: &str| number(name).unwrap_or_else(|| broker.values.long(&format!("group.{name}")));

@@ -14,6 +14,7 @@ pub use acknowledge::{AckBatch, AckError};
 pub use acquire::{Acquired, Demand, LogBatch, Plan};
 
 use super::state::{DeliveryState, StateBatch};
+use crate::config::group::backoff::RedeliveryBackoff;
 use ranges::{Lock, Range, Ranges, State, Store};
 
 /// The holder of locks: one member's share session.
@@ -132,7 +133,9 @@ impl SharePartition {
         if self.log_start_offset > self.window.start() {
             self.window.extend_to(self.log_start_offset, State::Archived, 0);
             self.window.update([(self.window.start(), self.log_start_offset - 1, ())], |range, ()| {
-                if range.store == Store::Clean && matches!(range.state, State::Available | State::Acquired(_)) {
+                if range.store == Store::Clean
+                    && matches!(range.state, State::Available | State::Delayed { .. } | State::Acquired(_))
+                {
                     range.state = State::Archived;
                 }
             });
@@ -140,13 +143,32 @@ impl SharePartition {
         self.window.drop_finished();
     }
 
-    /// When the next lock expires.
+    /// When the next lock or backoff expires.
     pub fn next_expiry_ms(&self) -> Option<u64> {
-        self.window.iter().filter_map(Range::lock).map(|lock| lock.expires_ms).min()
+        let expiry = |range: &Range| match range.state {
+            State::Delayed { until_ms } => Some(until_ms),
+            _ => range.lock().map(|lock| lock.expires_ms),
+        };
+        self.window.iter().filter_map(expiry).min()
     }
 
-    /// Releases the records whose locks have expired.
+    /// Starts the backoff of the records that the write in flight releases. Like a lock, it is not stored.
+    #[doc(hidden)]
+    pub fn delay_released(&mut self, backoff: RedeliveryBackoff, now_ms: u64) {
+        self.window.update_all(|range| {
+            if range.state == State::Available && matches!(range.store, Store::Writing(_)) {
+                range.state = State::Delayed { until_ms: now_ms + backoff.pause_ms(range.delivery_count) };
+            }
+        });
+    }
+
+    /// Releases the records whose locks have expired, and ends the backoffs that have.
     pub fn expire_locks(&mut self, now_ms: u64, limits: &Limits) {
+        self.window.update_all(|range| {
+            if matches!(range.state, State::Delayed { until_ms } if until_ms <= now_ms) {
+                range.state = State::Available;
+            }
+        });
         self.release_where(|lock| lock.expires_ms <= now_ms, limits);
     }
 
@@ -190,9 +212,10 @@ impl SharePartition {
                 || self.window.iter().any(|range| matches!(range.store, Store::Changed(_))))
     }
 
-    /// Whether it can be dropped and loaded again without a loss: it has no locks, and nothing to write.
+    /// Whether it can be dropped and loaded again without a loss: it has no locks or backoffs, and nothing to write.
     pub fn is_idle(&self) -> bool {
-        let is_busy = |range: &Range| matches!(range.state, State::Acquired(_) | State::Archiving(_));
+        let is_busy =
+            |range: &Range| matches!(range.state, State::Delayed { .. } | State::Acquired(_) | State::Archiving(_));
         self.writing.is_none() && !self.needs_write() && !self.window.iter().any(is_busy)
     }
 
@@ -247,7 +270,7 @@ impl SharePartition {
             match undo {
                 _ if is_stored => {}
                 Some(lock) => range.state = State::Acquired(lock),
-                None if range.state == State::Available => {}
+                None if matches!(range.state, State::Available | State::Delayed { .. }) => {}
                 None => range.store = Store::Changed(None),
             }
         });

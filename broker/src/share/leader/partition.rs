@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use jackdaw_broker_core::config::group::ShareGroupConfig;
+use jackdaw_broker_core::config::group::backoff::RedeliveryBackoff;
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::share::partition::{
     AckBatch, AckError, Acquired, Demand, Limits, LogBatch, Owner, SharePartition, Undeliverable, Update,
@@ -549,6 +550,14 @@ impl LedPartition {
         }
         inner.offer();
         Some(Work { call, undeliverable, wakes_at_ms, has_sessions })
+    }
+
+    /// Starts the backoff of the records that the write in flight releases. The task's next step schedules its end.
+    pub(crate) fn delay_released(&self, backoff: RedeliveryBackoff, now_ms: u64) {
+        self.change(|active| {
+            active.state.delay_released(backoff, now_ms);
+            active.wakes_at_ms = active.wakes_at_ms.min(active.state.next_expiry_ms().unwrap_or(u64::MAX));
+        });
     }
 
     pub(crate) fn end_write(&self, is_stored: bool) {

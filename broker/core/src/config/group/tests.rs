@@ -303,3 +303,12 @@ fn each_limit_of_the_coordinators_reaches_its_own_field() {
     };
     assert_eq!(config.share_coordinator, expected);
 }
+
+#[test]
+fn the_first_redelivery_backoff_cannot_exceed_the_longest() {
+    let (first, max) = ("share.redelivery.backoff.ms", "share.redelivery.backoff.max.ms");
+    let error = check(&[(first, "600000")]).unwrap_err();
+    assert!(error.contains(&format!("{max}={}, but is 600000", table::group()[max].default.unwrap())), "{error}");
+    assert_eq!(check(&[(first, "600000"), (max, "600000")]), Ok(()));
+    assert_eq!(backoff::RedeliveryBackoff::of_group(&overrides(&[(first, "0"), (max, "5")])), None);
+}

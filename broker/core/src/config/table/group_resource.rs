@@ -151,6 +151,26 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(ShareGroups),
     row(
+        "share.redelivery.backoff.max.ms",
+        Int,
+        Some("300000"),
+        Check::Range(1, MAX_INT),
+        Medium,
+        ClusterWide,
+        "The longest pause before a released record is delivered again.",
+    )
+    .needs(ShareGroups),
+    row(
+        "share.redelivery.backoff.ms",
+        Int,
+        Some("0"),
+        Check::Range(0, MAX_INT),
+        Medium,
+        ClusterWide,
+        "The first pause before a released record is delivered again; it doubles with each delivery. 0 disables it.",
+    )
+    .needs(ShareGroups),
+    row(
         "share.renew.acknowledge.enable",
         Boolean,
         Some("true"),

@@ -8,6 +8,7 @@ use uuid::Uuid;
 
 use crate::group::assignors::Assignment;
 use crate::group::modern::{Demand, Topics};
+use crate::metadata::deleted_topics;
 use crate::metadata::image::Image;
 
 /// The value of Kafka's ShareGroupStatePartitionMetadata record, without the names of the topics.
@@ -66,9 +67,9 @@ impl StatePartitions {
         }
     }
 
-    /// The share coordinators delete the state of deleted topics by themselves.
+    /// The share coordinators delete the state of deleted topics by themselves, once these cannot be undeleted.
     pub(super) fn forget_deleted_topics(&mut self, image: &Image) {
-        let exists = |topic: &Uuid| image.topic_by_id(*topic).is_some();
+        let exists = |topic: &Uuid| deleted_topics::is_known(image, *topic);
         self.initializing.retain(|topic, _| exists(topic));
         self.initialized.retain(|topic, _| exists(topic));
         self.deleting.retain(exists);

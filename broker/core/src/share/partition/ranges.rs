@@ -14,6 +14,10 @@ pub(super) struct Lock {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {
     Available,
+    /// Released, and available from this time on.
+    Delayed {
+        until_ms: u64,
+    },
     Acquired(Lock),
     Acknowledged,
     Archiving(Cause),
@@ -27,7 +31,7 @@ impl State {
 
     pub(super) fn stored(self) -> DeliveryState {
         match self {
-            State::Available | State::Acquired(_) => DeliveryState::Available,
+            State::Available | State::Delayed { .. } | State::Acquired(_) => DeliveryState::Available,
             State::Acknowledged => DeliveryState::Acknowledged,
             State::Archiving(_) => DeliveryState::Archiving,
             State::Archived => DeliveryState::Archived,

@@ -267,3 +267,44 @@ fn a_full_window_delivers_only_its_released_records() {
     leader.ack_durably(A, 0, 0, ACCEPT);
     assert_eq!(leader.fetch(B, 500), [(110, 119, 1)]);
 }
+
+fn write_with_backoff(leader: &mut Leader, is_stored: bool) {
+    let settings = [("share.redelivery.backoff.ms", "100"), ("share.redelivery.backoff.max.ms", "500")];
+    let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+    leader.state.begin_write().unwrap();
+    leader.state.delay_released(RedeliveryBackoff::of_group(&settings).unwrap(), 0);
+    leader.state.end_write(is_stored);
+}
+
+#[test]
+fn the_backoff_doubles_up_to_its_maximum_and_does_not_delay_archiving() {
+    let mut leader = leader(&[(0, 0)]);
+    for (count, pause_ms) in (1..).zip([100, 200, 400, 500]) {
+        assert_eq!(leader.fetch(A, 1), [(0, 0, count)]);
+        leader.ack(A, 0, 0, &[RELEASE]).unwrap();
+        write_with_backoff(&mut leader, true);
+        assert_eq!((leader.state.next_expiry_ms(), leader.state.is_idle()), (Some(pause_ms), false));
+        leader.state.expire_locks(pause_ms - 1, &leader.limits);
+        assert_eq!(leader.fetch(B, 1), []);
+        leader.state.expire_locks(pause_ms, &leader.limits);
+    }
+    assert_eq!(leader.fetch(A, 1), [(0, 0, 5)]);
+    leader.ack(A, 0, 0, &[RELEASE]).unwrap();
+    write_with_backoff(&mut leader, true);
+    assert_eq!(leader.state.start_offset(), 1);
+}
+
+#[test]
+fn a_backoff_blocks_neither_a_rollback_nor_later_records_nor_retention() {
+    let mut leader = leader(&[(0, 0), (1, 1)]);
+    leader.fetch(A, 1);
+    leader.ack(A, 0, 0, &[RELEASE]).unwrap();
+    write_with_backoff(&mut leader, false);
+    assert_eq!(leader.state.next_expiry_ms(), Some(1000), "the lock is restored");
+    leader.state.release(A, &leader.limits);
+    write_with_backoff(&mut leader, false);
+    assert!(!leader.state.needs_write());
+    assert_eq!(leader.fetch(B, 10), [(1, 1, 1)]);
+    leader.state.set_log_start_offset(1);
+    assert_eq!(leader.state.start_offset(), 1);
+}
