@@ -2,6 +2,7 @@
 
 mod access;
 mod admin;
+mod apply;
 mod consume;
 mod escaping;
 mod features;
@@ -12,6 +13,7 @@ mod log_dirs;
 mod mirror;
 mod profiles;
 mod record_tools;
+mod retention;
 mod schemas;
 mod share_groups;
 mod shell;

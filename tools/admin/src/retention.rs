@@ -1,14 +1,39 @@
-//! Which changes of configs may delete existing records.
+//! Which changes of configs may delete existing records, and how many.
 
+mod count;
+
+use futures_util::future::BoxFuture;
 use jackdaw_client::{Client, human};
 
 use crate::settings::{self, Resource, Setting};
 
+/// The topic config that rejects deletions and a shorter retention.
+pub const PROTECTION: &str = "deletion.protection.enable";
+
+/// The resource whose configs change.
+#[derive(Debug, Clone, Copy)]
+pub enum Scope<'a> {
+    Topic(&'a str),
+    Broker(i32),
+    AllBrokers,
+}
+
+/// A config and its new value, or `None` for its default.
+type Change<'a> = (&'a str, Option<&'a str>);
+
+fn changes<'a>(set: &'a [(String, String)], unset: &'a [String]) -> Vec<Change<'a>> {
+    let set = set.iter().map(|(key, value)| (key.as_str(), Some(value.as_str())));
+    set.chain(unset.iter().map(|key| (key.as_str(), None))).collect()
+}
+
+/// A negative limit is none.
+fn limit(value: &str) -> u64 {
+    value.trim().parse::<i64>().map_or(0, |it| u64::try_from(it).unwrap_or(u64::MAX))
+}
+
 /// Whether changing a config of a topic, or its default in a broker, may delete records. `before` is `None` if it is
 /// unknown. `after` is `None` for the default, whose value is unknown too.
 pub fn may_delete_records(key: &str, before: Option<&str>, after: Option<&str>) -> bool {
-    // A negative limit is none.
-    let limit = |value: &str| value.trim().parse::<i64>().map_or(0, |it| u64::try_from(it).unwrap_or(u64::MAX));
     let has_more = |list: &str, other: &str| {
         list.split(',').map(str::trim).any(|entry| !entry.is_empty() && !other.split(',').any(|it| it.trim() == entry))
     };
@@ -28,17 +53,57 @@ pub fn may_delete_records(key: &str, before: Option<&str>, after: Option<&str>) 
     }
 }
 
-/// A warning for each of these changes that may delete records. It reads the current values, so it must precede the
-/// change. If they cannot be read, it assumes the worst.
+/// A warning for each of these changes that may delete records, and a last one with the count of [`deleted_records`]. It
+/// reads the current values, so it must precede the change. If they cannot be read, it assumes the worst.
 pub async fn warnings(client: &Client, of: Resource<'_>, set: &[(String, String)], unset: &[String]) -> Vec<String> {
-    let mut changes = Vec::from_iter(set.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))));
-    changes.extend(unset.iter().map(|key| (key.as_str(), None)));
+    match of {
+        Resource::Topic(name) => warnings_in(client, Scope::Topic(name), set, unset).await,
+        Resource::Broker(id) => warnings_in(client, Scope::Broker(id), set, unset).await,
+        Resource::Loggers(_) | Resource::Group(_) => Vec::new(),
+    }
+}
+
+/// [`warnings`], also for the defaults of all brokers.
+pub async fn warnings_in(client: &Client, scope: Scope<'_>, set: &[(String, String)], unset: &[String]) -> Vec<String> {
+    let mut changes = changes(set, unset);
     changes.retain(|&(key, after)| may_delete_records(key, None, after));
     if changes.is_empty() {
         return Vec::new();
     }
+    let of = match scope {
+        Scope::Topic(name) => Resource::Topic(name),
+        Scope::Broker(id) => Resource::Broker(id),
+        // Only a single broker reports effective values. The count covers the others.
+        Scope::AllBrokers => Resource::Broker(client.nodes().await.unwrap_or_default().first().copied().unwrap_or(-1)),
+    };
     let current = settings::describe(client, of).await.unwrap_or_default();
-    changes.into_iter().filter_map(|(key, after)| warning(&current, key, after)).collect()
+    let mut warnings = Vec::from_iter(changes.into_iter().filter_map(|(key, after)| warning(&current, key, after)));
+    if !warnings.is_empty() || matches!(scope, Scope::AllBrokers) {
+        let deleted = deleted_records(client, scope, set, unset).await;
+        warnings.extend(deleted.map(|records| format!("the shorter retention will delete {records}")));
+    }
+    warnings
+}
+
+/// What a shorter retention by time or size will delete, such as `up to 3 of 5 records, in topic orders`. `None` if these
+/// changes shorten that of no topic that the principal may describe.
+pub fn deleted_records<'a>(
+    client: &'a Client,
+    scope: Scope<'a>,
+    set: &'a [(String, String)],
+    unset: &'a [String],
+) -> BoxFuture<'a, Option<String>> {
+    let mut changes = changes(set, unset);
+    changes.retain(|(key, _)| count::KEYS.contains(&key.trim_start_matches("log.")));
+    Box::pin(async move {
+        if changes.is_empty() {
+            return None;
+        }
+        match count::count(client, scope, &changes).await {
+            Ok(count) => count.map(|count| count.to_string()),
+            Err(error) => Some(format!("an unknown number of records ({error})")),
+        }
+    })
 }
 
 fn warning(current: &[Setting], key: &str, after: Option<&str>) -> Option<String> {

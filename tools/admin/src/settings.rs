@@ -139,6 +139,19 @@ impl Values {
 
 /// Some configs of many topics. A topic whose configs are unknown is missing.
 pub(crate) async fn of_topics(survey: &Survey<'_>, names: &[&str], keys: &[&str]) -> BTreeMap<String, Values> {
+    described_topics(survey, names, keys)
+        .await
+        .into_iter()
+        .map(|(name, configs)| (name, Values::new(configs)))
+        .collect()
+}
+
+/// [`of_topics`], with the source of each value.
+pub(crate) async fn described_topics(
+    survey: &Survey<'_>,
+    names: &[&str],
+    keys: &[&str],
+) -> BTreeMap<String, Vec<DescribeConfigsResourceResult>> {
     let requests: Vec<_> =
         names.chunks(TOPICS_PER_REQUEST).map(|names| describe_request(RESOURCE_TOPIC, names, Some(keys))).collect();
     let responses = join_all(requests.iter().map(|request| survey.client.ask(request))).await;
@@ -151,7 +164,7 @@ pub(crate) async fn of_topics(survey: &Survey<'_>, names: &[&str], keys: &[&str]
                 errors.push(ClientError::kafka(what, result.error_code, result.error_message.as_deref()));
                 continue;
             }
-            found.insert(name, Values::new(result.configs));
+            found.insert(name, result.configs);
         }
     }
     // A topic that was deleted meanwhile has no configs to know.

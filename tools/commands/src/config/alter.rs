@@ -1,7 +1,9 @@
 //! `jackdaw config set` and `jackdaw config unset`.
 
+use std::io::{self, IsTerminal};
+
 use clap::Args;
-use jackdaw_admin::{retention, settings};
+use jackdaw_admin::retention::{self, Scope};
 use jackdaw_client::{
     Client, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_GROUP, RESOURCE_TOPIC, human, resource_name,
 };
@@ -17,9 +19,8 @@ pub(super) struct SetArgs {
     configs: Vec<(String, String)>,
     #[command(flatten)]
     resource: Resource,
-    /// Only validate the request
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    mode: Mode,
 }
 
 #[derive(Debug, Args)]
@@ -29,9 +30,18 @@ pub(super) struct UnsetArgs {
     keys: Vec<String>,
     #[command(flatten)]
     resource: Resource,
+    #[command(flatten)]
+    mode: Mode,
+}
+
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct Mode {
     /// Only validate the request
     #[arg(long)]
-    dry_run: bool,
+    pub(crate) dry_run: bool,
+    /// Do not ask on a terminal before a change that may delete records
+    #[arg(short, long)]
+    yes: bool,
 }
 
 /// The resource whose configs are changed.
@@ -66,38 +76,43 @@ impl Resource {
     }
 }
 
-/// Alters configs, and warns on standard error of the changes that may delete records.
+/// Alters configs, and warns on standard error of the changes that may delete records. A terminal confirms those first.
 pub(crate) async fn apply(
     client: &Client,
     (kind, name): (i8, &str),
     set: &[(String, String)],
     unset: &[String],
-    dry_run: bool,
+    mode: Mode,
 ) -> Result<(), CliError> {
-    let described = match kind {
-        RESOURCE_TOPIC => Some(settings::Resource::Topic(name)),
-        // Only a single broker reports effective values.
-        RESOURCE_BROKER if name.is_empty() => {
-            client.nodes().await.unwrap_or_default().first().copied().map(settings::Resource::Broker)
-        }
-        RESOURCE_BROKER => name.parse().ok().map(settings::Resource::Broker),
+    let scope = match kind {
+        RESOURCE_TOPIC => Some(Scope::Topic(name)),
+        RESOURCE_BROKER => Some(name.parse().map_or(Scope::AllBrokers, Scope::Broker)),
         _ => None,
     };
-    let warnings = match described {
-        Some(of) => retention::warnings(client, of, set, unset).await,
+    let warnings = match scope {
+        Some(scope) => retention::warnings_in(client, scope, set, unset).await,
         None => Vec::new(),
     };
-    client.alter_configs((kind, name), set, unset, dry_run).await?;
+    // A script that redirects standard error would wait at an invisible prompt.
+    let is_terminal = output::is_interactive() && io::stderr().is_terminal();
+    let prompts = is_terminal && !warnings.is_empty() && !mode.yes && !mode.dry_run;
+    client.alter_configs((kind, name), set, unset, mode.dry_run || prompts).await?;
     for warning in warnings {
         output::complain(&format!("warning: {}: {warning}", resource_name(kind, name)));
+    }
+    if prompts {
+        if !output::confirmed("Apply the change? [y/N] ")? {
+            return Err(CliError::Failed("nothing was changed".to_owned()));
+        }
+        client.alter_configs((kind, name), set, unset, false).await?;
     }
     Ok(())
 }
 
 pub(super) async fn set(client: &Client, args: &SetArgs, report: &mut Report) -> Result<(), CliError> {
     let (kind, name) = args.resource.kind_and_name();
-    apply(client, (kind, &name), &args.configs, &[], args.dry_run).await?;
-    let (of, result) = (resource_name(kind, &name), if args.dry_run { "would set" } else { "set" });
+    apply(client, (kind, &name), &args.configs, &[], args.mode).await?;
+    let (of, result) = (resource_name(kind, &name), if args.mode.dry_run { "would set" } else { "set" });
     for (key, value) in &args.configs {
         let value = if secrets::is_secret(key) { "(hidden)" } else { value.as_str() };
         let entry = json!({"of": of, "key": key, "value": value, "result": result});
@@ -122,8 +137,8 @@ pub(crate) fn note_deleted_backups(configs: &[(String, String)], report: &Report
 
 pub(super) async fn unset(client: &Client, args: &UnsetArgs, report: &mut Report) -> Result<(), CliError> {
     let (kind, name) = args.resource.kind_and_name();
-    apply(client, (kind, &name), &[], &args.keys, args.dry_run).await?;
-    let (of, result) = (resource_name(kind, &name), if args.dry_run { "would unset" } else { "unset" });
+    apply(client, (kind, &name), &[], &args.keys, args.mode).await?;
+    let (of, result) = (resource_name(kind, &name), if args.mode.dry_run { "would unset" } else { "unset" });
     for key in &args.keys {
         report
             .done(format!("{result} {key} on {of}"), json!({"of": of, "key": key, "value": null, "result": result}))?;

@@ -22,9 +22,8 @@ pub(super) struct AlterArgs {
     /// Reset a topic config to its default; may be repeated
     #[arg(short, long = "delete-config", value_name = "KEY")]
     delete_configs: Vec<String>,
-    /// Only validate the request
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    mode: config::alter::Mode,
 }
 
 pub(super) async fn alter(client: &Client, args: &AlterArgs, report: &mut Report) -> Result<(), CliError> {
@@ -34,9 +33,9 @@ pub(super) async fn alter(client: &Client, args: &AlterArgs, report: &mut Report
         ));
     }
     let name = &args.name;
-    let would = if args.dry_run { "would set" } else { "set" };
+    let would = if args.mode.dry_run { "would set" } else { "set" };
     if !args.configs.is_empty() || !args.delete_configs.is_empty() {
-        config::alter::apply(client, (RESOURCE_TOPIC, name), &args.configs, &args.delete_configs, args.dry_run).await?;
+        config::alter::apply(client, (RESOURCE_TOPIC, name), &args.configs, &args.delete_configs, args.mode).await?;
         for (key, value) in &args.configs {
             let entry = json!({"topic": name, "config": key, "value": value, "result": would});
             report.done(format!("{would} {key}={value} on topic {name}"), entry)?;
@@ -48,7 +47,7 @@ pub(super) async fn alter(client: &Client, args: &AlterArgs, report: &mut Report
         }
     }
     if let Some(count) = args.partitions {
-        create_partitions(client, name, count, args.dry_run).await?;
+        create_partitions(client, name, count, args.mode.dry_run).await?;
         let entry = json!({"topic": name, "partitions": count, "result": would});
         report.done(format!("{would} topic {name} to {count} partitions"), entry)?;
     }
