@@ -5,7 +5,7 @@
 //! - `providers`: `${...}` references in values. `images`: the variables of other projects' container images.
 //! - `listener`: the listeners. `advertised`: their addresses where none is given.
 //! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
-//! - [`remote`]: tiered storage. `diskless`: diskless topics. `schemas`: the Schema Registry.
+//! - [`remote`]: tiered storage. `diskless`: diskless topics. `schemas`: the Schema Registry. `protection`: deletion protection.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
 mod advertised;
@@ -26,6 +26,8 @@ mod invalid_value;
 mod listener;
 pub mod load;
 mod memory;
+#[doc(hidden)]
+pub mod protection;
 mod providers;
 pub mod quorum;
 pub mod remote;

@@ -11,6 +11,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::budget::LogThrottle;
+use jackdaw_broker_core::config::protection;
 use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection};
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
@@ -80,11 +82,19 @@ impl Handler for DeleteRecordsRequest {
     }
 }
 
-/// The log start offset of a mirror topic follows the source's.
+/// Rejects a protected topic, and a mirror topic, whose log start offset follows the source's.
 fn check_writable(ctx: &Context<'_>, topic: &str) -> Result<(), ResponseError> {
+    static LOG: LogThrottle = LogThrottle::new();
     let image = ctx.broker.topics.image();
-    let is_mirror = image.topic(topic).is_some_and(|topic| image.mirrors.read_only(topic.id).is_some());
-    if is_mirror { Err(ResponseError::PolicyViolation) } else { Ok(()) }
+    let Some(topic) = image.topic(topic) else { return Ok(()) };
+    if let Err(reason) = protection::check_deletion(topic) {
+        // The response has no field for a message.
+        if LOG.is_due(ctx.broker.clock.coarse_ms()) {
+            tracing::warn!("rejected DeleteRecords: {reason}");
+        }
+        return Err(ResponseError::PolicyViolation);
+    }
+    if image.mirrors.read_only(topic.id).is_some() { Err(ResponseError::PolicyViolation) } else { Ok(()) }
 }
 
 /// Deletes the records on this broker, and then waits at most `within` for the other replicas.

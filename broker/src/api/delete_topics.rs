@@ -4,7 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use jackdaw_broker_core::config::schemas::{PROTECTED, is_managed};
+use jackdaw_broker_core::config::protection;
 use jackdaw_protocol::messages::delete_topics_response::DeletableTopicResult;
 use jackdaw_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, ResponseError, StrBytes, TopicName};
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
@@ -113,8 +113,9 @@ fn resolve(named: Vec<Named>, registry: &Registry, ctx: &Context<'_>) -> (Vec<De
         };
         let found = found.and_then(|found| match may_delete(found.name()) {
             false => Err(denied()),
-            true if is_managed(&found.image.configs) => Err(Failure::with(ResponseError::PolicyViolation, PROTECTED)),
-            true => Ok(found),
+            true => protection::check_deletion(&found.image)
+                .map(|()| found)
+                .map_err(|message| Failure::with(ResponseError::PolicyViolation, message)),
         });
         match found {
             Ok(found) => {

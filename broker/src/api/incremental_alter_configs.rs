@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 
 use jackdaw_broker_core::config::alter::{self, AlterError, Change, Kind, Settings};
-use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dynamic, group, topic};
+use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dynamic, group, protection, topic};
 use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
 use jackdaw_broker_core::controller::tiered;
 use jackdaw_broker_core::metadata::growth::SharedLimit;
@@ -407,7 +407,10 @@ fn altered_topic(
         return Err(Failure::with(ResponseError::UnknownTopicOrPartition, message));
     };
     read_only::check_settings(image, topic, &after).map_err(|error| errors::read_only(&error))?;
-    jackdaw_broker_core::config::schemas::check_topic(name, before, &after).map_err(|error| config(&error))?;
+    if mode == Mode::Replace {
+        protection::check_replacement(topic, &after).map_err(|error| config(&error))?;
+    }
+    protection::check_topic(image, &broker.config(), topic, &after).map_err(|error| config(&error))?;
     tiered::check_settings(image, topic, &after).map_err(|error| config(&error))?;
     if is_enabled(&topic.configs) && !is_enabled(&after) {
         compared.check(image, topic).map_err(|error| Failure::with(ResponseError::InvalidConfig, error.to_string()))?;
@@ -434,6 +437,8 @@ fn alter_broker(
         early.filter(|_| *before == seen).unwrap_or_else(|| check_tls(broker, id, before, &after))?;
         let fits = size_rule::check_configs(&broker.topics.image(), id, &after);
         fits.map_err(|conflict| breaks("message.max.bytes", &conflict))?;
+        // The applied state: the published one may lack the last change of a topic.
+        protection::check_defaults(broker.topics.quorum().catalog().image(), &broker.config(), id, &after)?;
         Ok::<_, AlterError>(after)
     };
     broker.topics.alter_broker_configs(id, validate_only, checked).map_err(|error| match error {

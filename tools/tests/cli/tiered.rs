@@ -120,3 +120,18 @@ fn verify_finds_a_corrupt_and_a_missing_object_in_the_bucket() {
     let unused = cli.run(&["log", "verify", "--remote", &format!("file://{}", empty.path().display())]);
     assert!(unused.expect(2).err.contains("contains no checkpoint"));
 }
+
+#[test]
+fn remote_records_are_counted_for_a_shorter_retention_and_protected() {
+    let bucket = TempDir::new().unwrap();
+    let cli = tiering_to(&format!("file://{}", bucket.path().display()), Options::new());
+    cli.write(&["produce", "events"], "a\nb\n");
+    cli.broker.wait_for("the upload", || described(&cli)["partitions"][0]["tiered"]["local_start_offset"] == 2);
+    for key in ["retention.ms", "retention.bytes"] {
+        let err = cli.line(&format!("topic alter events -c {key}=1 --dry-run")).expect(0).err;
+        assert!(err.contains(" 2 of 2 records"), "{err}");
+    }
+    cli.line("topic alter events -c deletion.protection.enable=true").expect(0);
+    let disable = "topic alter events -c remote.storage.enable=false -c remote.log.delete.on.disable=true";
+    cli.fails(disable, 1, "its remote.storage.enable cannot change");
+}

@@ -43,10 +43,11 @@ pub(super) fn check_given(values: &Values, errors: &mut Vec<ConfigError>) {
 }
 
 /// What a file may say against settings made at run time: all that stands in a rule with one of them. The size rule has fields
-/// of its own in a registration. Elections also need the wait after a crash.
+/// of its own in a registration. Elections also need the wait after a crash, and deletion protection the retention.
 pub(super) fn tied_to_dynamic() -> impl Iterator<Item = &'static str> {
     let pairs = ORDERED.iter().filter(|(less, more)| is_for_all(less) || is_for_all(more));
     let others = [CLEANER_BUFFER, CLEANER_THREADS, CORDONED, "log.dir", "log.dirs", PER_IP, PER_IP_OVERRIDES];
+    let others = others.into_iter().chain(super::protection::inherited_settings());
     pairs.flat_map(|(less, more)| [*less, *more]).chain(others).chain(["crash.leader.election.wait.ms"])
 }
 

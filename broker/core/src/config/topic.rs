@@ -182,7 +182,7 @@ impl TopicConfig {
         Self::read(&BTreeMap::new(), broker)
     }
 
-    fn read(overrides: &BTreeMap<String, String>, broker: &Values) -> Self {
+    pub(super) fn read(overrides: &BTreeMap<String, String>, broker: &Values) -> Self {
         let get = |name: &str| effective(name, overrides, broker);
         let default = |name: &str| table::topic().get(name).and_then(|def| def.default?.parse().ok());
         let long = |name: &str| {

@@ -139,7 +139,8 @@ pub async fn delete_records(
     let results = response.topics.iter().flat_map(|topic| &topic.partitions).map(|result| {
         let (index, code) = (result.partition_index, result.error_code);
         let why = why_incomplete(code).or((code == ResponseError::PolicyViolation.code()).then_some(
-            "its cleanup.policy does not include delete, so only compaction removes records, or it is a mirror topic",
+            "its cleanup.policy does not include delete, so only compaction removes records, or it is a mirror topic, \
+             or it has deletion.protection.enable=true, which `jackdaw topic alter` can set to false",
         ));
         (index, ClientError::check(format!("{name}[{index}]"), code, why))
     });

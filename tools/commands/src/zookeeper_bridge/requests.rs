@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use jackdaw_admin::retention::PROTECTION;
 use uuid::Uuid;
 
 use super::tree::{Tree, Znode};
@@ -71,6 +72,12 @@ fn altered_configs(tree: &Tree, name: &str, current: Option<&Configs>) -> Result
     let node = tree.get(&znodes::config_path(name)).filter(|node| !znodes::is_from_bridge(node));
     let (Some(node), Some(current)) = (node, current) else { return Ok(None) };
     let wanted = znodes::parse_configs(node)?;
+    // The znode replaces all configs, and its writer may not know of this one.
+    if current.get(PROTECTION).is_some_and(|value| value == "true") && !wanted.contains_key(PROTECTION) {
+        return Err(format!(
+            "it omits {PROTECTION}=true. To remove the protection: jackdaw topic alter {name} --delete-config {PROTECTION}"
+        ));
+    }
     let keys = wanted.keys().chain(current.keys()).filter(|key| wanted.get(*key) != current.get(*key));
     let changes: BTreeMap<_, _> = keys.map(|key| (key.clone(), wanted.get(key).cloned())).collect();
     Ok((!changes.is_empty()).then_some(Request::AlterConfigs(changes)))

@@ -222,6 +222,8 @@ fn each_topic_setting_has_an_effect_or_says_that_it_has_none() {
         });
         // The balancer reads these from the metadata; `tests/cargo/sim/balancer.rs` checks their effects.
         let is_read = is_read || [jackdaw_balancer::PINNED, jackdaw_balancer::LEADER_RACKS].contains(&def.name);
+        let enabled = BTreeMap::from([(def.name.to_owned(), "true".to_owned())]);
+        let is_read = is_read || crate::config::protection::is_enabled(&enabled);
         assert_eq!(is_read, !says_that_it_has_no_effect(def), "whether {} has an effect", def.name);
     }
 }

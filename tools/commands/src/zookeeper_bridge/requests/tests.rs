@@ -62,3 +62,13 @@ fn malformed_requests_and_the_deletion_of_internal_topics_are_invalid() {
     let internal = view(&[1, 2], &[("orders", Topic { internal: true, ..topic(1, 2) })]);
     assert!(matches!(requests(&[("/admin/delete_topics/orders", "")], &internal)[..], [Request::Invalid(_)]));
 }
+
+#[test]
+fn configs_that_omit_the_deletion_protection_are_invalid() {
+    let mut tree = published(&orders());
+    let configs = [("orders".to_owned(), [(PROTECTION.to_owned(), "true".to_owned())].into())].into();
+    put(&mut tree, "/config/topics/orders", r#"{"version":1,"config":{}}"#);
+    assert!(matches!(find(&tree, &orders(), &configs)[..], [(_, Request::Invalid(_))]));
+    put(&mut tree, "/config/topics/orders", r#"{"version":1,"config":{"deletion.protection.enable":"false"}}"#);
+    assert!(matches!(find(&tree, &orders(), &configs)[..], [(_, Request::AlterConfigs(_))]));
+}
