@@ -226,10 +226,12 @@ async function main() {
   await change("create-topic", ["Topics", "Create topic"], { name: "drafts", configs }, "(64MiB)");
   await change("alter-topic", ["drafts", "Alter"], { configs: "retention.ms=1h", partitions: "4" }, "may be deleted");
   await check("corrected-preview", async () => {
+    run(["produce", "drafts"], "a draft\n");
     await click("link", "Alter");
     await fill({ configs: "retention.ms=30" });
     await click("button", "Preview");
     await see("30 ms");
+    await see("will delete up to 1 of 1 records");
     await fill({ configs: "retention.ms=30d" });
     await click("button", "Alter topic");
     await see("Nothing was changed");
@@ -239,6 +241,12 @@ async function main() {
     await click("link", "Continue");
   });
   await change("delete-topic", ["Delete topic"], null, "All records", { confirm: "drafts" });
+  await check("deleted-topics", () => click("link", "Deleted topics").then(() => see(/^Complete$/)));
+  await change("undelete-topic", ["Undelete"], { name: "sketches" }, "will return as sketches");
+  assert.equal(run(["consume", "sketches", "--from-beginning", "--exit"]), "a draft\n");
+  await change("delete-undeleted-topic", ["Topics", "sketches", "Delete topic"], null, "can be undone", { confirm: "sketches" });
+  await change("purge-topic", ["Deleted topics", "Purge"], null, "cannot be undone", { confirm: "sketches" });
+  await check("no-deleted-topics", () => see("No deleted topics"));
   await check("acl-form", () => page.goto("/security/acls/add"));
   await change("add-acl", ["Security", "Add ACL"], { name: MARKUP, operation: "READ", principal: "User:alice" }, "first ACL");
   await check("acls", () => see(MARKUP));

@@ -5,6 +5,7 @@ mod balance;
 mod brokers;
 mod change;
 mod clients;
+mod deleted_topics;
 mod doctor;
 mod drain;
 mod groups;
@@ -43,13 +44,14 @@ const MAX_SIGN_IN_BYTES: usize = 8 << 10;
 
 pub(crate) fn router(gate: Arc<Gate>) -> Router {
     // A group's name is a parameter, because a browser would normalize a path segment such as `..`.
-    // No topic can have the name `@new`.
+    // No topic can have the name `@new` or `@deleted`.
     let cluster = Router::new()
         .route("/", get(overview::page))
         .route("/history", get(overview::history))
         .route("/brokers", get(brokers::list))
         .route("/brokers/{id}", get(brokers::detail))
         .route("/topics", get(topics::list))
+        .route("/topics/@deleted", get(deleted_topics::list))
         .route("/topics/{topic}", get(topics::detail))
         .route("/topics/{topic}/settings", get(topics::settings))
         .route("/topics/{topic}/messages", get(messages::browse))
@@ -74,6 +76,8 @@ pub(crate) fn router(gate: Arc<Gate>) -> Router {
         .route("/brokers/{id}/drain", change::route(|it| Box::pin(drain::drain(it))))
         .route("/brokers/{id}/uncordon", change::route(|it| Box::pin(drain::uncordon(it))))
         .route("/topics/@new", change::route(|it| Box::pin(topic_changes::create(it))))
+        .route("/topics/@deleted/{id}/undelete", change::route(|it| Box::pin(deleted_topics::undelete(it))))
+        .route("/topics/@deleted/{id}/purge", change::route(|it| Box::pin(deleted_topics::purge(it))))
         .route("/topics/{topic}/alter", change::route(|it| Box::pin(topic_changes::alter(it))))
         .route("/topics/{topic}/delete", change::route(|it| Box::pin(topic_changes::delete(it))))
         .route("/topics/{topic}/trim", change::route(|it| Box::pin(trim::trim(it))))

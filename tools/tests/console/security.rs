@@ -5,12 +5,13 @@ use jackdaw_test_support::Options;
 use super::*;
 
 const TOKEN: &str = "a-token-of-some-length";
-const PAGES: [&str; 20] = [
+const PAGES: [&str; 21] = [
     "/",
     "/history",
     "/brokers",
     "/brokers/1",
     "/topics",
+    "/topics/@deleted",
     "/topics/absent",
     "/topics/absent/settings",
     "/topics/absent/messages",
@@ -27,12 +28,14 @@ const PAGES: [&str; 20] = [
     "/security/users",
     "/security/quotas",
 ];
-const CHANGES: [&str; 16] = [
+const CHANGES: [&str; 18] = [
     "/balance/pause",
     "/balance/resume",
     "/brokers/1/drain",
     "/brokers/1/uncordon",
     "/topics/@new",
+    "/topics/@deleted/absent/undelete",
+    "/topics/@deleted/absent/purge",
     "/topics/absent/alter",
     "/topics/absent/delete",
     "/topics/absent/trim",

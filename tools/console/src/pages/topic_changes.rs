@@ -1,7 +1,7 @@
 //! Creates, alters and deletes a topic.
 
 use jackdaw_admin::groups;
-use jackdaw_admin::retention::may_delete_records;
+use jackdaw_admin::retention::{PROTECTION, Scope, deleted_records, may_delete_records};
 use jackdaw_admin::settings::{self, Resource, Setting};
 use jackdaw_admin::topics::{self, id_text};
 use jackdaw_client::human::{self, with_unit};
@@ -10,6 +10,7 @@ use jackdaw_client::{Client, RESOURCE_TOPIC};
 use jackdaw_commands::topic::create_partitions;
 
 use super::change::{Applied, Change, Effect, Field, Halt, failed_after, invalid};
+use super::deleted_topics::undo_notice;
 use super::table::Row;
 use crate::show::{Number, Text};
 
@@ -88,6 +89,10 @@ pub(super) async fn alter(change: &mut Change) -> Applied {
         let current = settings::describe(&client, Resource::Topic(&name)).await?;
         set.iter().try_for_each(|(key, value)| add_setting(&mut effect, &current, key, Some(value)))?;
         reset.iter().try_for_each(|key| add_setting(&mut effect, &current, key, None))?;
+        // The count keeps changing, so it cannot be a warning, which the confirmation compares.
+        if let Some(records) = deleted_records(&client, Scope::Topic(&name), &set, &reset).await {
+            effect.summary = format!("The shorter retention will delete {records}. {}", effect.summary);
+        }
     }
     if let Some(total) = partitions {
         create_partitions(&client, &name, total, true).await?;
@@ -115,8 +120,10 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
     if topic.internal {
         return Err(invalid(format!("Topic {name} is internal, so the console does not delete it.")));
     }
+    check_unprotected(&client, &name).await?;
     let contents = topics::describe(&client, &name).await?.summary;
     let mut warnings = vec!["All records of the topic will be deleted, and so will its committed offsets.".to_owned()];
+    warnings.push(undo_notice(&client).await);
     warnings.extend(group_warnings(&client, &name).await);
     change.confirm(Effect {
         summary: format!("Records: {}. Size: {}.", contents.records.grouped(), contents.bytes.size()),
@@ -134,6 +141,15 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
         controller.delete_topic_by_id(topic.id, TIMEOUT_MS).await?;
     }
     Ok(format!("Deleted topic {name}."))
+}
+
+/// Fails before the preview of a deletion that the cluster would reject, if the principal may describe the configs.
+pub(super) async fn check_unprotected(client: &Client, topic: &str) -> Result<(), Halt> {
+    let current = settings::describe(client, Resource::Topic(topic)).await.unwrap_or_default();
+    if current.iter().any(|setting| setting.key == PROTECTION && setting.value.as_deref() == Some("true")) {
+        return Err(invalid(format!("Topic {topic} is protected. Alter it to set {PROTECTION}=false first.")));
+    }
+    Ok(())
 }
 
 /// Names the active groups of a topic, for the preview of a deletion.

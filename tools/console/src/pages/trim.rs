@@ -10,7 +10,7 @@ use jackdaw_commands::topic::trim::delete_records;
 use super::change::{Applied, Change, Effect, Field, Halt, digest, failed_after, invalid};
 use super::messages::{parse_partition, parse_positions, parse_start, positions_text};
 use super::table::Row;
-use super::topic_changes::group_warnings;
+use super::topic_changes::{check_unprotected, group_warnings};
 use crate::show::{Number, Text};
 
 pub(super) async fn trim(change: &mut Change) -> Applied {
@@ -31,6 +31,7 @@ pub(super) async fn trim(change: &mut Change) -> Applied {
     if topic.internal {
         return Err(invalid(format!("Topic {name} is internal, so the console does not delete its records.")));
     }
+    check_unprotected(&client, &name).await?;
     let partitions = topic.select(parse_partition(partition).map_err(invalid)?.as_slice()).map_err(invalid)?;
     let (resolved, bounds) = start::resolve(&client, &name, &partitions, before, READ_UNCOMMITTED).await?;
     if let Start::Offset(offset) = before

@@ -1,0 +1,113 @@
+//! Lists, undeletes and purges deleted topics. Links use the topic id, because several deleted topics may have one name.
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::Query;
+use jackdaw_admin::deleted_topics::{self, DeletedTopic, DeletedTopics};
+use jackdaw_client::{Client, ClientError, human};
+
+use super::change::{Applied, Change, Effect, Field, Halt, invalid};
+use super::listing::{Listing, Unknowns};
+use super::table::{Row, Table};
+use crate::show::{Number, Text};
+use crate::visit::{Outcome, Problem, Visit};
+
+const BACK: (&str, &str) = ("Deleted topics", "/topics/@deleted");
+const HEADINGS: &[&str] = &["Topic", "Id", "Deleted (UTC)", "Expires (UTC)", "Records", "State"];
+const MAX_NAMED_PARTITIONS: usize = 10;
+
+#[derive(Template)]
+#[template(path = "deleted_topics.html")]
+struct Page<'a> {
+    q: &'a str,
+    undo: String,
+    table: Table,
+    unknowns: Unknowns,
+}
+
+pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Query<Listing>) -> Outcome {
+    let client = visit.viewer.client().await?;
+    let undo = undo_notice(&client).await;
+    let deleted = match deleted_topics::list(&client).await {
+        Err(ClientError::Unsupported { .. }) => DeletedTopics { topics: Vec::new(), unknown: Vec::new() },
+        result => result?,
+    };
+    let matches = listing.matcher();
+    let rows = deleted.topics.iter().rev().filter(|topic| matches(&topic.name)).map(|topic| {
+        let path = format!("{}/{}", BACK.1, topic.id);
+        let undelete = format!("{path}/undelete?name={}", topic.name.url());
+        Row { actions: vec![("Undelete", undelete), ("Purge", format!("{path}/purge"))], ..row(topic) }
+    });
+    let table = Table::paged(&visit, &listing, HEADINGS, rows.collect());
+    visit.page(BACK.0, &Page { q: &listing.q, undo, table, unknowns: Unknowns::new(&deleted.unknown) })
+}
+
+/// Whether the deletion of a topic can be undone, as a sentence.
+pub(super) async fn undo_notice(client: &Client) -> String {
+    match deleted_topics::undo_period(client).await {
+        Ok(Some(ms)) => format!(
+            "A deletion can be undone for up to {}, while the brokers have disk space for the records.",
+            human::duration(ms)
+        ),
+        Ok(None) => "A deletion cannot be undone: that needs Jackdaw with delete.topic.undo.enable=true.".to_owned(),
+        Err(_) => {
+            "The cluster has not reported whether it keeps deleted topics, so a deletion may be final.".to_owned()
+        }
+    }
+}
+
+pub(super) async fn undelete(change: &mut Change) -> Applied {
+    change.form("Undelete topic", BACK, vec![Field::text("name", "Name", "Its former name, or a new one.")])?;
+    let (name, client) = (change.value("name").to_owned(), change.client().await?);
+    if name.is_empty() {
+        return Err(invalid("Enter the name of the topic."));
+    }
+    let topic = find(&client, change.parameter("id")).await?;
+    deleted_topics::undelete(&client, &topic, &name, true).await?;
+    let mut effect =
+        preview(&topic, format!("This topic will return as {name}, with its settings and committed offsets."));
+    if !topic.incomplete.is_empty() {
+        let count = topic.incomplete.len();
+        effect.warnings.push(format!(
+            "The topic is incomplete in {}, and the missing records cannot be added later: {}{}.",
+            count.counted("partition"),
+            topic.incomplete[..count.min(MAX_NAMED_PARTITIONS)].join("; "),
+            if count > MAX_NAMED_PARTITIONS { "; and others" } else { "" }
+        ));
+        effect.name_to_confirm = Some(name.clone());
+    }
+    change.confirm(effect)?;
+    deleted_topics::undelete(&client, &topic, &name, false).await?;
+    Ok(format!("Undeleted topic {} as {name}.", topic.name))
+}
+
+pub(super) async fn purge(change: &mut Change) -> Applied {
+    change.form("Purge topic", BACK, Vec::new())?;
+    let client = change.client().await?;
+    let topic = find(&client, change.parameter("id")).await?;
+    change.confirm(Effect {
+        warnings: vec!["This cannot be undone.".to_owned()],
+        name_to_confirm: Some(topic.name.clone()),
+        ..preview(&topic, "The records of this deleted topic will be erased.".to_owned())
+    })?;
+    deleted_topics::purge(&client, &topic).await?;
+    Ok(format!("Purged topic {}.", topic.name))
+}
+
+async fn find(client: &Client, id: &str) -> Result<DeletedTopic, Halt> {
+    let found = deleted_topics::list(client).await?.topics.into_iter().find(|topic| topic.id == id);
+    found.ok_or_else(|| {
+        Problem::not_found("No deleted topic has this id. It may have expired, or been undeleted or purged.").into()
+    })
+}
+
+fn preview(topic: &DeletedTopic, summary: String) -> Effect {
+    Effect { summary, headings: HEADINGS, rows: vec![row(topic)], ..Effect::default() }
+}
+
+fn row(topic: &DeletedTopic) -> Row {
+    let state = if topic.incomplete.is_empty() { "Complete" } else { "Incomplete" };
+    let times = [topic.deleted_ms, topic.expires_ms].map(|ms| ms.time());
+    let [deleted, expires] = times.each_ref().map(|time| time.split('.').next().unwrap_or_default());
+    Row::new(&[&topic.name, &topic.id, deleted, expires, &topic.records.grouped(), state])
+}
