@@ -5,6 +5,7 @@
 //!   `backup`: compares a log with its backup. `reader`: the handle that only reads the store.
 //! - Layer 2, in the handle. `progress`: the pending uploads. `checkpoints`: the state of checkpoints and of the sweeper.
 //!   `timeline`: when records were appended. `gate`: withholds the handle from a restore drill.
+//!   `stored` (pure): the heads of existing and of soft-deleted topics.
 //! - Layer 4, with the whole broker. `tasks`: uploads, retention and the upkeep of logs and the bucket. `heads`: proposes
 //!   changes of heads to the active controller. `disabling`: compares the replicas before tiering is disabled.
 //!   `coverage`: what a restore would lose.
@@ -27,6 +28,8 @@ pub(crate) mod reader;
 pub(crate) mod reads;
 pub(crate) mod replica;
 pub(crate) mod state;
+#[doc(hidden)]
+pub mod stored;
 pub(crate) mod tasks;
 mod timeline;
 

@@ -176,7 +176,8 @@ pub(super) async fn watch_checkpoints(broker: &Broker, tiering: &Tiering) {
         broker.pause(Duration::from_millis(pause_ms)).await;
         let image = broker.topics.image();
         let (heads, owner) = (&image.tiered, image.tiered.owner);
-        if latest.as_ref().is_none_or(|it| it.owner != owner || heads.series_changed_since(it).next().is_some()) {
+        // Removed heads count too, because an undeletion brings them back.
+        if latest.as_ref() != Some(heads) {
             pending.truncate(MAX_PENDING - 1);
             pending.push_back((stamps::content_version(&image), latest.insert(heads.clone()).clone()));
         }

@@ -28,7 +28,7 @@ use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::{Head, Tiered};
 use jackdaw_broker_core::metadata::{backups, losses};
-use jackdaw_storage::{AppendError, Log, PausedLog, Tiering};
+use jackdaw_storage::{Log, PausedLog, Tiering};
 
 use crate::partition::{Partition, View};
 use crate::tiering::backup::BackupState;
@@ -266,7 +266,7 @@ impl TieredReplica<'_> {
         step: &TierStep,
         downloaded: Option<&Downloaded>,
         now_ms: i64,
-    ) -> Result<(), AppendError> {
+    ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         let Some(tier) = self.partition.tier().get() else { return Ok(()) };
         let (log, topic, partition) = (self.partition.log(), &**self.partition.topic(), self.partition.index());
         if let TierStep::RaiseStart(offset) = step {
@@ -285,8 +285,14 @@ impl TieredReplica<'_> {
         match (step, downloaded) {
             (TierStep::Lead, _) => {
                 let deferred = tier.lock().deferred.take();
-                if let Some(image) = deferred {
-                    self.partition.change_role(changing, view, &image, image.leader, Duration::MAX);
+                if let Some(image) = deferred
+                    && self.partition.change_role(changing, view, &image, image.leader, Duration::MAX).is_none()
+                {
+                    let _role_stays = self.partition.lock_role();
+                    if self.partition.follows_in(image.leader_epoch) {
+                        tier.lock().deferred.get_or_insert(image);
+                        return Err("cannot abort the open transactions of the undeleted topic".into());
+                    }
                 }
                 return Ok(());
             }

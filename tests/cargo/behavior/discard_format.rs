@@ -54,7 +54,7 @@ fn check(dir: &Path) {
     assert_eq!(values, VALUES, "[DATA_LOSS]");
 
     // The broker knows the entry too, or it would not remove it with its topic.
-    requests::delete_topic(&mut broker.client(), TOPIC);
+    jackdaw(&["topic", "delete", TOPIC, "--purge", "--yes", "-b", &broker.address().to_string()]);
     broker.wait_for("the removal of the entry", || !Path::new(entry["path"].as_str().unwrap()).exists());
 }
 

@@ -177,7 +177,7 @@ fn a_compacted_topic_keeps_old_records_unless_its_policy_names_delete_too() {
 
 #[test]
 fn files_go_after_their_delay_and_are_not_counted_meanwhile() {
-    let broker = options().start();
+    let broker = options().set("delete.topic.undo.enable", false).start();
     let mut client = broker.client();
     create(&mut client, "slow", &[("file.delete.delay.ms", "600000")]);
     create(&mut client, "quick", &[("file.delete.delay.ms", "0")]);

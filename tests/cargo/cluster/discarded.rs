@@ -73,7 +73,7 @@ fn delete_another_entry(cluster: &Cluster) {
     cluster.wait_isr("probe", 0, &[1, 2, 3]);
     cluster.jackdaw(&["topic", "reassign", "probe", "--partition", "0", "--replicas", "1,3", "--yes"]);
     cluster.wait_for("the probe's entry", |cluster| (entries(cluster).last()?["topic"] == "probe").then_some(()));
-    requests::delete_topic(&mut cluster.client(1), "probe");
+    cluster.jackdaw(&["topic", "delete", "probe", "--purge", "--yes"]);
 }
 
 fn doctor(cluster: &Cluster) -> String {
@@ -128,7 +128,7 @@ fn a_failover_and_a_reassignment_are_no_incidents_and_deletions_reach_what_they_
     assert!(records.lines().count() == 2 && !records.contains("record 3"), "{records}");
 
     cluster.stop(2);
-    requests::delete_topic(&mut cluster.client(1), TOPIC);
+    cluster.jackdaw(&["topic", "delete", TOPIC, "--purge", "--yes"]);
     cluster.start_node(2);
     wait_entries(&cluster, &fields, &json!([]));
 }

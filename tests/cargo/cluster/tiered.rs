@@ -14,5 +14,6 @@ mod schemas;
 mod seaweedfs;
 pub(crate) mod support;
 mod sweeper;
+mod undelete;
 mod uploads;
 mod verify_backup;

@@ -102,7 +102,7 @@ pub(super) async fn check_objects(store: &Store, metadata: &[u8]) -> Result<BTre
     }
     Err(failed(format!(
         "the bucket no longer has objects that the fenced cluster lists for {}, so nothing was changed: use `jackdaw cluster \
-         restore` instead, or first delete those topics in the fenced cluster or disable their tiering or backups",
+         restore` instead, or first delete and purge those topics in the fenced cluster, or disable their tiering or backups",
         names(&topics.lost)
     )))
 }

@@ -67,13 +67,12 @@ async fn check(
     let mut checks = Vec::new();
     for (id, head) in checkpoint.heads() {
         let is_deleted_backup = id.is_backup() && head.end == 0;
-        let Some(topic) = checkpoint.image.topic_by_id(id.topic_id).filter(|_| is_wanted(id) && !is_deleted_backup)
-        else {
+        let Some(topic) = checkpoint.topic_label(id).filter(|_| is_wanted(id) && !is_deleted_backup) else {
             continue;
         };
         let mut found = RemotePartition {
             id,
-            topic: topic.name.to_string(),
+            topic,
             start_offset: head.log_start,
             end_offset: head.next_offset(),
             segments: 0,

@@ -11,10 +11,10 @@
 //! # Invariants
 //!
 //! - Only the sweeper deletes data (`storage/tiered/src/sweep.rs`). An object is garbage if no head refers to it and no
-//!   commit can any more: its generation is used, its leader epoch or owner is over, or its topic is deleted. That
+//!   commit can any more: its generation is used, its leader epoch or owner is over, or its topic is purged. That
 //!   stays true, however late a deposed controller acts.
-//! - A topic counts as deleted only if it was listed in the store before a majority confirmed the metadata that lacks
-//!   it.
+//! - A topic counts as purged only if it was listed in the store before a majority confirmed the metadata that lacks
+//!   it. A soft-deleted topic keeps its heads (`tiering/stored.rs`), for the sweeper and for every change of the bucket or its owner.
 //! - Garbage is deleted after a checkpoint without it is stored, after the older checkpoints, and after a check that
 //!   follows that upload has found no later owner. A restore reads its checkpoint after it has created its owner. So it
 //!   never selects objects that the old cluster deletes.

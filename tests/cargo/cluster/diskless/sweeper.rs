@@ -30,6 +30,16 @@ fn an_upload_that_ends_after_a_sweep_is_read_and_is_swept_although_no_topic_is_l
     assert_eq!(fixture.count("uploaded_objects"), uploaded, "an idle broker uploads nothing");
 }
 
+#[test]
+fn an_undeleted_topic_needs_none_of_its_objects_and_uses_the_store_again() {
+    let fixture = Fixture::start(&[SHORT_GRACE]);
+    requests::delete_topic(&mut fixture.client(), TOPIC);
+    wait_for_objects(&fixture, &[]);
+    fixture.cluster.jackdaw(&["topic", "undelete", TOPIC]);
+    fixture.wait_for_pointers();
+    fixture.assert_replicas();
+}
+
 /// Inkless 715.
 #[test]
 fn a_throttled_deletion_delays_no_other_and_is_retried() {

@@ -146,7 +146,7 @@ fn an_outdated_backup_gets_the_bucket_only_without_the_topics_whose_objects_are_
     let advice = wait_advice(&copy, "--new-owner");
     let line = advice.split('`').find(|part| part.starts_with("jackdaw cluster abandon-bucket ")).unwrap();
     let abandon = || commands::run(Command::new(binary()).args(line.split(' ').skip(1)).arg("--yes"), "");
-    requests::delete_topic(&mut live.client(), "orders");
+    jackdaw(&live, &["topic", "delete", "orders", "--purge", "--yes"]);
     live.wait_for("the sweeper", || !segments.iter().any(|path| path.exists()));
 
     let error = abandon().expect(1).err;
@@ -155,6 +155,9 @@ fn an_outdated_backup_gets_the_bucket_only_without_the_topics_whose_objects_are_
     assert!(!wait_advice(&copy, "cannot take over").contains("--new-owner"));
 
     requests::delete_topic(&mut copy.client(), "orders");
+    wait_advice(&copy, "topic orders (deleted)");
+    assert!(abandon().expect(1).err.contains("orders (deleted)"));
+    jackdaw(&copy, &["topic", "purge", "orders", "--yes"]);
     wait_advice(&copy, line);
     abandon().expect(0);
     tiered_topic(&mut copy.client(), "afterwards", 30);

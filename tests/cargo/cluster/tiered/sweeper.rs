@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use jackdaw_test_support::{Options, requests};
 
-use super::restore::{end_offset, options, restored, wait_restorable};
+use super::restore::{end_offset, jackdaw, options, restored, wait_restorable};
 use super::support::{
     Bucket, EARLIEST, assert_history, fill, listed, tiered_topic, until, wait_local_start, wait_tiered,
 };
@@ -54,7 +54,7 @@ fn orphans_expired_objects_and_deleted_topics_are_removed() {
     let client = &mut broker.client();
     assert_history(client, "orders", 0, 30..60);
 
-    requests::delete_topic(client, "orders");
+    jackdaw(&broker, &["topic", "delete", "orders", "--purge", "--yes"]);
     until("the topic's objects to be deleted", || (count_in(&bucket, "topics") == 0).then_some(()));
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use jackdaw_broker::tiering::stored;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::snapshot;
 use jackdaw_client::pattern;
@@ -70,14 +71,14 @@ pub(crate) async fn run(args: &ClaimBucketArgs, output: OutputArgs) -> Result<()
 }
 
 fn check_untiered(image: &Image) -> Result<(), CliError> {
-    let heads = image.tiered.heads().filter(|(.., head)| !head.is_empty());
-    let names: BTreeSet<&str> = heads.filter_map(|(id, ..)| Some(&*image.topic_by_id(id)?.name)).collect();
+    let names: BTreeSet<String> =
+        stored::tiered_partitions(image).filter_map(|id| stored::label(image, id.topic_id)).collect();
     if names.is_empty() {
         return Ok(());
     }
     Err(failed(format!(
         "the tiered records of {} are only in the old bucket, so nothing was changed: stop the cluster and copy all objects to \
-         the new one instead",
-        pattern::some(&Vec::from_iter(names))
+         the new one instead, or delete and purge those topics",
+        pattern::some(&names.iter().map(String::as_str).collect::<Vec<_>>())
     )))
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jackdaw_broker_core::config::remote::{DELETION_HOLD, HOLD_NOT_STARTED};
 use jackdaw_broker_core::config::saved::{self, Difference, SavedSettings};
 use jackdaw_broker_core::config::{Config, authorization, schemas};
+use jackdaw_broker_core::controller::deleted_topics::is_enabled as keeps_deleted_topics;
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::checkpoint::offsets::OffsetsCopy;
@@ -12,7 +13,7 @@ use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::tiered::Owner;
-use jackdaw_broker_core::metadata::{backups, features, tiered};
+use jackdaw_broker_core::metadata::{backups, deleted_topics, features, tiered};
 use jackdaw_client::{human, pattern};
 use jackdaw_terminal::output::CliError;
 use jackdaw_tiered::Remote;
@@ -85,6 +86,7 @@ impl Contents {
         records.extend(contents.pin(&saved::inherited_by_backups(&brokers, &defaults), |image, topic| {
             !tiered::is_enabled(&topic.configs) && backups::exist(&image.tiered, topic.id)
         }));
+        records.extend(contents.pin_undo(config));
         records.extend(contents.incomplete.iter().map(|objects| objects.record(None)));
         if let Some(schemas) = &contents.schemas {
             records.extend(schemas.topic_records(&contents.checkpoint.image));
@@ -194,6 +196,18 @@ impl Contents {
         records
     }
 
+    /// The record that keeps undeletion enabled if the old cluster had it by default. A restored cluster does not count as new.
+    fn pin_undo(&self, config: &Config) -> Option<Record> {
+        const UNDO: &str = "delete.topic.undo.enable";
+        let image = &self.checkpoint.image;
+        let is_static = config.get(UNDO).is_some() || self.settings.iter().any(|it| it.name == UNDO);
+        (!is_static && keeps_deleted_topics(image, config)).then(|| {
+            let mut configs = Configs::clone(&image.cluster_configs);
+            configs.entry(UNDO.to_owned()).or_insert_with(|| true.to_string());
+            Record::BrokerConfigsChanged { broker: None, configs }
+        })
+    }
+
     /// Notes the lost output that the restore point does not account for.
     fn note_skipped_input(&mut self) {
         let image = &self.checkpoint.image;
@@ -247,6 +261,13 @@ impl Contents {
         if image.topic(SHARE_GROUP_STATE).is_some() {
             self.notes.push("share groups are not restored, and by default skip the restored records: before their members start, run \
                  `jackdaw group reset GROUP TOPIC --share --offset beginning`".to_owned());
+        }
+        let deleted: BTreeSet<&str> = deleted_topics::all(image).map(|(_, topic)| &*topic.name).collect();
+        if !deleted.is_empty() {
+            self.notes.push(format!(
+                "deleted topics are not restored, and cannot be undeleted in the restored cluster: {}",
+                pattern::some(&Vec::from_iter(deleted))
+            ));
         }
         let brokers = image.brokers.len();
         if known_brokers < brokers {

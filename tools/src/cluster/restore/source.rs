@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join_all, try_join_all};
-use jackdaw_broker::tiering::{head_of, heads_in_store, view_of};
+use jackdaw_broker::tiering::{stored, view_of};
 use jackdaw_broker_core::config::saved::SavedSettings;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::metadata::checkpoint::offsets::{Header, OffsetsCopy};
@@ -34,9 +34,14 @@ pub(crate) struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// The heads of its tiered records and backups.
+    /// The heads of its tiered records and backups, those of soft-deleted topics too.
     pub(crate) fn heads(&self) -> impl Iterator<Item = (PartitionId, &Head)> {
-        heads_in_store(&self.image.tiered)
+        stored::heads(&self.image)
+    }
+
+    /// The name of the topic of such a head, for a report.
+    pub(crate) fn topic_label(&self, id: PartitionId) -> Option<String> {
+        stored::label(&self.image, id.topic_id)
     }
 
     pub(super) fn writer(&self) -> Claim {
@@ -155,19 +160,19 @@ pub(crate) struct SweptTopics {
 /// Compares the encoded `metadata` with the bucket.
 pub(crate) async fn swept_topics(remote: &Remote, metadata: &[u8]) -> Result<SweptTopics, CliError> {
     let image = snapshot::decode(metadata).map_err(failed)?;
-    let views = heads_in_store(&image.tiered).filter_map(|(id, head)| view_of(id, head)).collect();
+    let views = stored::heads(&image).filter_map(|(id, head)| view_of(id, head)).collect();
     let listed = image.topics().map(|topic| (topic.id, stored_offsets(&image, topic.id))).collect();
     let mut topics = SweptTopics { listed, ..SweptTopics::default() };
     for id in remote.swept(views, false).await.map_err(failed)? {
-        if let Some(topic) = image.topic_by_id(id.topic_id)
-            && let Some(head) = head_of(&image.tiered, id)
+        if let Some(topic) = stored::label(&image, id.topic_id)
+            && let Some(head) = stored::head(&image, id)
             && let Some(view) = view_of(id, head)
         {
             // The first check is the one with which the cluster accepts the bucket.
             let can_rebuild = remote.swept(vec![view], true).await.map_err(failed)?.is_empty()
                 && remote.rebuild_segments(view, head.end).await.map_err(failed)?.is_some();
             let names = if can_rebuild { &mut topics.unlisted } else { &mut topics.lost };
-            names.insert(topic.name.to_string());
+            names.insert(topic);
         }
     }
     Ok(topics)

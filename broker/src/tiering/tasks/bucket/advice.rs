@@ -7,7 +7,7 @@ use jackdaw_tiered::{Error, PartitionId, Remote};
 
 use super::{checkpoint_interval, claim};
 use crate::broker::Broker;
-use crate::tiering::{Tiering, head_of, heads_in_store, view_of};
+use crate::tiering::{Tiering, stored, view_of};
 
 /// The number of partitions whose records must be in a store before the cluster claims it again.
 const SAMPLED_PARTITIONS: usize = 100;
@@ -19,14 +19,14 @@ pub(super) async fn missing_records(
     may_rebuild: bool,
 ) -> Result<Vec<PartitionId>, Error> {
     let image = broker.topics.image();
-    let views = heads_in_store(&image.tiered).filter_map(|(id, head)| view_of(id, head));
+    let views = stored::heads(&image).filter_map(|(id, head)| view_of(id, head));
     let views = views.take(SAMPLED_PARTITIONS).collect();
     remote.swept(views, may_rebuild).await
 }
 
 /// Whether some records may exist only in the store.
 pub(super) fn has_tiered_records(broker: &Broker) -> bool {
-    broker.topics.image().tiered.heads().any(|(.., head)| !head.is_empty())
+    stored::tiered_partitions(&broker.topics.image()).next().is_some()
 }
 
 /// Why the cluster is fenced, and how it can get the bucket.
@@ -57,7 +57,7 @@ pub(super) async fn explain(broker: &Broker, tiering: &Tiering, owner: Owner, re
     if let Some(topic) = outdated_topic(broker, tiering).await {
         return format!(
             "{reason}. This cluster cannot take over the bucket, which no longer has objects that it lists for topic {topic}, \
-             unless you delete that topic or disable its tiering or backup"
+             unless you delete and purge that topic, or disable its tiering or backup"
         );
     }
     let undo = match reason {
@@ -85,6 +85,6 @@ async fn outdated_topic(broker: &Broker, tiering: &Tiering) -> Option<String> {
         (*due, *partitions) = (now + checkpoint_interval(broker), found);
     }
     let image = broker.topics.image();
-    let is_tiered = |id: &&PartitionId| head_of(&image.tiered, **id).is_some_and(|head| !head.is_empty());
-    image.topic_by_id(partitions.iter().find(is_tiered)?.topic_id).map(|topic| topic.name.to_string())
+    let is_tiered = |id: &&PartitionId| stored::head(&image, **id).is_some_and(|head| !head.is_empty());
+    stored::label(&image, partitions.iter().find(is_tiered)?.topic_id)
 }

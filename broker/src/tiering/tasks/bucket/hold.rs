@@ -15,7 +15,7 @@ use jackdaw_tiered::stamps::Stamps;
 use super::POLL;
 use crate::broker::Broker;
 use crate::spawn;
-use crate::tiering::Tiering;
+use crate::tiering::{Tiering, stored};
 
 const HOLD_MS: i64 = 24 * 3_600_000;
 
@@ -45,7 +45,7 @@ pub(super) async fn start(broker: &Arc<Broker>, tiering: &Tiering) -> Result<(),
 
 fn started(image: &Image, is_copy: bool, until_ms: i64) -> Option<Record> {
     let current: i64 = image.cluster_configs.get(DELETION_HOLD).and_then(|it| it.trim().parse().ok()).unwrap_or(0);
-    let shares_records = is_copy && image.tiered.all_heads().any(|(.., head)| !head.is_empty());
+    let shares_records = is_copy && stored::heads(image).any(|(_, head)| !head.is_empty());
     (current == HOLD_NOT_STARTED || shares_records).then(|| {
         let mut configs = Configs::clone(&image.cluster_configs);
         configs.insert(DELETION_HOLD.to_owned(), until_ms.max(current).to_string());

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_broker_core::metadata::{backups, stamps};
+use jackdaw_broker_core::metadata::{backups, deleted_topics, stamps};
 use jackdaw_tiered::PartitionId;
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::restore_point::RestorePoints;
@@ -15,7 +15,7 @@ use jackdaw_tiered::sweep::{Committed, Inventory, Scan, Swept};
 
 use super::{POLL, checkpoint_interval, may_delete, renewal};
 use crate::broker::Broker;
-use crate::tiering::{Tiering, head_of, view_of};
+use crate::tiering::{Tiering, stored, view_of};
 
 const JOB: &str = "delete unused objects";
 
@@ -110,11 +110,16 @@ async fn round(broker: &Arc<Broker>, tiering: &Tiering, previous: Option<&Scan>)
 }
 
 fn committed(image: &Image, id: PartitionId) -> Committed {
-    let Some(topic) = image.topic_by_id(id.topic_id) else { return Committed::Deleted };
+    let index = usize::try_from(id.index()).ok();
+    let leader_epoch = match (image.topic_by_id(id.topic_id), deleted_topics::get(image, id.topic_id)) {
+        (Some(topic), _) => index.and_then(|index| Some(topic.partitions.get(index)?.leader_epoch)),
+        // The deletion has ended the last leader's epoch.
+        (_, Some(topic)) => index.and_then(|index| Some(topic.partitions.get(index)?.leader_epoch.saturating_add(1))),
+        (None, None) => return Committed::Deleted,
+    };
     // A partition that this version lacks may be added later, and then starts in epoch 0.
-    let partition = usize::try_from(id.index()).ok().and_then(|index| topic.partitions.get(index));
-    let leader_epoch = partition.map_or(0, |partition| partition.leader_epoch);
-    let head = head_of(&image.tiered, id).cloned().unwrap_or_default();
+    let leader_epoch = leader_epoch.unwrap_or(0);
+    let head = stored::head(image, id).cloned().unwrap_or_default();
     let view = view_of(id, &head);
     if view.is_none() && !head.is_empty() {
         return Committed::Unknown;
