@@ -7,6 +7,7 @@ mod rehearsals;
 mod store_features;
 mod topics;
 mod traffic;
+mod undelete;
 
 use std::path::Path;
 
@@ -91,6 +92,7 @@ fn perform(trial: &mut Trial, step: &Step) -> Outcome {
         A::ResetGroup => traffic::reset_group(trial, step)?,
         A::CreateTopic => topics::create(trial, step)?,
         A::RecreateTopic => topics::recreate(trial, step)?,
+        A::Undelete => undelete::run(trial, step)?,
         A::Trim => topics::trim(trial, step)?,
         A::Expire => topics::expire(trial, step)?,
         A::Compact => topics::compact(trial, step)?,

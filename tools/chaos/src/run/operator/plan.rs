@@ -29,6 +29,8 @@ const FULL_RESTORE: &str = "tier-on remote-backup-on diskless-on+busy compact tr
 const DISKLESS: &str = "diskless-on produce transact consume diskless-off produce diskless-on transact+compacted";
 /// docs/tiered-storage.md
 const TIERING: &str = "tier-on produce await-upload produce await-upload tier-off produce";
+/// docs/topics.md
+const UNDO: &str = "undelete produce transact consume produce undelete transact+compacted consume";
 /// docs/cluster.md
 const GROWTH: &str = "add-broker reassign elect produce replace-node produce remove-broker";
 const RECOVERY: &str = "recover follow-advice produce consume confirm-restore";
@@ -37,7 +39,7 @@ const EXPORT: &str = "produce export-import produce consume";
 
 // What can happen between two steps. Steps that are joined by a comma stay together.
 const ANYWHERE: &str = "produce consume transact wait restart stop-node heal trim expire reassign elect add-broker \
-    replace-node follow-advice produce-unsynced,consume+share,power-loss recreate-topic";
+    replace-node follow-advice produce-unsynced,consume+share,power-loss recreate-topic undelete";
 const WITH_MIRRORS: &str = "pause produce+standby consume+standby restart+standby restart+standby produce,trim trim \
     expire+standby auto-create+standby,create-topic reset-group reset-group isolate,produce \
     compact,transact+compacted,wait rewind,follow-advice produce-unsynced,consume+share,power-loss \
@@ -50,12 +52,14 @@ const WITH_BACKUPS: &str = "store-outage store-outage remote-backup-off remote-b
     transact+compacted,wait diskless-on tier-on tier-on,await-upload,tier-off replace-node stop-node trim restore-drill undo-restore";
 const WITH_DISKLESS: &str = "store-outage store-outage wrong-prefix deny-list remote-backup-on tier-on elect-each \
     add-broker,reassign replace-node stop-node isolate,produce mirror,await-mirror,promote";
+const WITH_DELETIONS: &str = "tier-on,produce,await-upload remote-backup-on,await-backup diskless-on trim reassign \
+    add-broker,reassign replace-node recreate-topic,produce compact,transact+compacted,wait";
 /// What a recreated cluster needs before the checker can demand records from its bucket.
 const REFILL: &str = "tier-on produce await-upload";
 /// Clients that were not moved with the others.
 const FORGOTTEN_CLIENTS: &str = "produce+standby consume+standby";
 
-const PROCEDURES: [(&str, &str, u32); 12] = [
+const PROCEDURES: [(&str, &str, u32); 13] = [
     (MIGRATION, WITH_MIRRORS, 4),
     (FAILBACK, WITH_MIRRORS, 3),
     (DRILL, WITH_MIRRORS, 3),
@@ -65,6 +69,7 @@ const PROCEDURES: [(&str, &str, u32); 12] = [
     (DISKLESS, WITH_DISKLESS, 3),
     (TIERING, WITH_STORE, 3),
     (TIERING, WITH_REPLICAS, 2),
+    (UNDO, WITH_DELETIONS, 3),
     (GROWTH, ANYWHERE, 1),
     (RECOVERY, ANYWHERE, 1),
     (EXPORT, ANYWHERE, 1),
@@ -93,8 +98,8 @@ fn disturb(step: Step, events: &[&str], random: &mut StdRng) -> Vec<Step> {
     use Action as A;
     let moves_clients = matches!(step.action, A::Promote | A::Failover);
     // Events matter most before a command that changes where the records are.
-    let is_decisive =
-        moves_clients || matches!(step.action, A::Failback | A::Restore | A::TierOn | A::TierOff | A::DisklessOff);
+    let is_decisive = moves_clients
+        || matches!(step.action, A::Failback | A::Restore | A::TierOn | A::TierOff | A::DisklessOff | A::Undelete);
     let count = if is_decisive { random.random_range(0..=3) } else { usize::from(random.random_bool(0.2)) };
     let chosen: Vec<&str> = events.choose_multiple(random, count).copied().collect();
     let mut result: Vec<Step> = chosen.into_iter().flat_map(|event| in_context(steps(event), random)).collect();
@@ -132,6 +137,7 @@ fn in_context(mut event: Vec<Step>, random: &mut StdRng) -> Vec<Step> {
 fn setup(plan: &[Step], random: &mut StdRng) -> Vec<Step> {
     let several_nodes = plan.iter().find_map(|step| match step.action {
         Action::Isolate | Action::WrongPrefix | Action::ReplaceNode | Action::StopNode => Some(0.9),
+        Action::Undelete if step.has(Modifier::BrokerDown) => Some(0.9),
         // A single replica uploads nothing.
         Action::DisklessOn => Some(1.0),
         Action::PowerLoss | Action::Backup | Action::ExportImport => Some(0.1),
@@ -164,6 +170,16 @@ fn vary(mut step: Step, random: &mut StdRng) -> Step {
         A::RecreateCluster | A::Backup => &[(M::OldRunning, 0.5)],
         A::TierOn => &[(M::KeepTail, 0.6), (M::Busy, 0.2)],
         A::DisklessOn | A::DisklessOff | A::RemoteBackupOn | A::RemoteBackupOff => &[(M::Busy, 0.7)],
+        A::Undelete => &[
+            (M::Compacted, 0.25),
+            (M::BrokerDown, 0.4),
+            (M::First, 0.3),
+            (M::Restarted, 0.2),
+            (M::Killed, 0.25),
+            (M::NameReused, 0.4),
+            (M::Repeated, 0.12),
+            (M::Interrupted, 0.12),
+        ],
         A::Trim => &[(M::KeepTail, 0.5), (M::Standby, 0.25)],
         A::Reassign => &[(M::First, 0.5), (M::OneReplica, 0.3), (M::Busy, 0.3)],
         A::WrongPrefix | A::Isolate => &[(M::First, 0.4)],

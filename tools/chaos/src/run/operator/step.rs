@@ -43,6 +43,8 @@ pub(super) enum Action {
     // Topics.
     CreateTopic,
     RecreateTopic,
+    /// Deletes `orders` by mistake, and undeletes it.
+    Undelete,
     Trim,
     /// Lowers `retention.ms` below the age of the old records.
     Expire,
@@ -131,7 +133,7 @@ pub(super) enum Modifier {
     Interrupted,
     /// Producers write during the command.
     Busy,
-    /// `transact` writes to the compacted topic, overwrites a key and deletes another.
+    /// `transact` writes to the compacted topic, overwrites a key and deletes another. `undelete` applies to that topic.
     Compacted,
     /// Only the share group consumes.
     Share,
@@ -139,6 +141,14 @@ pub(super) enum Modifier {
     KeepTail,
     /// `reassign` leaves one replica.
     OneReplica,
+    /// One broker is down from before the deletion until after the first attempt to undelete.
+    BrokerDown,
+    /// All nodes are restarted between the deletion and the undeletion.
+    Restarted,
+    /// The same after a kill.
+    Killed,
+    /// A new topic takes the name of the deleted one, which first returns under another.
+    NameReused,
     /// A mirror is created with a low rate limit.
     Throttled,
     /// A mirror is given the address of only one broker.

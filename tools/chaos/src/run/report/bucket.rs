@@ -62,8 +62,11 @@ pub(crate) async fn create_topic(admin: &mut Admin, configs: &[(String, String)]
     admin.send(DELETED, 0, &numbers(0..100, 100, None), PATIENCE).await.map(drop)
 }
 
+/// Also purges it, so that the sweeper has to delete its objects.
 pub(crate) async fn delete_topic(admin: &mut Admin) -> Result<(), ClientError> {
-    admin.delete(&[DELETED.to_owned()], PATIENCE).await
+    let id = admin.insist(PATIENCE, async |client| client.get().await?.topic(DELETED).await).await?.id;
+    admin.delete(&[DELETED.to_owned()], PATIENCE).await?;
+    admin.insist(PATIENCE, async |client| client.get().await?.controller().await?.purge_topic(id).await).await.map(drop)
 }
 
 /// What the run has not exercised, unless one of these partitions has records that are only in the bucket.
@@ -148,7 +151,7 @@ fn unfinished(objects: &Objects, ends: &[(String, i64)]) -> Vec<String> {
             left.push(format!("the uploads of {name} are stalled at offset {tiered} of {end}"));
         }
     }
-    if audit.partitions.iter().any(|partition| partition.topic == DELETED) {
+    if audit.partitions.iter().any(|partition| partition.topic.starts_with(DELETED)) {
         left.push(format!("the bucket's checkpoint still has the deleted topic '{DELETED}'"));
     }
     if let Some(first) = audit.unreferenced.first() {

@@ -71,20 +71,23 @@ pub(super) fn outage(trial: &mut Trial) -> Outcome {
 pub(super) fn check_orphans(trial: &mut Trial) -> Outcome {
     trial.strays.clear();
     trial.run(trial.active, "cluster confirm-restore --yes")?;
+    // This purges the deleted topics.
+    trial.run(trial.active, "config set --all-brokers log.discarded.retention.ms=0")?;
     let cluster = &trial.clusters[trial.active];
     let (url, id, config) = (trial.store.config().url, cluster.id()?, cluster.configure(0)?);
     let verify = format!("log verify --remote {url} --cluster-id={id} --config {config} --no-records --format json");
     let (mut unreferenced, mut diskless) = (None, 0);
     let is_swept = until(PATIENCE, || {
         let count = |line: &str| serde_json::from_str::<Value>(line).ok()?["unreferenced_objects"].as_u64();
-        unreferenced = trial.shell.run(&verify)?.stdout.lines().find_map(count);
+        let report = trial.shell.run(&verify)?.stdout;
+        unreferenced = report.lines().find_map(count).filter(|_| !report.contains("(deleted)"));
         diskless = diskless_objects(trial)?;
         Ok((unreferenced, diskless) == (Some(0), 0)
             || trial.run(trial.active, "doctor")?.stdout.contains("[tiering-fenced]"))
     })?;
     match unreferenced {
         _ if is_swept => Ok(()),
-        None => Err(Failure::Unchecked(format!("`jackdaw {verify}` printed no report"))),
+        None => Err(Failure::Unchecked(format!("`jackdaw {verify}` printed no report, or one with a deleted topic"))),
         Some(count) => {
             let message = format!("the sweeper has left {count} unreferenced and {diskless} diskless objects");
             Err(Violation { kind: Kind::Orphan, message }.into())
