@@ -106,7 +106,7 @@ scenario_installers() { # NAME
     migration-from-2.8) printf '%s\n' 'benches/peers/kafka install '{4.3.1,2.8.2} ;;
     client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
-    emulated-tools | tiered-history) echo 'tests/clients/java/tool 4.3.1 install' ;;
+    emulated-tools | tiered-history | undelete) echo 'tests/clients/java/tool 4.3.1 install' ;;
     streams-restore*) printf 'tests/clients/%s install\n' streams-and-connect-4.3.1/workload 'java/tool 4.3.1' ;;
     group-tools) printf '%s\n' 'tests/clients/java/tool 4.3.1 install' 'benches/peers/kafka install 4.3.1' ;;
     rolling-upgrade)
