@@ -50,6 +50,7 @@ mod role_change;
 mod stall;
 pub mod throttle;
 pub(crate) mod traffic;
+mod undeletion;
 pub(crate) mod validation;
 mod view;
 mod workers;

@@ -245,6 +245,11 @@ impl Budget {
         })
     }
 
+    /// Whether stored state takes over three quarters of its part.
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.usage().stored > self.capacities().stored / 4 * 3
+    }
+
     /// Whether so little is stored that `needed` more bytes fit into the share of any group.
     pub(crate) fn fits_any_group(&self, needed: usize) -> bool {
         self.stored.load(Relaxed) + needed <= self.limit.load(Relaxed) / 4

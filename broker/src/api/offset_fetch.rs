@@ -34,6 +34,7 @@ use crate::coordinator::Outcome;
 use topic_ids::TopicIds;
 
 mod topic_ids;
+mod undeletion;
 
 const TOP_LEVEL_ERROR_SINCE: i16 = 2;
 const LEADER_EPOCH_SINCE: i16 = 5;
@@ -231,12 +232,15 @@ fn look_up(
         let _ = ensure_open(ctx);
         return Outcome::Later(Box::pin(relay(ctx.broker.clone(), group.clone(), wanted.unwrap_or_default())));
     }
-    if !ctx.broker.groups.is_unconfirmed(group) {
+    if !ctx.broker.groups.is_unconfirmed(group) && !undeletion::may_be_pending(ctx.broker, group, wanted.as_deref()) {
         return read(ctx.broker, group, wanted, require_stable);
     }
     let (broker, group) = (ctx.broker.clone(), group.clone());
     Outcome::Later(Box::pin(async move {
         confirm_coordinator::coordinator(&broker, &group).await;
+        if undeletion::may_be_pending(&broker, &group, wanted.as_deref()) {
+            undeletion::confirm(&broker, &group, wanted.as_deref()).await?;
+        }
         read(&broker, &group, wanted, require_stable).wait().await
     }))
 }

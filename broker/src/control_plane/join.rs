@@ -378,6 +378,15 @@ fn without_vote(broker: &Broker, why: &str) {
     }
 }
 
+/// Requests the version of the active controller's metadata.
+pub(crate) async fn controller_version(broker: &Broker) -> Option<u64> {
+    let address = broker.cluster.active_controller()?.address?;
+    let (host, port) = host_and_port(&address)?;
+    // The connection is kept, so a retry can use it if this attempt times out while connecting.
+    let who = who(&broker.channel.controller(host, port), ASK).await.ok()?;
+    who.active.then_some(who.version)
+}
+
 /// Waits until this node knows what the active controller knew when it was asked.
 /// Also returns when this node has left the quorum, which the caller has to check.
 pub(crate) async fn catch_up(broker: &Arc<Broker>) {
@@ -391,14 +400,7 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
             if broker.cluster.is_active_controller() {
                 return;
             }
-            let address = broker.cluster.active_controller().and_then(|controller| controller.address);
-            target = match address.as_deref().and_then(host_and_port) {
-                // On a connection that stays: the next try finds it, where one is too short to make it.
-                Some((host, port)) => who(&broker.channel.controller(host, port), ASK).await.ok(),
-                None => None,
-            }
-            .filter(|who| who.active)
-            .map(|who| who.version);
+            target = controller_version(broker).await;
         }
         if target.is_some_and(knows) {
             return;

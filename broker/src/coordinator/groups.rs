@@ -19,7 +19,7 @@ use jackdaw_broker_core::group::effects::JobKind;
 use jackdaw_broker_core::group::shard::{Commit, CommitApi, DescribedGroup, ListedGroup, Shard, Successors};
 use jackdaw_broker_core::group::{Answer, GroupError, GroupId, GroupType, JoinRefused, Joined, Step, Synced, Token};
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_broker_core::metadata::rewinds;
+use jackdaw_broker_core::metadata::{deleted_topics, rewinds};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use uuid::Uuid;
@@ -237,6 +237,7 @@ impl Groups {
         let gone: Vec<_> = registry.image.topics_removed_since(&before).map(|topic| topic.name.clone()).collect();
         let (resized, list_changed) = registry.image.topics_resized_since(&before);
         let is_rewound = !rewinds::all(&registry.image).eq(rewinds::all(&before));
+        let deleted_changed = deleted_topics::changed_since(&registry.image, &before).next().is_some();
         *before = registry.image.clone();
         self.shards.outside.image.store(registry.image.clone());
         self.shards.outside.full.budget.set_limit(self.shards.with_config(|config| config.memory.group_bytes));
@@ -249,10 +250,11 @@ impl Groups {
             let list_version = list_changed.then_some(registry.image.version);
             self.shards.housekeep_all(move |_, shard, _| shard.topics_changed(&resized, list_version));
         }
-        if !gone.is_empty() {
-            self.shards.housekeep_all(move |outside, shard, step| {
+        if !gone.is_empty() || deleted_changed {
+            self.shards.housekeep_all(move |_, shard, step| {
+                shard.reconcile_saved_offsets(step);
                 // By the latest metadata: on a slow disk, the topics may have been recreated by now.
-                let image = outside.image.load();
+                let image = step.config.environment.image.clone();
                 let successor = |name: &Arc<str>| (name.clone(), image.topic(name).map(|topic| topic.id));
                 shard.topics_deleted(&gone.iter().map(successor).collect(), step);
             });
@@ -267,9 +269,11 @@ impl Groups {
 
     /// Nobody told this shard of topics that were deleted before it was read.
     fn forget_replaced(&self, cell: &Arc<Cell<Shard>>) {
-        let image = self.following.lock().clone();
-        let id_of = |topic: &str| image.topic(topic).map(|topic| topic.id);
-        self.shards.housekeeping(cell, |shard, step| shard.forget_replaced(&id_of, step));
+        self.shards.housekeeping(cell, |shard, step| {
+            shard.reconcile_saved_offsets(step);
+            let image = step.config.environment.image.clone();
+            shard.forget_replaced(&|topic| image.topic(topic).map(|topic| topic.id), step);
+        });
     }
 
     /// Whether this broker can coordinate the group now.

@@ -58,10 +58,10 @@ pub(crate) trait Machine: Default + Send + 'static {
     fn step<'a>(now_ms: i64, config: &'a Self::Config, effects: &'a mut Self::Effects) -> Self::Step<'a>;
 
     /// Whether a step has records to append. Most heartbeats and reads have none.
-    fn has_records(effects: &Self::Effects) -> bool;
+    fn has_records(&self, effects: &Self::Effects) -> bool;
     /// The records of a step, as batches.
     fn batches(
-        &self,
+        &mut self,
         effects: &Self::Effects,
         now_ms: i64,
         codec: Codec,

@@ -297,7 +297,7 @@ impl<M: Machine> Shards<M> {
         let config = M::config(&self.config.load(), &cell.partition, &self.outside);
         let mut effects = M::Effects::default();
         let result = verb(&mut inner.machine, &mut M::step(self.clock.now_ms(), &config, &mut effects));
-        if M::has_records(&effects) {
+        if inner.machine.has_records(&effects) {
             self.write(cell, inner, &effects)?;
         }
         let now_ms = self.now_ms();

@@ -14,7 +14,9 @@ use jackdaw_broker_core::AsTopicPartition;
 use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::metadata::features::TRANSACTION_VERSION;
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::txn::shard::Requester;
 use jackdaw_broker_core::txn::{
     Described, EndTxn, InitProducer, Listed, Shard, Step, TransactionalId, TxnError, TxnVersion,
@@ -26,7 +28,7 @@ use uuid::Uuid;
 
 use super::limit_warning::Full;
 use super::outcome::Outcome;
-use super::shards::Shards;
+use super::shards::{Cell, Shards};
 use crate::topics::{Registry, Topics};
 use machine::{Decided, Outside};
 pub use partitions::{NotAdded, missing};
@@ -44,8 +46,8 @@ pub struct Transactions {
     pub(crate) shards: Arc<Shards<Shard>>,
     /// Ends that are decided, on their way to the task that writes their markers.
     pub(crate) decided: Mutex<Option<mpsc::UnboundedReceiver<Decided>>>,
-    /// The version of the metadata that was followed last.
-    following: Mutex<u64>,
+    /// The metadata that was followed last.
+    following: Mutex<Arc<Image>>,
 }
 
 impl Transactions {
@@ -71,13 +73,30 @@ impl Transactions {
     /// that others lead, and speaks the version that is finalized. To be called after each publication.
     pub fn follow(&self, registry: &Registry, node: i32) {
         let mut before = self.following.lock();
-        if registry.image.version < *before {
+        if registry.image.version < before.version {
             return;
         }
-        *before = registry.image.version;
+        let changed = deleted_topics::changed_since(&registry.image, &before);
+        let undeleted: Vec<_> =
+            changed.filter_map(|id| deleted_topics::undeletion(&registry.image, id).cloned()).collect();
+        *before = registry.image.clone();
         self.shards.outside.level.store(TRANSACTION_VERSION.level(&registry.image), Ordering::Relaxed);
         self.shards.outside.full.budget.set_limit(self.shards.with_config(|config| config.memory.transaction_bytes));
         self.shards.follow(registry, node);
+        drop(before);
+        if !undeleted.is_empty() {
+            self.shards.housekeep_all(move |_, shard, step| {
+                undeleted.iter().for_each(|it| shard.abort_interrupted(&it.former_name, it.deleted_ms, step));
+            });
+        }
+    }
+
+    /// Applies the undeletions to a shard that has just been loaded.
+    fn abort_interrupted(&self, cell: &Arc<Cell<Shard>>) {
+        let image = self.following.lock().clone();
+        for (_, it) in deleted_topics::undeletions(&image) {
+            self.shards.housekeeping(cell, |shard, step| shard.abort_interrupted(&it.former_name, it.deleted_ms, step));
+        }
     }
 
     /// Makes the topic if it is not there (any more) and opens its partitions, on the active controller. Waits for the disk
@@ -93,7 +112,7 @@ impl Transactions {
 
     /// Reads the partitions that [`follow`](Transactions::follow) found records in. Waits for the disk.
     pub fn load(&self) {
-        self.shards.load(|_| {});
+        self.shards.load(|cell| self.abort_interrupted(cell));
     }
 
     /// Whether this broker can coordinate the id now.
@@ -103,7 +122,7 @@ impl Transactions {
 
     /// Reads the partition that holds the id again if it could not be written and can be again. Waits for the disk.
     pub fn resume(&self, id: &str) {
-        self.shards.resume(id, |_| {});
+        self.shards.resume(id, |cell| self.abort_interrupted(cell));
     }
 
     /// Stops.

@@ -140,6 +140,7 @@ impl Partition {
 
     /// [`Partition::update_role`] under its lock. A new leader whose log lacks tiered records waits as if there were no leader.
     /// Returns `None`, and changes nothing, if the change needs the append lock and that is not free within `patience`.
+    /// Also `None` if the markers that an undeleted log needs cannot be appended.
     pub(crate) fn change_role(
         self: &Arc<Self>,
         changing: MutexGuard<'_, ()>,
@@ -211,10 +212,21 @@ impl Partition {
         if let Some(log) = paused.as_mut().filter(|_| task != RoleTask::Lead) {
             log.forget_empty_epochs();
         }
+        let starts_leading = is_new_leader && task == RoleTask::Lead;
+        let undeleted_in = if starts_leading { self.unchecked_undeletion(view, &before) } else { None };
+        if let Some(undeleted_in) = undeleted_in {
+            // The fence keeps the log idle without its lock.
+            location.log.raise_fence(image.leader_epoch);
+            drop(paused.take());
+            self.abort_interrupted_transactions(view, &location, undeleted_in, image.leader_epoch)?;
+        }
         // A step of tiering may find that the replica was suspended in a later epoch.
         let Some(before) = self.set_role(role) else { return Some(RoleTask::Wait) };
         drop(paused);
         self.entered(&before, task);
+        if undeleted_in.is_some() {
+            self.ask_for_sync();
+        }
         if task == RoleTask::Lead && !before.leads() && image.replicas.len() > 1 {
             let (topic, partition, leader_epoch) = (&*self.topic, self.index, image.leader_epoch);
             tracing::info!(topic, partition, leader_epoch, isr = ?image.isr, "became the leader");

@@ -11,6 +11,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::liveness::SURE_FOR;
 use jackdaw_broker_core::controller::size_rule;
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -73,6 +74,8 @@ pub struct View {
     heard_until: AtomicU64,
     selects_by_rack: bool,
     brokers: ArcSwap<Brokers>,
+    /// The leader epochs of undeletions, by topic id.
+    undeletions: Mutex<HashMap<Uuid, i32>>,
     largest_batch: AtomicUsize,
     /// The partitions for the next [`View::check_lags`].
     pub(super) lag_watched: Mutex<Vec<Weak<Partition>>>,
@@ -119,6 +122,7 @@ impl View {
             heard_until: AtomicU64::new(0),
             selects_by_rack: selects_by_rack(config.get("replica.selector.class")),
             brokers: ArcSwap::default(),
+            undeletions: Mutex::default(),
             largest_batch: AtomicUsize::new(0),
             lag_watched: Mutex::default(),
             isr_requests: Mutex::default(),
@@ -287,7 +291,15 @@ impl View {
         self.brokers.load()
     }
 
-    /// Takes in what the metadata say of brokers. To be called before partitions get the same image.
+    pub(super) fn undeletion_epoch(&self, topic_id: Uuid) -> Option<i32> {
+        self.undeletions.lock().get(&topic_id).copied()
+    }
+
+    pub(super) fn wall_ms(&self) -> i64 {
+        self.clock.now_ms()
+    }
+
+    /// Applies the brokers and undeletions in the metadata. To be called before partitions get the same image.
     pub fn learn(&self, image: &Image) {
         let view = |broker: &jackdaw_broker_core::metadata::image::BrokerImage| BrokerView {
             epoch: broker.registration.epoch,
@@ -301,6 +313,7 @@ impl View {
         }
         let largest = usize::try_from(size_rule::largest_of_brokers(image)).unwrap_or(usize::MAX);
         self.largest_batch.store(largest, Ordering::Relaxed);
+        *self.undeletions.lock() = deleted_topics::undeletions(image).map(|(id, it)| (id, it.leader_epoch)).collect();
         if **self.brokers.load() != brokers {
             self.brokers.store(Arc::new(brokers));
         }

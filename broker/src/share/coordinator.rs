@@ -10,6 +10,7 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::share::coordinator::{Command, Shard, State};
 use jackdaw_broker_core::share::state::{ShareKey, StateError};
 use parking_lot::Mutex;
@@ -86,7 +87,8 @@ impl ShareStates {
         self.shards.outside.image.store(registry.image.clone());
         self.shards.follow(registry, node);
         drop(following);
-        if registry.image.topics_removed_since(&before).next().is_some() {
+        let may_be_purged = deleted_topics::changed_since(&registry.image, &before).next().is_some();
+        if may_be_purged || registry.image.topics_removed_since(&before).next().is_some() {
             self.shards.housekeep_all(|_, shard, step| shard.forget_deleted_topics(step));
         }
     }

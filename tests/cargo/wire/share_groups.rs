@@ -14,7 +14,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::requests::{self, text, topic};
 use jackdaw_test_support::share_group::{alter_offsets, assigned, heartbeat};
-use jackdaw_test_support::{Broker, Client, DATA_LOSS, Options};
+use jackdaw_test_support::{Broker, Client, DATA_LOSS, Options, broker, commands};
 
 const GROUP: &str = "workers";
 const TOPIC: &str = "jobs";
@@ -187,7 +187,11 @@ fn a_deleted_group_and_a_recreated_topic_start_without_state() {
     requests::create_topic(&mut it.client, TOPIC, 1);
     it.join(1);
     assert_eq!(it.offsets(None), [(-1, -1)]);
-    assert_eq!(requests::list_offset(&mut it.client, STATE, 0, -1), end + 3, "two tombstones and a snapshot");
+    assert_eq!(requests::list_offset(&mut it.client, STATE, 0, -1), end + 1, "a snapshot");
+    let mut purge = std::process::Command::new(broker::binary());
+    purge.args(["topic", "purge", TOPIC, "--yes", "-b", &it.broker.address().to_string()]);
+    commands::run(&mut purge, "").expect(0);
+    it.broker.wait_for("two tombstones", || requests::list_offset(&mut it.client, STATE, 0, -1) == end + 3);
 }
 
 #[test]

@@ -6,6 +6,7 @@
 //! 0, 1  OffsetCommitKey    group: string, topic: string, partition: int32
 //! 2     GroupMetadataKey   group: string
 //! 3..23 consumer, share and Streams groups: see [`ModernRecord`]
+//! 10000 an offset in a deleted topic: see `saved.rs`
 //! ```
 //!
 //! Values carry their own version. Written are the versions that Kafka 4.3 writes: key 1 with value 4 (value 1 where the
@@ -16,6 +17,7 @@
 //! others may have written to.
 
 mod modern;
+mod saved;
 
 use std::sync::Arc;
 
@@ -28,6 +30,7 @@ use uuid::Uuid;
 
 use super::GroupId;
 pub use modern::{GroupType, ModernRecord, Part};
+pub(super) use saved::SavedOffset;
 
 const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;

@@ -7,6 +7,7 @@ mod kinds;
 mod membership;
 mod mirrored;
 mod rewound;
+mod saved_offsets;
 mod subscribers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,7 @@ pub use deleted_topics::Successors;
 use membership::Membership;
 pub use mirrored::{CopyHistory, MirroredOffset, NotCopied};
 use rewound::AppliedRewinds;
+use saved_offsets::SavedOffsets;
 use subscribers::Subscribers;
 
 /// The groups of one partition, in memory.
@@ -59,6 +61,7 @@ pub struct Shard {
     /// Whether any offset was marked as a mirror's copy since the load began.
     has_copies: bool,
     rewinds: AppliedRewinds,
+    saved: SavedOffsets,
 }
 
 #[derive(Debug)]
@@ -409,6 +412,7 @@ impl Shard {
         for TopicPartition { topic, partition } in offsets {
             self.write_tombstone(group, topic, partition, step);
         }
+        self.delete_saved_offsets(group);
         self.write_group_tombstones(group, step);
         Ok(())
     }
@@ -597,6 +601,7 @@ impl Shard {
             group.charge(id, &mut self.ledger);
         }
         self.resume_modern(step);
+        self.reconcile_saved_offsets(step);
         self.lower_rewound_offsets(step);
     }
 

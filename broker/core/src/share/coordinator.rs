@@ -14,6 +14,7 @@ use super::history::EpochHistory;
 use super::state::{ShareKey, StateBatch, StateError, StateWrite, UNINITIALIZED_OFFSET};
 use crate::budget::{Account, Budget, Usage};
 use crate::group::limits::MAX_NAME;
+use crate::metadata::deleted_topics;
 use crate::metadata::image::Image;
 use merge::merge;
 use records::{Record, Snapshot, Update};
@@ -335,9 +336,9 @@ impl Shard {
         }
     }
 
-    /// Deletes the state of all topics that no longer exist.
+    /// Deletes the state of all topics that no longer exist and cannot be undeleted.
     pub fn forget_deleted_topics(&mut self, step: &mut Step<'_>) {
-        let is_deleted = |key: &&ShareKey| step.config.image.topic_by_id(key.topic_id).is_none();
+        let is_deleted = |key: &&ShareKey| !deleted_topics::is_known(&step.config.image, key.topic_id);
         let deleted: Vec<ShareKey> = self.entries.keys().filter(is_deleted).cloned().collect();
         for key in deleted {
             self.append(Record::Tombstone(key), step);

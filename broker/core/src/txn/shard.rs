@@ -208,6 +208,21 @@ impl Shard {
         }
     }
 
+    /// Aborts the transactions that have been running in an undeleted topic since before its deletion. The leaders abort their
+    /// earlier records, so they could commit only a part.
+    #[doc(hidden)]
+    pub fn abort_interrupted(&mut self, former_name: &str, deleted_ms: i64, step: &mut Step) {
+        /// Covers the skew between clocks, and the time until all leaders knew of the deletion.
+        const MARGIN_MS: i64 = 5000;
+        let interrupted = self.ids.iter().filter(|(_, Entry { transaction, .. })| {
+            transaction.value.started_ms <= deleted_ms.saturating_add(MARGIN_MS)
+                && transaction.value.partitions.iter().any(|(topic, _)| **topic == *former_name)
+        });
+        for id in interrupted.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.timer_fired(&id, step);
+        }
+    }
+
     /// Forgets ids that were not used for `transactional.id.expiration.ms`. Looks at no more than `most` ids, beginning
     /// behind `after`; answers where to go on, or `None` at the end: the caller holds a lock meanwhile.
     pub fn expire(&mut self, after: Option<TransactionalId>, most: usize, step: &mut Step) -> Option<TransactionalId> {

@@ -124,7 +124,11 @@ impl Machine for Shard {
                     }
                     self.was_read(&group, offset + 1);
                 }
-                Ok(None) => {}
+                Ok(None) => {
+                    if let Err(error) = self.replay_saved_offset(record.key.unwrap_or_default(), record.value) {
+                        tracing::warn!(offset, %error, "skipping an unreadable record in __consumer_offsets");
+                    }
+                }
                 Err(error) => {
                     tracing::warn!(offset, %error, "skipping an unreadable record in __consumer_offsets");
                 }
@@ -178,17 +182,20 @@ impl Machine for Shard {
         Step { now_ms, config, effects }
     }
 
-    fn has_records(effects: &Effects) -> bool {
-        !effects.records.is_empty()
+    fn has_records(&self, effects: &Effects) -> bool {
+        !effects.records.is_empty() || self.has_unwritten_offsets()
     }
 
     fn batches(
-        &self,
+        &mut self,
         effects: &Effects,
         now_ms: i64,
         codec: Codec,
         max_bytes: usize,
     ) -> Result<Vec<Batch>, BatchError> {
+        if self.has_unwritten_offsets() {
+            return batches::pack(self.take_records(&effects.records), now_ms, &BatchBuilder::new(codec), max_bytes);
+        }
         let records = effects.records.iter().map(|record| (record.key(), self.stored_value(record)));
         batches::pack(records, now_ms, &BatchBuilder::new(codec), max_bytes)
     }

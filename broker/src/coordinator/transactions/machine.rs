@@ -114,12 +114,12 @@ impl Machine for Shard {
         Step { now_ms, config, effects }
     }
 
-    fn has_records(effects: &Effects) -> bool {
+    fn has_records(&self, effects: &Effects) -> bool {
         !effects.records.is_empty()
     }
 
     fn batches(
-        &self,
+        &mut self,
         effects: &Effects,
         now_ms: i64,
         codec: Codec,

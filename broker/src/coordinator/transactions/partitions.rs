@@ -1,6 +1,7 @@
 //! The partitions of a transaction: added to it, or looked for in it.
 
 use jackdaw_broker_core::AsTopicPartition;
+use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_broker_core::txn::{TransactionalId, TxnError, TxnVersion};
@@ -35,6 +36,12 @@ impl Transactions {
         let count = partitions.len();
         let refused = move |error| vec![Err(NotAdded::Refused(error)); count];
         if verify_only {
+            // The leader may know of an undeletion first. This coordinator would send it no marker.
+            let is_deleted =
+                |name: &str| image.topic(name).is_none() && deleted_topics::all(image).any(|(_, it)| *it.name == *name);
+            if deleted_topics::has_any(image) && partitions.iter().any(|it| is_deleted(it.topic())) {
+                return Outcome::Now(vec![Err(NotAdded::NotAttempted); count]);
+            }
             return self.verify_partitions(id, producer, &partitions).map(move |answer| match answer {
                 Ok(verified) => verified.into_iter().map(|one| one.map_err(NotAdded::Refused)).collect(),
                 Err(error) => refused(error),

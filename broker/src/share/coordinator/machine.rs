@@ -104,12 +104,12 @@ impl Machine for Shard {
         Step { now_ms, config, records }
     }
 
-    fn has_records(records: &Vec<Record>) -> bool {
+    fn has_records(&self, records: &Vec<Record>) -> bool {
         !records.is_empty()
     }
 
     fn batches(
-        &self,
+        &mut self,
         records: &Vec<Record>,
         now_ms: i64,
         codec: Codec,

@@ -8,6 +8,7 @@ use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::group::assignors::Assignment;
 use jackdaw_broker_core::group::share::{Job, JobOutcome, JobPlan};
 use jackdaw_broker_core::group::{GroupError, GroupId, Token};
+use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::share::coordinator::{Command, NO_STATE_EPOCH};
 use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{ShareKey, StateError, UNINITIALIZED_OFFSET};
@@ -202,9 +203,11 @@ async fn delete(
     topics: &BTreeSet<Uuid>,
 ) -> BTreeMap<Uuid, Result<(), StateError>> {
     let image = broker.topics.image();
-    let existing = topics.iter().filter_map(|topic| image.topic_by_id(*topic));
-    let partitions: Assignment =
-        existing.map(|topic| (topic.id, (0..topic.partitions.len() as i32).collect())).collect();
+    let count = |id| match image.topic_by_id(id) {
+        Some(topic) => topic.partitions.len(),
+        None => deleted_topics::get(&image, id).map_or(0, |topic| topic.partitions.len()),
+    };
+    let partitions: Assignment = topics.iter().map(|id| (*id, (0..count(*id) as i32).collect())).collect();
     let mut results: BTreeMap<_, _> = topics.iter().map(|topic| (*topic, Ok(()))).collect();
     let deleted = call_each(keys(group, &partitions), |key| async move { call(broker, &key, Command::Delete).await });
     for (key, result) in deleted.await {

@@ -95,6 +95,9 @@ pub(super) const OFFSETS: &[&str] = &[
     "22 StreamsGroupCurrentMemberAssignmentValue 0 memberEpoch:int32 previousMemberEpoch:int32 state:int8 activeTasks:[]{subtopologyId:string partitions:[]int32 assignmentEpochs:[]int32@0} standbyTasks:[]{subtopologyId:string partitions:[]int32 assignmentEpochs:[]int32@0} warmupTasks:[]{subtopologyId:string partitions:[]int32 assignmentEpochs:[]int32@0} activeTasksPendingRevocation:[]{subtopologyId:string partitions:[]int32 assignmentEpochs:[]int32@0} standbyTasksPendingRevocation:[]{subtopologyId:string partitions:[]int32 assignmentEpochs:[]int32@0} warmupTasksPendingRevocation:[]{subtopologyId:string partitions:[]int32 assignmentEpochs:[]int32@0}",
     "23 StreamsGroupTopologyKey - groupId:string",
     "23 StreamsGroupTopologyValue 0 epoch:int32 subtopologies:[]{subtopologyId:string sourceTopics:[]string sourceTopicRegex:[]string stateChangelogTopics:[]{name:string partitions:int32 replicationFactor:int16 topicConfigs:[]{key:string value:string}} repartitionSinkTopics:[]string repartitionSourceTopics:[]{name:string partitions:int32 replicationFactor:int16 topicConfigs:[]{key:string value:string}} copartitionGroups:[]{sourceTopics:[]int16 sourceTopicRegex:[]int16 repartitionSourceTopics:[]int16}}",
+    // Jackdaw's own.
+    "10000 SavedOffsetKey - group:string topicId:uuid partition:int32",
+    "10000 SavedOffsetValue 4 offset:int64 leaderEpoch:int32/3+ metadata:string commitTimestamp:int64 expireTimestamp:int64/1 topicId:uuid/4+@0",
 ];
 
 /// `__transaction_state`.

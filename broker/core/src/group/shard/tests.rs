@@ -9,6 +9,7 @@ use crate::group::{Effects, GroupConfig, Token};
 mod budget;
 mod deleted_topics;
 mod mirrored;
+mod saved_offsets;
 mod shares;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;

@@ -144,6 +144,8 @@ impl ShareGroup {
         self.store(partitions, matches!(job, Job::Alter(_)), cx)?;
         if *job == Job::Initialize && self.jobs.is_verification_due(cx.now_ms()) {
             add(&mut initialize, &self.partitions.initialized);
+            // The state of a soft-deleted topic cannot be read.
+            initialize.retain(|topic, _| cx.image().topic_by_id(*topic).is_some());
             self.jobs.verified_ms = Some(cx.now_ms());
         }
         self.jobs.start(token, cx);
