@@ -5,7 +5,6 @@
 
 use jackdaw_broker_core::metadata::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
-use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, AddRaftVoterRequest, AllocateProducerIdsRequest,
     AlterClientQuotasRequest, AlterConfigsRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
@@ -29,6 +28,7 @@ use jackdaw_protocol::messages::{
     AdvanceTieredHeadsRequest, AlterMirrorRequest, DescribeMirrorsRequest, PrepareHandoverRequest,
     ReportMirrorPartitionsRequest, SyncSchemasRequest,
 };
+use jackdaw_protocol::messages::{AlterDeletedTopicRequest, DescribeDeletedTopicsRequest, DescribeTieringRequest};
 use jackdaw_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DeleteShareGroupStateRequest,
     DescribeShareGroupOffsetsRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
@@ -61,6 +61,7 @@ mod advance_tiered_heads;
 mod allocate_producer_ids;
 mod alter_client_quotas;
 mod alter_configs;
+mod alter_deleted_topic;
 mod alter_mirror;
 mod alter_partition;
 mod alter_partition_reassignments;
@@ -88,6 +89,7 @@ mod describe_clients;
 mod describe_cluster;
 mod describe_configs;
 mod describe_delegation_token;
+mod describe_deleted_topics;
 mod describe_groups;
 mod describe_log_dirs;
 mod describe_mirrors;
@@ -381,6 +383,14 @@ pub static TABLE: &[Row] = &[
         .asks(&[(Describe, Cluster), (Describe, Topic)]),
     row::<SyncSchemasRequest>("SyncSchemas").exclusive().asks(&[(ClusterAction, Cluster)]),
     row::<PrepareHandoverRequest>("PrepareHandover").asks(&[(ClusterAction, Cluster)]),
+    row::<DescribeDeletedTopicsRequest>("DescribeDeletedTopics").asks(&[(Describe, Topic)]),
+    forwarded_row::<AlterDeletedTopicRequest>("AlterDeletedTopic").asks(&[
+        (Delete, Topic),
+        (Delete, Cluster),
+        (Create, Topic),
+        (Create, Cluster),
+        (Read, Topic),
+    ]),
     QUORUM,
 ];
 

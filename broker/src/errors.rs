@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use jackdaw_broker_core::controller::deleted_topics::DeletedTopicError;
 use jackdaw_broker_core::controller::leaders::ElectError;
 use jackdaw_broker_core::controller::mirrors::{MirrorError, TopicError};
 use jackdaw_broker_core::controller::reassign::ReassignError;
@@ -297,6 +298,18 @@ pub fn delete_topic(error: &DeleteTopicError) -> Failure {
     let code = match error {
         DeleteTopicError::UnknownTopicId => ResponseError::UnknownTopicId,
         DeleteTopicError::Storage(error) => return not_changed(error),
+    };
+    Failure::with(code, error.to_string())
+}
+
+/// Why a topic is not undeleted or purged.
+pub(crate) fn deleted_topic(error: &DeletedTopicError) -> Failure {
+    let code = match error {
+        DeletedTopicError::Unknown => ResponseError::UnknownTopicId,
+        DeletedTopicError::InternalName(_) => ResponseError::InvalidTopicException,
+        DeletedTopicError::PartitionCount { .. } => ResponseError::InvalidRequest,
+        DeletedTopicError::Creation(error) => return create_topic(error),
+        DeletedTopicError::NotChanged(error) => return not_changed(error),
     };
     Failure::with(code, error.to_string())
 }

@@ -7,7 +7,8 @@
 //!   metadata quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
 //! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
 //!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `role_retries`
-//!   (roles of busy logs), `moves`, `copy_ids` (which copy of a log is current); at startup `log_dirs` and `verdict` (whether
+//!   (roles of busy logs), `moves`, `copy_ids` (which copy of a log is current), `deleted_logs` (what can be undeleted);
+//!   at startup `log_dirs` and `verdict` (whether
 //!   each log is intact).
 //!
 //! # Metadata changes
@@ -34,6 +35,7 @@ mod command_group;
 mod command_lock;
 mod commands;
 mod copy_ids;
+mod deleted_logs;
 mod dynamic;
 mod error;
 mod hosting;
@@ -75,6 +77,7 @@ use crate::topics::log_dirs::FailedDir;
 use changes::Changes;
 pub use commands::CreatedTopic;
 pub(crate) use copy_ids::Entries as CopyIdEntries;
+pub(crate) use deleted_logs::DeletedCopy;
 pub use dynamic::AlterBrokerConfigsError;
 pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
 use hosting::Hosting;

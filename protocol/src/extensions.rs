@@ -24,7 +24,7 @@ pub const QUORUM_WHO: i16 = 1;
 
 /// The keys of the APIs that only our tools and nodes use: DescribeClients, DescribeNode, and those of mirrors,
 /// of tiered storage and of the Schema Registry.
-pub const MONITORING_KEYS: Range<i16> = 20_000..20_009;
+pub const MONITORING_KEYS: Range<i16> = 20_000..20_011;
 /// The software name that our tools send in ApiVersions. No other client is offered [`MONITORING_KEYS`].
 pub const OWN_SOFTWARE_NAME: &str = "jackdaw";
 

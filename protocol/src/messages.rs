@@ -30,6 +30,7 @@ use crate::guard::{self, shape};
 
 mod acls;
 mod cluster;
+mod deleted_topics;
 pub mod error_codes;
 mod groups;
 mod handover;
@@ -62,6 +63,7 @@ macro_rules! described {
 described! {
     acls: DescribeAcls, CreateAcls, DeleteAcls;
     cluster: ApiVersions, AddRaftVoter, UnregisterController;
+    deleted_topics: #[doc(hidden)] DescribeDeletedTopics, #[doc(hidden)] AlterDeletedTopic;
     groups: OffsetCommit, OffsetFetch, DeleteGroups;
     handover: #[doc(hidden)] PrepareHandover;
     log_dirs: AlterReplicaLogDirs, DescribeLogDirs;

@@ -27,6 +27,17 @@ pub(crate) use keep::Part;
 pub(crate) use store::Store;
 pub use store::{Kept, Limits};
 
+/// A soft-deleted log to bring back.
+#[derive(Debug, Clone)]
+pub struct Undeleted {
+    /// Its entry.
+    pub kept: Arc<Kept>,
+    /// The present name of its topic.
+    pub topic: Arc<str>,
+    /// Tiered storage has the records from this offset up to the kept ones.
+    pub log_start: i64,
+}
+
 /// Which records are discarded, and why.
 pub(crate) struct Request<'a> {
     pub(crate) disk: &'a Disk,
@@ -64,7 +75,8 @@ pub(crate) fn discard<T>(
 ) -> Result<T, StorageError> {
     let mut permit = Permit { request, destination: None, is_linked: false, outcome: Cell::new(Outcome::Unchanged) };
     let is_stray = request.reason == Reason::Stray;
-    if !is_stray && (!request.reason.is_kept() || request.offsets.is_empty()) {
+    let may_return = is_stray || request.reason == Reason::SoftDeleted;
+    if !may_return && (!request.reason.is_kept() || request.offsets.is_empty()) {
         return remove(&permit);
     }
     let detached = Store::default();
@@ -142,7 +154,7 @@ fn report(entry: &Entry, path: &Path, failure: Option<String>) {
             "a restored log has records below the partition's log start offset, so they are set aside; \
              `jackdaw log discarded` prints them"
         );
-    } else if entry.has_records() && entry.reason != Reason::Stray {
+    } else if entry.has_records() && !matches!(entry.reason, Reason::Stray | Reason::SoftDeleted) {
         tracing::info!(%topic, partition, reason, first_offset, last_offset, kept_in, "set discarded records aside");
     }
     if let Some(cause) = failure {
@@ -199,17 +211,21 @@ impl Permit<'_> {
     /// syncs the log directory.
     pub(crate) fn remove_directory(&self, path: &Path, delay_ms: i64) -> Result<Option<PathBuf>, StorageError> {
         let Request { disk, topic, partition, reason, .. } = self.request;
+        let deleted = disk.root().join(set_aside_name(topic, *partition, "delete"));
         if let Some(destination) = &self.destination {
             match disk.rename_dir(path, destination) {
                 Ok(()) => {
                     self.outcome.set(Outcome::Removed);
+                    // By this name, startup distinguishes a deleted log from a lost one.
+                    if *reason == Reason::SoftDeleted && disk.create_dir(&deleted).is_ok() {
+                        disk.trash.add(What::Directory(deleted), delay_ms);
+                    }
                     return Ok(Some(destination.clone()));
                 }
                 Err(error) if error.is_full_disk() && *reason != Reason::Stray => {}
                 Err(error) => return Err(error),
             }
         }
-        let deleted = disk.root().join(set_aside_name(topic, *partition, "delete"));
         if disk.set_dir_deleted(path, &deleted)? {
             disk.trash.add(What::Directory(deleted), delay_ms);
         }

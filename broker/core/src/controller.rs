@@ -11,6 +11,7 @@
 //! - `leaders`: elections that were asked for, and preferred leaders.
 //! - `log_election`: elections that compare the logs of the replicas. Internal.
 //! - `internal_topics`: the coordinators' topics grow to their replication factor.
+//! - `deleted_topics`: which deleted topics are kept, for how long, and how they return. Internal.
 //! - `features`: feature levels rise only when all nodes support them.
 //! - `mirrors`: topics that are copied from another cluster, and their states.
 //! - `recovery`: what changes when a new quorum is formed from one surviving controller.
@@ -18,6 +19,8 @@
 
 #[doc(hidden)]
 pub mod balancer;
+#[doc(hidden)]
+pub mod deleted_topics;
 pub mod disks;
 pub mod features;
 pub mod internal_topics;

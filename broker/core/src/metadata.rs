@@ -5,7 +5,7 @@
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those), `rewinds` (their truncations),
 //! `losses` (the epochs after which partitions may have lost records), `write_times` (the last write of each log directory),
 //! `copy_ids` (the current copy of each log that was moved or replaced), `tiered` (what each partition has in the object store), `checkpoint` (the copy of the metadata in that store),
-//! `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
+//! `deleted_topics` (those that can be undeleted), `names` (valid topic names), `placement` (replica assignment for new partitions), `catalog` (commands in, records or errors out),
 //! `machine` (the catalog as the quorum's state machine), `codec` and `snapshot` (the stored form), `record_versions` (records that
 //! earlier releases cannot read), `growth` (limits on what clients can add), `footprint` (the sizes that those limits
 //! count), `persistent_map` (the map type of everything that clients can add, other than topics).
@@ -36,6 +36,8 @@ pub mod checkpoint;
 pub mod codec;
 #[doc(hidden)]
 pub mod copy_ids;
+#[doc(hidden)]
+pub mod deleted_topics;
 pub mod election;
 #[doc(hidden)]
 pub mod eligibility;

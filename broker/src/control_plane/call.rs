@@ -8,13 +8,13 @@ use bytes::BytesMut;
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
     AddRaftVoterRequest, AdvanceTieredHeadsRequest, AllocateProducerIdsRequest, AlterClientQuotasRequest,
-    AlterConfigsRequest, AlterMirrorRequest, AlterPartitionReassignmentsRequest, AlterPartitionRequest,
-    AlterUserScramCredentialsRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateAclsRequest,
-    CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest, Decodable, DeleteAclsRequest,
-    DeleteTopicsRequest, DescribeConfigsRequest, DescribeQuorumRequest, ElectLeadersRequest, EnvelopeRequest,
-    ExpireDelegationTokenRequest, IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest, Message,
-    RemoveRaftVoterRequest, RenewDelegationTokenRequest, ReportMirrorPartitionsRequest, Request, ResponseError,
-    UnregisterBrokerRequest, UnregisterControllerRequest, UpdateFeaturesRequest,
+    AlterConfigsRequest, AlterDeletedTopicRequest, AlterMirrorRequest, AlterPartitionReassignmentsRequest,
+    AlterPartitionRequest, AlterUserScramCredentialsRequest, BrokerHeartbeatRequest, BrokerRegistrationRequest,
+    CreateAclsRequest, CreateDelegationTokenRequest, CreatePartitionsRequest, CreateTopicsRequest, Decodable,
+    DeleteAclsRequest, DeleteTopicsRequest, DescribeConfigsRequest, DescribeQuorumRequest, ElectLeadersRequest,
+    EnvelopeRequest, ExpireDelegationTokenRequest, IncrementalAlterConfigsRequest, ListPartitionReassignmentsRequest,
+    Message, RemoveRaftVoterRequest, RenewDelegationTokenRequest, ReportMirrorPartitionsRequest, Request,
+    ResponseError, UnregisterBrokerRequest, UnregisterControllerRequest, UpdateFeaturesRequest,
 };
 
 use crate::broker::Broker;
@@ -65,6 +65,7 @@ top_level_error!(
     AddRaftVoterRequest,
     AdvanceTieredHeadsRequest,
     AllocateProducerIdsRequest,
+    AlterDeletedTopicRequest,
     AlterMirrorRequest,
     AlterPartitionReassignmentsRequest,
     AlterPartitionRequest,

@@ -1,5 +1,5 @@
 //! Removes discarded records: when they expire or exceed their budget, and when they are deleted from their partition. Also expires
-//! the report of possible losses.
+//! the report of possible losses, and on the active controller the deleted topics.
 //!
 //! Deletions are found by comparing each entry with the present state, so those that this broker has missed count too.
 //!
@@ -10,9 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::controller::deleted_topics::due_purges;
 use jackdaw_broker_core::controller::recovery::is_recovered;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
-use jackdaw_broker_core::metadata::losses;
+use jackdaw_broker_core::metadata::{deleted_topics, losses};
 use jackdaw_storage::discard::{Entry, Kept, Reason, Severity};
 use jackdaw_storage::{LogDir, StorageError};
 use uuid::Uuid;
@@ -30,7 +31,19 @@ const REMOTE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Runs until its task is dropped. The metadata must have caught up before, because an unknown topic counts as deleted.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let dirs = join_all(broker.flushers().iter().map(|flusher| tend(&broker, flusher.dir())));
-    tokio::join!(dirs, expire_loss_report(&broker));
+    tokio::join!(dirs, expire_loss_report(&broker), purge_deleted_topics(&broker));
+}
+
+async fn purge_deleted_topics(broker: &Arc<Broker>) {
+    let due = |broker: &Broker, image: &Image| due_purges(image, &broker.config(), broker.clock.now_ms());
+    loop {
+        if broker.cluster.is_active_controller() && !due(broker, &broker.topics.image()).is_empty() {
+            let here = broker.clone();
+            // The panic hook reports a panic, and the next round retries.
+            let _ = spawn::blocking(move || here.topics.store().change(|it| (due(&here, it.image()), ()))).await;
+        }
+        broker.pause(INTERVAL).await;
+    }
 }
 
 async fn expire_loss_report(broker: &Arc<Broker>) {
@@ -90,6 +103,10 @@ async fn deletions(
     let (image, mut deletions, mut remote) = (broker.topics.image(), Vec::new(), Vec::new());
     for kept in entries {
         let (entry, is_stray) = (&kept.entry, kept.entry.reason == Reason::Stray);
+        if entry.reason == Reason::SoftDeleted && deleted_topics::get(&image, entry.topic_id).is_some() {
+            known_topics.insert(entry.topic_id);
+            continue;
+        }
         let Some(topic) = topic_of(&image, entry) else {
             // With a stray, the metadata may have been rolled back, and these be the only copies.
             let has_stray =

@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use jackdaw_broker_core::config::{Config, TopicConfig};
+use jackdaw_broker_core::controller::deleted_topics::{self, DeletedTopicError};
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::controller::size_rule;
 use jackdaw_broker_core::metadata::AnyRecord;
@@ -53,25 +54,29 @@ impl Topics {
 
     /// Commits the records among `results`, or only checks them, and waits for their publication. Fails the results that did not
     /// take effect.
-    fn commit_results<E: From<NotChanged>>(
+    fn commit_results<R: Clone + Into<AnyRecord>, E: From<NotChanged>>(
         &self,
         writer: Writer<'_>,
-        results: &mut [Result<Record, E>],
+        results: &mut [Result<R, E>],
         validate_only: bool,
     ) {
-        let mut records: Vec<Record> = results.iter().flatten().cloned().collect();
-        let elrs = results.iter().flatten().flat_map(|record| initial_elrs(writer.catalog.image(), record));
+        let mut records: Vec<AnyRecord> = results.iter().flatten().cloned().map(Into::into).collect();
+        let elrs = records
+            .iter()
+            .filter_map(AnyRecord::released)
+            .flat_map(|record| initial_elrs(writer.catalog.image(), record));
         // More could exceed the size of a command.
-        records.extend(elrs.take(REPORTED_AT_ONCE));
+        let elrs = Vec::from_iter(elrs.take(REPORTED_AT_ONCE).map(AnyRecord::from));
+        records.extend(elrs);
         let checked = if validate_only {
-            let checked = growth::check(writer.catalog.image(), &records, &self.store.config.load().memory);
+            let checked = growth::check_any(writer.catalog.image(), &records, &self.store.config.load().memory);
             checked.map_err(|error| ChangeError::from(error).into())
         } else {
             self.check_room(&records).map_err(NotChanged::from)
         };
-        let to_commit = if checked.is_ok() && !validate_only { &records[..] } else { &[] };
+        let to_commit = if checked.is_ok() && !validate_only { records } else { Vec::new() };
         // After an outer error, even a rejection may be based on a change that was not committed.
-        let (error, fails_all) = match self.store.finish(writer, AnyRecord::list(to_commit)) {
+        let (error, fails_all) = match self.store.finish(writer, to_commit) {
             Ok(own) => (checked.and(own.map_err(NotChanged::from)).err(), false),
             Err(error) => (Some(error.into()), true),
         };
@@ -83,9 +88,9 @@ impl Topics {
 
     /// Refuses new partitions that only this broker would have while every log directory is full, before anything of them is
     /// written down.
-    fn check_room(&self, records: &[Record]) -> Result<(), String> {
+    fn check_room(&self, records: &[AnyRecord]) -> Result<(), String> {
         let has_room = |flusher: &Arc<Flusher>| flusher.dir().is_online() && !flusher.dir().is_full();
-        if !records.iter().any(|record| self.is_needed_for(record))
+        if !records.iter().filter_map(AnyRecord::released).any(|record| self.is_needed_for(record))
             || self.hosting.dirs.iter().any(has_room)
             || !self.hosting.dirs.iter().any(|flusher| flusher.dir().is_full())
         {
@@ -179,14 +184,44 @@ impl Topics {
     /// Deletes topics with all they hold. Readers in flight finish. Waits for the disk.
     pub fn delete(&self, topics: &[Uuid]) -> Vec<Result<(), DeleteTopicError>> {
         let (writer, mut seen) = (self.store.join(), HashSet::with_capacity(topics.len()));
+        let (image, config, now_ms) =
+            (writer.catalog.image(), self.store.config.load_full(), self.store.clock.now_ms());
         let removal = |id: &Uuid| {
-            let is_known = writer.catalog.image().topic_by_id(*id).is_some() && seen.insert(*id);
-            is_known.then_some(Record::TopicRemoved { id: *id }).ok_or(DeleteTopicError::UnknownTopicId)
+            let topic = image.topic_by_id(*id).filter(|_| seen.insert(*id)).ok_or(DeleteTopicError::UnknownTopicId)?;
+            Ok(deleted_topics::deletion(image, &config, topic, now_ms))
         };
         let mut results: Vec<_> = topics.iter().map(removal).collect();
         self.commit_results(writer, &mut results, false);
         self.wait_for_logs(topics);
         results.into_iter().map(|result| result.map(|_| ())).collect()
+    }
+
+    /// Brings a deleted topic back as `name`. `best` has the brokers with the best copies of each partition.
+    pub(crate) fn undelete(
+        &self,
+        id: Uuid,
+        name: &str,
+        best: &[Vec<i32>],
+        validate_only: bool,
+    ) -> Result<(), DeletedTopicError> {
+        let config = self.store.config.load_full();
+        self.alter_deleted(validate_only, |it| deleted_topics::undeletion(it, id, name, best, &check_with(&config, it)))
+    }
+
+    /// Forgets a deleted topic, so that its records are erased.
+    pub(crate) fn purge(&self, id: Uuid, validate_only: bool) -> Result<(), DeletedTopicError> {
+        self.alter_deleted(validate_only, |catalog| deleted_topics::purge(catalog.image(), id))
+    }
+
+    fn alter_deleted(
+        &self,
+        validate_only: bool,
+        decide: impl FnOnce(&Catalog) -> Result<AnyRecord, DeletedTopicError>,
+    ) -> Result<(), DeletedTopicError> {
+        let writer = self.store.join();
+        let mut result = decide(&writer.catalog);
+        self.commit_results(writer, std::slice::from_mut(&mut result), validate_only);
+        result.map(drop)
     }
 
     /// Replaces a topic's overrides by what `change` makes of them; running partitions follow at once. `change` runs

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::Topics;
+use super::deleted_logs::undeleted_log;
 use super::hosting::Hosting;
 use super::log_queues::Job;
 use super::registry::{Topic, Withheld};
@@ -127,6 +128,7 @@ impl Update<'_> {
         let (hosting, id) = (self.hosting, (topic.id(), index as i32));
         let needs_id = match &log {
             Some(_) => hosting.copy_ids.state.lock().superseded.remove(&id),
+            None if undeleted_log(&hosting.dirs, &self.registry.image, hosting.node_id, id).is_some() => false,
             None => may_replace_a_copy(&topic.image.partitions[index], hosting.node_id),
         };
         if needs_id && hosting.copy_ids.request(id, Copies::of(hosting.new_copy_id(&self.registry.image, id))) {

@@ -4,14 +4,16 @@ use std::collections::HashMap;
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Weak};
 
-use jackdaw_broker_core::config::MirrorMode;
+use jackdaw_broker_core::config::{MirrorMode, TopicConfig};
+use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_storage::StorageError;
 use jackdaw_storage::discard::Reason;
+use jackdaw_storage::{Log, LogConfig, StorageError};
 
+use super::deleted_logs::{may_return, undeleted_log};
 use super::hosting::Hosting;
 use super::log_queues::{Job, LogId};
-use super::registry::Topic;
+use super::registry::{Registry, Topic};
 use super::update::Update;
 use crate::partition::Partition;
 
@@ -22,6 +24,8 @@ const MAX_BATCHES: usize = 32;
 
 /// The result of a creation; `None` if it was skipped.
 type Created = Option<Result<Arc<Partition>, StorageError>>;
+
+type UndeletedLogs = HashMap<PartitionId, Result<Arc<Log>, StorageError>>;
 
 /// Runs the jobs of the `dir`-th directory, until shutdown or until `hosting` is dropped.
 pub(super) fn run(hosting: &Weak<Hosting>, dir: usize, jobs: &Receiver<Job>) {
@@ -58,7 +62,12 @@ impl Hosting {
 
     fn create_logs(&self, dir: usize, logs: &[LogId]) {
         for batch in logs.chunks(logs.len().div_ceil(MAX_BATCHES).max(MIN_BATCH)) {
-            let results: Vec<_> = batch.iter().map(|log| (log, self.create_log(dir, log))).collect();
+            let registry = self.registry.load_full();
+            let wanted = batch.iter().filter(|log| wanting(&registry, log).is_some());
+            let mut undeleted =
+                self.undelete_logs(&registry.image, dir, wanted.map(|log| (log.topic_id, log.index as i32)));
+            let results: Vec<_> =
+                batch.iter().map(|log| (log, self.create_log(dir, log, &registry, &mut undeleted))).collect();
             let mut update = Update::begin(self);
             for of_topic in results.chunk_by(|(one, _), (other, _)| one.topic_id == other.topic_id) {
                 self.open_created(&mut update, dir, of_topic);
@@ -67,15 +76,48 @@ impl Hosting {
         }
     }
 
-    /// Skips the log if its topic was deleted or its replica reassigned meanwhile.
-    fn create_log(&self, dir: usize, id: &LogId) -> Created {
-        let is_wanted = |topic: &&Arc<Topic>| topic.creating.contains(&id.index);
-        let topic = self.registry.load().topic_by_id(id.topic_id).filter(is_wanted).cloned()?;
+    /// Brings back those of these logs that have an entry. It must be in the `dir`-th directory.
+    pub(super) fn undelete_logs(
+        &self,
+        image: &Image,
+        dir: usize,
+        ids: impl Iterator<Item = PartitionId>,
+    ) -> UndeletedLogs {
+        let entries = Vec::from_iter(ids.filter_map(|id| Some(undeleted_log(&self.dirs, image, self.node_id, id)?.1)));
+        let mut results = UndeletedLogs::new();
+        for of_topic in entries.chunk_by(|one, other| one.topic == other.topic) {
+            let Some(topic) = image.topic(&of_topic[0].topic) else { continue };
+            // Nothing may be deleted until the partition is open, with its own settings.
+            let config = TopicConfig::resolve(&topic.configs, &self.config.load()).shared_log();
+            let config = Arc::new(LogConfig { compact: false, delete: false, ..LogConfig::clone(&config) });
+            let ids = of_topic.iter().map(|log| (topic.id, log.kept.entry.partition));
+            match self.dirs[dir].dir().undelete(of_topic, &config) {
+                Ok(logs) => {
+                    logs.iter().for_each(|log| self.reset_compaction_of_copy(topic, log));
+                    results.extend(ids.zip(logs.into_iter().map(Ok)));
+                }
+                Err(error) => results.extend(ids.map(|id| (id, Err(error.clone())))),
+            }
+        }
+        results
+    }
+
+    /// Skips the log if its topic was deleted or its replica reassigned meanwhile, unless it is among `undeleted` already.
+    fn create_log(&self, dir: usize, id: &LogId, before: &Registry, undeleted: &mut UndeletedLogs) -> Created {
+        let (topic, undeleted) = (wanting(before, id)?, undeleted.remove(&(id.topic_id, id.index as i32)));
+        if undeleted.is_none() {
+            wanting(&self.registry.load(), id)?;
+        }
         let (config, traffic) = (topic.config.clone(), topic.traffic.clone());
         let (flusher, index) = (&self.dirs[dir], id.index as i32);
-        let log = self.new_log(dir, &topic, index);
+        let log = match undeleted {
+            Some(log) => log.inspect(|log| log.update_config(config.shared_log())),
+            None => self.new_log(dir, topic, index),
+        };
         Some(log.map(|log| {
-            if let Some(copy_id @ 1..) = self.copy_id((id.topic_id, index)) {
+            if let Some(copy_id @ 1..) = self.copy_id((id.topic_id, index))
+                && log.read_copy_id().ok() != Some(copy_id)
+            {
                 Hosting::write_copy_id(&log, copy_id);
             }
             Partition::with_traffic(id.topic.clone(), id.topic_id, index, log, config, flusher.clone(), traffic)
@@ -87,7 +129,7 @@ impl Hosting {
         let mut topic = update.registry.topic_by_id(results[0].0.topic_id).map(|topic| Topic::clone(topic));
         let mut absent = Vec::new();
         for (log, result) in results {
-            let (index, wanted) = (log.index, topic.as_mut().filter(|topic| topic.creating.contains(&log.index)));
+            let (index, wanted) = (log.index, topic.as_mut().filter(|topic| awaits(topic, log)));
             match (result, wanted) {
                 (Some(Ok(partition)), Some(topic)) => {
                     if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
@@ -128,7 +170,7 @@ impl Hosting {
         self.end_moves_of(partitions);
         let (image, mut groups) = (self.registry.load().image.clone(), HashMap::<_, Vec<_>>::new());
         for partition in partitions {
-            let group = (self.dir_of(partition), reason_of_removal(&image, partition));
+            let group = (self.dir_of(partition), reason_of_removal(&image, self.node_id, partition));
             groups.entry(group).or_default().push(partition.log().clone());
         }
         for ((dir, reason), logs) in groups {
@@ -148,8 +190,20 @@ impl Hosting {
     }
 }
 
+fn awaits(topic: &Topic, log: &LogId) -> bool {
+    topic.creating.contains(&log.index) && *topic.name() == log.topic
+}
+
+/// The topic that awaits this log.
+fn wanting<'a>(registry: &'a Registry, log: &LogId) -> Option<&'a Arc<Topic>> {
+    registry.topic_by_id(log.topic_id).filter(|topic| awaits(topic, log))
+}
+
 /// Why this broker no longer hosts `partition` in `image`.
-fn reason_of_removal(image: &Image, partition: &Partition) -> Reason {
+fn reason_of_removal(image: &Image, node: i32, partition: &Partition) -> Reason {
+    if may_return(image, node, (partition.topic_id(), partition.index())) {
+        return Reason::SoftDeleted;
+    }
     if image.topic_by_id(partition.topic_id()).is_some() {
         return Reason::Reassigned;
     }

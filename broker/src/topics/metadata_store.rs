@@ -15,7 +15,7 @@ use jackdaw_broker_core::controller::balancer::{Change, Decision};
 use jackdaw_broker_core::controller::log_election::defer_unclean_elections;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::{AnyRecord, copy_ids, growth, machine, record_versions};
+use jackdaw_broker_core::metadata::{AnyRecord, codec, copy_ids, growth, machine, record_versions};
 use tokio::sync::Semaphore;
 
 use super::command_group::CommandGroup;
@@ -227,7 +227,10 @@ impl MetadataStore {
                 tracing::warn!(%error, "rejected a metadata change");
             }
         })?;
-        let records = defer_unclean_elections(catalog, records);
+        let mut records = defer_unclean_elections(catalog, records);
+        if codec::new_cluster_record(catalog.image()).is_some_and(|first| records.contains(&first.into())) {
+            records.push(AnyRecord::SoftDeletionIsDefault);
+        }
         record_versions::check_any(catalog.image(), &records, self.node_id, || self.quorum.voters_read())?;
         Ok(records)
     }

@@ -63,8 +63,10 @@ impl Hosting {
         } else {
             touched.topics.into_iter().collect()
         };
-        // Deletions first: they reserve the names that recreated topics need.
-        topics.iter().filter(|id| image.topic_by_id(**id).is_none()).for_each(|id| update.remove(*id));
+        // Deletions first: they reserve the names that recreated topics need. An undeleted topic may have another name by now.
+        let is_gone =
+            |id: &&Uuid| before.topic_by_id(**id).map(|it| &it.name) != image.topic_by_id(**id).map(|it| &it.name);
+        topics.iter().filter(is_gone).for_each(|id| update.remove(*id));
         // Before the roles: a new leader compares its log with the head.
         for (id, series) in image.tiered.series_changed_since(&before.tiered) {
             let index = series.partition();

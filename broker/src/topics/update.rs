@@ -6,6 +6,7 @@ use jackdaw_broker_core::controller::balancer::{Mode, Settings};
 use parking_lot::MutexGuard;
 use uuid::Uuid;
 
+use super::deleted_logs::undeleted_log;
 use super::hosting::Hosting;
 use super::log_queues::{Job, LogId, LogQueues};
 use super::placement::{Candidate, choose};
@@ -154,7 +155,13 @@ impl<'a> Update<'a> {
         }
         let has_stray = |flusher: &Arc<Flusher>| flusher.dir().has_strays_of(log.topic_id, log.index as i32);
         let wish = self.hosting.moves.take_wish(&log.topic, log.index as i32);
-        let wish = wish.or_else(|| self.hosting.dirs.iter().position(has_stray));
+        let kept = undeleted_log(
+            &self.hosting.dirs,
+            &self.registry.image,
+            self.hosting.node_id,
+            (log.topic_id, log.index as i32),
+        );
+        let wish = kept.map(|(dir, _)| dir).or(wish).or_else(|| self.hosting.dirs.iter().position(has_stray));
         // If none is online, the creation fails with the error of the first one.
         let dir = choose(self.candidates(), wish).unwrap_or(0);
         self.queues.reserve(&log, dir);

@@ -6,6 +6,7 @@
 //! | recovery found records missing, or an operator has marked the logs | `suspect-logs`, `lost-logs`, `synced-logs` | `storage/src/suspects.rs` |
 //! | a log directory is absent | `missing-disk` | `known_dirs`, `missing_disks` |
 //! | the broker has several logs of a partition, or a stray | `*-stray`, `superseded` | `found_logs`, `strays` |
+//! | the broker has missed a deletion or an undeletion | `*-discarded` | `deleted_topics` |
 //! | the log is not the copy that the controller has recorded | `copy-id`, `accept-outdated-logs` | `current_copy` |
 //! | an operator has copied the log | `log-ends.json` | `copied_logs`, `log_ends`, `compaction` |
 //! | the directory is older than the controller's stamp | `last-write-time` | `rollbacks` |
@@ -17,6 +18,7 @@
 mod compaction;
 mod copied_logs;
 mod current_copy;
+mod deleted_topics;
 pub(super) mod found_logs;
 mod known_dirs;
 mod log_ends;
@@ -76,7 +78,9 @@ impl Topics {
 impl Hosting {
     /// Precedes the verdicts of startup: leaves at most one log for each replica of `image`.
     pub(super) fn select_logs(&self, image: &Arc<Image>, found: &mut FoundLogs) {
+        self.discard_deleted_logs(image, found);
         found.set_strays_aside(image, &self.config.load(), &self.dirs);
+        self.undelete_missing_logs(image, found);
         found.absent = self.absent_dirs(image);
         found.lacks_disk = self.dirs.iter().any(|flusher| !flusher.dir().missing_disks().is_empty());
         self.copy_ids.begin_checks(image);

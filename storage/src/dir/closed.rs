@@ -4,8 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
+use super::parallel::in_parallel;
 use super::shared::Shared;
-use super::startup::in_parallel;
 use crate::checkpoint::CLEAN_SHUTDOWN;
 use crate::closed::{CLOSED_INDEX, ClosedLog, ClosedTopic, ClosedWriter, decode_closed};
 use crate::config::LogConfig;

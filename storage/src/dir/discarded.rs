@@ -20,6 +20,12 @@ impl LogDir {
         self.shared.discarded.list()
     }
 
+    /// Whether the directory of an entry can be found: an operator may have deleted it.
+    #[doc(hidden)]
+    pub fn has_discarded(&self, kept: &Kept) -> bool {
+        self.is_online() && self.shared.disk.exists(&self.path().join(&*kept.name)).unwrap_or(false)
+    }
+
     /// How often committed records were discarded since the directory was opened.
     #[doc(hidden)]
     pub fn discard_incidents(&self) -> u64 {

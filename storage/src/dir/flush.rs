@@ -4,14 +4,14 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::startup::in_parallel;
+use super::parallel::in_parallel;
 use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::journal::{Journal, Urgency};
 use crate::log::{EpochFile, FlushJob, Log};
 
 /// Syncs of single files that go to the disk at the same time.
-const SYNCS_AT_ONCE: usize = 8;
+pub(super) const SYNCS_AT_ONCE: usize = 8;
 /// From so many dirty logs on, syncing the file system is cheaper than syncing their files.
 pub(super) const SYNC_TOGETHER_MIN: usize = 16;
 

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::closed::load_closed;
+use super::parallel::in_parallel;
 use super::shared::Shared;
 use crate::checkpoint::{
     HIGH_WATERMARK, LOG_START, META_PROPERTIES, Meta, Offsets, RECOVERY_POINT, announced_lines, decode_meta,
@@ -164,36 +165,6 @@ fn stored_logs(disk: &Disk, strays: &mut Vec<PathBuf>) -> Result<Vec<(String, i3
         }
     }
     Ok(found)
-}
-
-/// Runs `work` on pieces of `0..count`, on several threads; its results come in the order of the pieces.
-pub(super) fn in_parallel<T: Send>(
-    threads: usize,
-    count: usize,
-    piece: usize,
-    work: impl Fn(Range<usize>) -> T + Sync,
-) -> Vec<T> {
-    let pieces = count.div_ceil(piece);
-    let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::with_capacity(pieces)));
-    let run = || {
-        loop {
-            let at = next.fetch_add(1, Ordering::Relaxed);
-            if at >= pieces {
-                return;
-            }
-            let result = work(at * piece..count.min((at + 1) * piece));
-            done.lock().push((at, result));
-        }
-    };
-    std::thread::scope(|scope| {
-        for _ in 1..threads.min(pieces) {
-            scope.spawn(run);
-        }
-        run();
-    });
-    let mut done = done.into_inner();
-    done.sort_unstable_by_key(|(at, _)| *at);
-    done.into_iter().map(|(_, result)| result).collect()
 }
 
 /// What the checkpoint files say of every log.

@@ -2,21 +2,19 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use uuid::Uuid;
 
 use super::LogDir;
-use super::flush::flush_many;
+use super::take_back::Returning;
 use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epoch_lines, decode_partition_metadata};
 use crate::config::LogConfig;
 use crate::discard::{DESCRIPTION, Entry, Reason};
 use crate::disk::Disk;
-use crate::error::{OpenError, StorageError};
+use crate::error::StorageError;
 use crate::local_start::LOCAL_START;
-use crate::log::{Directory, Log};
+use crate::log::Log;
 use crate::names::{base_of, partition_of};
-use crate::recovery::{LoadRequest, Watch, load};
 
 /// An empty file in a stray: a later log of its partition was created, so it must not be taken back.
 const SUPERSEDED: &str = "superseded";
@@ -117,90 +115,16 @@ impl LogDir {
         strays: &[(PathBuf, Arc<str>, i32)],
         config: &Arc<LogConfig>,
     ) -> Result<Vec<Arc<Log>>, StorageError> {
-        let (shared, disk) = (&self.shared, &self.shared.disk);
-        disk.check_open()?;
-        shared.settle_cleaned()?;
-        let mut checked = Vec::with_capacity(strays.len());
+        let mut returning = Vec::with_capacity(strays.len());
         for (path, topic, partition) in strays {
-            let target = disk.root().join(format!("{topic}-{partition}"));
-            if disk.exists(&target)? {
-                return Err(StorageError::Exists { path: target.into() });
-            }
-            shared.suspects.add(disk, topic, *partition, "it is taken back from a stray directory")?;
-            shared.leave_journal(&(Arc::clone(topic), *partition))?;
-            disk.rename_deleted_logs(topic, *partition)?;
-            checked.push(self.load_stray(path, (topic, *partition), config, None)?);
+            let (log_start, high_watermark) = described_offsets(&self.shared.disk, path)?;
+            let (path, key) = (path.clone(), (Arc::clone(topic), *partition));
+            returning.push(Returning { path, key, log_start, high_watermark, recovery_point: None });
         }
-        let intact: Vec<_> = checked.iter().filter(|log| log.quarantine().is_none()).cloned().collect();
-        flush_many(disk, &intact).into_iter().try_for_each(|(_, result)| result.map(drop))?;
-        // The checkpoints must list them before the renames: without a recovery point, recovery takes the gaps of a compacted
-        // log for a lost tail.
-        shared.logs.lock().extend(checked.iter().map(|log| (log.key(), Arc::clone(log))));
-        let rename_all = |()| checked.iter().map(|log| self.rename_back(log, config)).collect::<Result<Vec<_>, _>>();
-        let logs = shared.checkpoint().and_then(rename_all).inspect_err(|_| {
-            for log in &checked {
-                shared.checkpointing.lock().insert(log.key());
-                shared.logs.lock().remove(&log.key());
-            }
-        })?;
-        disk.sync_dir(disk.root())?;
-        shared.report_damage()?;
-        shared.store_suspects()?;
-        Ok(logs)
-    }
-
-    fn rename_back(&self, stray: &Arc<Log>, config: &Arc<LogConfig>) -> Result<Arc<Log>, StorageError> {
-        let (topic, partition) = stray.key();
-        let target = self.path().join(format!("{topic}-{partition}"));
-        self.shared.disk.rename_dir(stray.path(), &target)?;
-        let log = self.load_stray(&target, (&topic, partition), config, Some(stray))?;
-        // So that a truncation lowers the stored recovery point.
-        log.checkpointed.store(stray.flushed_offset(), Ordering::Release);
-        self.has_quarantined.fetch_or(log.quarantine().is_some(), Ordering::Relaxed);
-        self.shared.logs.lock().insert(log.key(), Arc::clone(&log));
-        if let Some(paths) = self.strays.lock().get_mut(&(log.topic_id(), partition)) {
-            paths.retain(|path| path != stray.path());
-        }
-        Ok(log)
+        self.load_and_rename(&returning, config)
     }
 
     fn stray_paths(&self, topic_id: Uuid, partition: i32) -> Vec<PathBuf> {
         self.strays.lock().get(&(topic_id, partition)).cloned().unwrap_or_default()
-    }
-
-    /// Without `before`, the same log under its stray name, every batch is checked.
-    fn load_stray(
-        &self,
-        path: &Path,
-        (topic, partition): (&Arc<str>, i32),
-        config: &Arc<LogConfig>,
-        before: Option<&Arc<Log>>,
-    ) -> Result<Arc<Log>, StorageError> {
-        let shared = Arc::downgrade(&self.shared);
-        let (log_start, high_watermark) = match before {
-            Some(log) => (Some(log.log_start_offset()), log.high_watermark()),
-            None => described_offsets(&self.shared.disk, path)?,
-        };
-        let loaded = load(LoadRequest {
-            disk: &self.shared.disk,
-            shared,
-            suspects: &self.shared.suspects,
-            path: Arc::from(path),
-            topic: Arc::clone(topic),
-            partition,
-            config: Arc::clone(config),
-            recovery_point: before.map(|log| log.flushed_offset()),
-            cleaned: 0,
-            log_start: log_start.filter(|start| *start > 0),
-            high_watermark,
-            clean: false,
-            detects_restore: false,
-            infers_start: false,
-            watch: &Watch::new(&|_| {}),
-        });
-        loaded.map(|loaded| Arc::new(loaded.log)).map_err(|error| match error {
-            OpenError::Storage(error) => error,
-            error => StorageError::io("load", path, std::io::Error::other(error.to_string())),
-        })
     }
 }

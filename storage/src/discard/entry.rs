@@ -54,9 +54,11 @@ pub enum Reason {
     Journal,
     /// An operator has restored them below the partition's log start offset.
     Restored,
+    /// A user deleted the topic, and may undelete it. The entry stays even without records, because it has the log's offsets.
+    SoftDeleted,
 }
 
-const REASONS: [(Reason, &str); 16] = [
+const REASONS: [(Reason, &str); 17] = [
     (Reason::Diverged, "diverged"),
     (Reason::Recovery, "recovery"),
     (Reason::MirrorRewind, "mirror-rewind"),
@@ -73,6 +75,7 @@ const REASONS: [(Reason, &str); 16] = [
     (Reason::Displaced, "displaced"),
     (Reason::Journal, "journal"),
     (Reason::Restored, "restored"),
+    (Reason::SoftDeleted, "soft-deleted"),
 ];
 
 impl Reason {
@@ -158,6 +161,11 @@ impl Entry {
     #[must_use]
     pub fn has_records(&self) -> bool {
         self.kept_from < self.end_offset
+    }
+
+    /// Whether it stays listed when none is.
+    pub(super) fn outlives_its_records(&self) -> bool {
+        self.severity == Severity::Incident || self.reason == Reason::SoftDeleted
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {

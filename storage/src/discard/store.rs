@@ -1,12 +1,13 @@
 //! The entries of one log directory: how long they stay, how much space they may take, and which are evicted first.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use uuid::Uuid;
 
 use super::entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
 use super::keep::{FULL, describe};
@@ -14,7 +15,7 @@ use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
 use crate::names::temporary_name;
 
-/// Bounds the memory and the inodes that small entries take.
+/// Bounds the memory and the inodes that small entries take. The controller bounds those of deleted topics.
 const MAX_ENTRIES: usize = 10_000;
 const OVER_SHARE: &str = "they exceed log.discarded.max.disk.percent";
 pub(super) const LOW_SPACE: &str = "the disk is nearly full";
@@ -61,6 +62,8 @@ impl Kept {
 pub(crate) struct Store {
     /// Never locked across IO.
     entries: Mutex<BTreeMap<Arc<str>, Arc<Kept>>>,
+    /// The names of the soft-deleted logs, by topic id and partition.
+    soft_deleted: Mutex<BTreeSet<(Uuid, i32, Arc<str>)>>,
     /// Held while the files of listed entries change.
     changing: Mutex<()>,
     limits: Mutex<Limits>,
@@ -105,7 +108,14 @@ impl Store {
             let path = disk.root().join(&name);
             let read = || match disk.read_file(&path.join(DESCRIPTION)).map_err(|error| error.to_string())? {
                 Some(bytes) => {
-                    Ok((Entry::decode(&bytes)?, size_of_files(disk, &path).map_err(|error| error.to_string())?))
+                    let (mut entry, segments) =
+                        (Entry::decode(&bytes)?, segments(disk, &path).map_err(|error| error.to_string())?);
+                    if entry.reason == Reason::SoftDeleted {
+                        // An eviction removes the files before it describes that.
+                        let first = segments.iter().find(|(_, segment)| segment.has_data());
+                        entry.kept_from = entry.kept_from.max(first.map_or(entry.end_offset, |(base, _)| *base));
+                    }
+                    Ok((entry, segments.values().map(|segment| segment.bytes).sum()))
                 }
                 None => Err(format!("{DESCRIPTION} is missing")),
             };
@@ -136,7 +146,35 @@ impl Store {
         *self.limits.lock() = limits;
     }
 
-    fn put(&self, kept: Kept) {
+    /// The soft-deleted log of a partition. Of several, that of the last deletion.
+    pub(crate) fn soft_deleted(&self, topic_id: Uuid, partition: i32) -> Option<Arc<Kept>> {
+        let names = self.soft_deleted.lock();
+        let from = names.range((topic_id, partition, Arc::default())..);
+        let own = from.take_while(|(id, index, _)| (*id, *index) == (topic_id, partition));
+        let entries = own.filter_map(|(.., name)| self.entries.lock().get(name).cloned());
+        entries.max_by_key(|kept| kept.entry.time_ms)
+    }
+
+    /// Takes entries out of the list, so that nothing evicts them. Takes none if any has changed.
+    pub(crate) fn take<'a>(&self, entries: impl Iterator<Item = &'a Kept> + Clone) -> bool {
+        let _changing = self.changing.lock();
+        let is_unchanged =
+            entries.clone().all(|kept| self.entries.lock().get(&kept.name).is_some_and(|it| **it == *kept));
+        if is_unchanged {
+            entries.for_each(|kept| self.unlist(kept));
+        }
+        is_unchanged
+    }
+
+    fn unlist(&self, kept: &Kept) {
+        self.entries.lock().remove(&kept.name);
+        self.soft_deleted.lock().remove(&(kept.entry.topic_id, kept.entry.partition, Arc::clone(&kept.name)));
+    }
+
+    pub(crate) fn put(&self, kept: Kept) {
+        if kept.entry.reason == Reason::SoftDeleted {
+            self.soft_deleted.lock().insert((kept.entry.topic_id, kept.entry.partition, Arc::clone(&kept.name)));
+        }
         self.entries.lock().insert(Arc::clone(&kept.name), Arc::new(kept));
     }
 
@@ -145,7 +183,8 @@ impl Store {
         let is_incident = entry.severity == Severity::Incident;
         self.incidents.fetch_add(u64::from(is_incident), Ordering::Relaxed);
         let path = disk.root().join(&name);
-        if entry.has_records() || is_incident {
+        let is_renamed = || entry.reason == Reason::SoftDeleted && disk.exists(&path).unwrap_or(true);
+        if entry.has_records() || is_incident || is_renamed() {
             // A size that cannot be measured now is measured at the next startup.
             let bytes = size_of_files(disk, &path).unwrap_or(0);
             let is_on_disk = disk.exists(&path).unwrap_or(true);
@@ -192,11 +231,14 @@ impl Store {
     }
 
     /// The entries that may be evicted, the least valuable first. Within a severity that is the largest, so that one which
-    /// cannot stay anyway does not displace the others.
+    /// cannot stay anyway does not displace the others. Deleted topics follow the other ordinary entries.
     fn by_value(&self) -> Vec<Arc<Kept>> {
         let mut entries = self.list();
         entries.retain(|kept| kept.entry.reason != Reason::Stray);
-        entries.sort_by_key(|kept| (kept.entry.severity, Reverse(kept.bytes), kept.entry.time_ms));
+        entries.sort_by_key(|kept| {
+            let Entry { severity, reason, time_ms, .. } = kept.entry;
+            (severity, reason == Reason::SoftDeleted, Reverse(kept.bytes), time_ms)
+        });
         entries
     }
 
@@ -212,8 +254,11 @@ impl Store {
         if entries.is_empty() {
             return Ok(());
         }
-        for (rank, kept) in entries.iter().enumerate() {
+        let is_counted = |kept: &Kept| kept.entry.reason != Reason::SoftDeleted;
+        let mut following = entries.iter().filter(|kept| is_counted(kept)).count();
+        for kept in &entries {
             let entry = &kept.entry;
+            following -= usize::from(is_counted(kept));
             // An operator closes a finding of the doctor by deleting the entry's directory.
             let is_open = |path: &Path| if kept.is_on_disk { disk.exists(path) } else { Ok(true) };
             if entry.time_ms < 0 {
@@ -222,7 +267,7 @@ impl Store {
                 || (entry.severity != Severity::Ordinary && !is_open(&disk.root().join(&*kept.name))?)
             {
                 self.remove(disk, kept)?;
-            } else if rank + MAX_ENTRIES < entries.len() {
+            } else if is_counted(kept) && following >= MAX_ENTRIES {
                 entry.report_erased(entry.kept_from..entry.end_offset, "the log directory has too many entries");
                 self.remove(disk, kept)?;
             }
@@ -270,7 +315,7 @@ impl Store {
             if offset > entry.kept_from {
                 entry.report_erased(entry.kept_from..offset, cause);
             }
-            if offset >= entry.end_offset && entry.severity != Severity::Incident {
+            if offset >= entry.end_offset && !entry.outlives_its_records() {
                 self.remove(disk, kept)?;
             } else {
                 self.trim(disk, kept, offset)?;
@@ -315,14 +360,15 @@ impl Store {
         let mut entry = Entry { kept_from: offset.max(kept.entry.kept_from), ..kept.entry.clone() };
         // Last, because it needs the space. After a failure the files say what is kept, and a deletion is retried.
         let described = describe(disk, &mut entry, &path);
-        let entry = if described.is_ok() || bytes == 0 { entry } else { kept.entry.clone() };
+        let is_done = described.is_ok() || bytes == 0 || entry.reason == Reason::SoftDeleted;
+        let entry = if is_done { entry } else { kept.entry.clone() };
         self.put(Kept { entry, bytes, ..kept.clone() });
         unless_full(described).map(drop)
     }
 
     fn remove(&self, disk: &Disk, kept: &Kept) -> Result<(), StorageError> {
         erase(disk, &disk.root().join(&*kept.name))?;
-        self.entries.lock().remove(&kept.name);
+        self.unlist(kept);
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::LoadRequest;
 use super::quarantine::QUARANTINED;
 use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epochs, decode_partition_metadata};
-use crate::discard::DESCRIPTION;
+use crate::discard::{DESCRIPTION, DISCARDED, STRAY};
 use crate::disk::Disk;
 use crate::epochs::Epochs;
 use crate::error::{OpenError, StorageError};
@@ -71,8 +71,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
         entries = disk.list(path)?;
     }
     listing.marked_base = entries.iter().filter_map(|entry| start_marker_base(&entry.name)).max();
-    // A stray that is being taken back keeps its description until it has its partition's name.
-    let is_stray = path.to_string_lossy().ends_with("-stray");
+    // An entry that is being taken back keeps its description until it has its partition's name.
+    let is_entry = [STRAY, DISCARDED].iter().any(|kind| path.to_string_lossy().ends_with(kind));
     for entry in entries.iter().filter(|e| !e.is_dir) {
         let name = entry.name.as_str();
         if name == SEGMENT_LIST {
@@ -91,7 +91,7 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
             }
         } else if let Some(base) = base_of(name, "log.deleted") {
             listing.deleted.insert(base, entry.len);
-        } else if name.ends_with(".deleted") || name.ends_with(".tmp") || (name == DESCRIPTION && !is_stray) {
+        } else if name.ends_with(".deleted") || name.ends_with(".tmp") || (name == DESCRIPTION && !is_entry) {
             disk.remove_file(&path.join(name))?;
         } else if let Some(base) = base_of(name, "log") {
             listing.logs.insert(base, entry.len);

@@ -25,6 +25,7 @@ mod moves;
 mod offline_leader;
 mod old_versions;
 mod placement;
+mod protection;
 mod racks;
 mod reading;
 mod replication;
@@ -36,6 +37,7 @@ mod stored_state;
 mod throttles;
 mod tiered;
 mod transactions;
+mod undelete;
 mod voters;
 
 use jackdaw_test_support::batch::{Batch, Record};

@@ -206,6 +206,8 @@ subjects! {
     AdvanceTieredHeadsRequest,
     SyncSchemasRequest,
     PrepareHandoverRequest,
+    DescribeDeletedTopicsRequest,
+    AlterDeletedTopicRequest,
     AlterMirrorRequest,
     DescribeMirrorsRequest,
     ReportMirrorPartitionsRequest,

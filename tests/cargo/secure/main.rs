@@ -15,4 +15,5 @@ mod schemas;
 mod startup;
 mod support;
 mod tls;
+mod undelete;
 mod user;

@@ -36,4 +36,5 @@ mod suspects;
 mod sync_errors;
 mod tiered;
 mod truncate;
+mod undelete;
 mod writeback;

@@ -33,7 +33,7 @@ const ALLOWED: &[(&str, &str, &str)] = &[
     ("dir/shared.rs", "undo_creation", "the log never existed"),
     ("dir/startup.rs", "stored_logs", "finishes deletions"),
     ("dir/future.rs", "take_over", "gives a copy the partition's name"),
-    ("dir/strays.rs", "rename_back", "gives a stray the partition's name"),
+    ("dir/take_back.rs", "rename_back", "gives an entry the partition's name"),
     ("producers/rollback.rs", "apply_window", "removes from a map"),
 ];
 

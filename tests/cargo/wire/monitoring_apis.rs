@@ -24,7 +24,10 @@ fn own_keys(client: &mut Client, software: &str) -> Vec<i16> {
 
 #[test]
 fn only_our_own_tools_are_offered_the_monitoring_apis() {
-    assert_eq!(own_keys(&mut client(), "jackdaw"), [20_000, 20_001, 20_002, 20_003, 20_006, 20_007, 20_008]);
+    assert_eq!(
+        own_keys(&mut client(), "jackdaw"),
+        [20_000, 20_001, 20_002, 20_003, 20_006, 20_007, 20_008, 20_009, 20_010]
+    );
     assert_eq!(own_keys(&mut client(), "librdkafka"), [0; 0]);
 }
 

@@ -82,7 +82,7 @@ pub(crate) fn run(args: &ConsumeArgs, html: Option<&Path>) -> Result<(), BenchEr
             FetchTraffic::new(&reading, thread, connections, args.drive.depth)
         });
     if let Some(client) = control.filter(|_| !args.target.keeps()) {
-        client.delete_topic(&topic.name)?;
+        client.delete_topic(&topic.name, topic.id)?;
     }
     let settings = json!({
         "partitions": topic.partitions,

@@ -44,9 +44,11 @@ impl Control {
         self.runtime.block_on(self.connection.create_topic(topic, TIMEOUT_MS))
     }
 
-    pub(crate) fn delete_topic(&self, name: &str) -> Result<(), ClientError> {
+    /// Also purges it, so that it does not displace the deleted topics of users.
+    pub(crate) fn delete_topic(&self, name: &str, id: uuid::Uuid) -> Result<(), ClientError> {
         let results = self.runtime.block_on(self.connection.delete_topics(&[name], TIMEOUT_MS))?;
-        results.into_iter().try_for_each(|(_, result)| result)
+        results.into_iter().try_for_each(|(_, result)| result)?;
+        self.runtime.block_on(self.connection.purge_topic(id)).map(drop)
     }
 
     /// The newest version of `R` that both sides know; `wanted` instead if given and served.

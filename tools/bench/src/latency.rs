@@ -150,7 +150,7 @@ pub(crate) fn run(args: &LatencyArgs, html: Option<&Path>) -> Result<(), BenchEr
     };
     let report = measure(args, address, control.as_ref(), &topic, &reporter);
     if let Some(client) = control.filter(|_| !args.target.keeps()) {
-        client.delete_topic(&topic.name)?;
+        client.delete_topic(&topic.name, topic.id)?;
     }
     reporter.finish(&report?)
 }

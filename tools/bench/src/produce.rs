@@ -97,7 +97,7 @@ pub(crate) fn run(args: &ProduceArgs, html: Option<&Path>) -> Result<(), BenchEr
             ProduceTraffic::new(&load, thread, connections)
         });
     if let Some(client) = control.filter(|_| !args.target.keeps()) {
-        client.delete_topic(&topic.name)?;
+        client.delete_topic(&topic.name, topic.id)?;
     }
     let settings = json!({
         "partitions": topic.partitions,

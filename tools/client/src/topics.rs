@@ -5,7 +5,9 @@ use jackdaw_protocol::messages::create_topics_request::{
 };
 use jackdaw_protocol::messages::create_topics_response::CreatableTopicResult;
 use jackdaw_protocol::messages::delete_topics_request::DeleteTopicState;
-use jackdaw_protocol::messages::{BrokerId, CreateTopicsRequest, DeleteTopicsRequest};
+use jackdaw_protocol::messages::{
+    AlterDeletedTopicRequest, BrokerId, CreateTopicsRequest, DeleteTopicsRequest, ResponseError,
+};
 use uuid::Uuid;
 
 use crate::{ClientError, Connection, text, topic_name};
@@ -100,5 +102,18 @@ impl Connection {
         let result = self.send(&request).await?.responses.pop();
         let result = result.ok_or_else(|| self.missing_result::<DeleteTopicsRequest>())?;
         ClientError::check(format!("topic with id {id}"), result.error_code, result.error_message.as_deref())
+    }
+
+    /// Erases a deleted topic, so that it cannot be undeleted. Returns false if the cluster has not kept it.
+    pub async fn purge_topic(&self, id: Uuid) -> Result<bool, ClientError> {
+        let request = AlterDeletedTopicRequest::default().with_action(text("purge")).with_topic_id(id);
+        match self.send(&request).await {
+            Err(ClientError::Unsupported { .. }) => Ok(false),
+            Err(error) => Err(error),
+            Ok(it) if it.error_code == ResponseError::UnknownTopicId.code() => Ok(false),
+            Ok(it) => {
+                ClientError::check("the deleted topic", it.error_code, it.error_message.as_deref()).map(|()| true)
+            }
+        }
     }
 }

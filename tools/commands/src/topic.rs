@@ -1,9 +1,10 @@
-//! `jackdaw topic`: create, list, describe, alter, trim and delete topics.
+//! `jackdaw topic`: create, list, describe, alter, trim, delete and undelete topics.
 
 mod alter;
 mod describe;
 mod tiers;
 pub mod trim;
+mod undelete;
 
 use std::process::ExitCode;
 
@@ -25,7 +26,7 @@ use crate::cluster;
 /// Kafka's number for a value set on the topic itself.
 pub(crate) const SOURCE_TOPIC: i8 = 1;
 
-/// Create, list, describe, alter, reassign, trim and delete topics
+/// Create, list, describe, alter, reassign, trim, delete and undelete topics
 ///
 /// Commands that accept several topics also accept patterns: * matches any text, ? matches one character ('orders-*').
 #[derive(Debug, Args)]
@@ -50,6 +51,9 @@ enum TopicCommand {
         /// Include internal topics
         #[arg(long)]
         internal: bool,
+        /// List the deleted topics that can be undeleted instead
+        #[arg(long, conflicts_with = "internal")]
+        deleted: bool,
     },
     /// Show a topic's partitions, leaders, replicas, ISR, offsets and non-default configs
     Describe {
@@ -66,6 +70,10 @@ enum TopicCommand {
     Trim(trim::TrimArgs),
     /// Delete topics and all their records
     Delete(DeleteArgs),
+    /// Bring a deleted topic back, with its records, configs and committed offsets
+    Undelete(undelete::UndeleteArgs),
+    /// Erase deleted topics now, so that they cannot be undeleted
+    Purge(undelete::PurgeArgs),
 }
 
 #[derive(Debug, Args)]
@@ -103,6 +111,9 @@ struct DeleteArgs {
     /// Succeed if a topic does not exist
     #[arg(long)]
     if_exists: bool,
+    /// Erase the topics now, so that they cannot be undeleted
+    #[arg(long)]
+    purge: bool,
 }
 
 /// Runs a `topic` command.
@@ -114,7 +125,8 @@ async fn execute(args: TopicArgs) -> Result<(), CliError> {
     let client = args.connect.client().await?;
     let mut report = Report::new(args.output);
     let result = match &args.command {
-        TopicCommand::List { names, internal } => return list(&client, names, *internal, args.output).await,
+        TopicCommand::List { names, deleted: true, .. } => return undelete::list(&client, names, args.output).await,
+        TopicCommand::List { names, internal, .. } => return list(&client, names, *internal, args.output).await,
         TopicCommand::Describe { names } => return describe::describe(&client, names, args.output).await,
         TopicCommand::Create(args) => create(&client, args, &mut report).await,
         TopicCommand::Alter(args) => alter::alter(&client, args, &mut report).await,
@@ -122,6 +134,8 @@ async fn execute(args: TopicArgs) -> Result<(), CliError> {
         TopicCommand::Elect(args) => cluster::topic::elect(&client, args, &mut report).await,
         TopicCommand::Trim(args) => trim::trim(&client, args, &mut report).await,
         TopicCommand::Delete(args) => delete(&client, args, &mut report).await,
+        TopicCommand::Undelete(args) => undelete::undelete(&client, args, &mut report).await,
+        TopicCommand::Purge(args) => undelete::purge(&client, args, &mut report).await,
     };
     report.end(result)
 }
@@ -235,6 +249,10 @@ fn unknown(name: &str) -> ClientError {
 async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Result<(), CliError> {
     let known = client.topics().await?;
     let (names, missing) = pattern::choose(&args.names, &known);
+    let kept = if args.purge { undelete::kept_names(client).await? } else { Vec::new() };
+    for name in args.names.iter().filter(|name| kept.iter().any(|it| pattern::matches(name, it))) {
+        report.failed(&format!("topic {name}: an earlier deletion is still kept; erase it with `jackdaw topic purge`"));
+    }
     for name in missing {
         if args.if_exists {
             report.done(format!("topic {name} does not exist"), json!({"topic": name, "result": "does not exist"}))?;
@@ -254,18 +272,24 @@ async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Resu
         return Ok(());
     }
     let count = if names.len() > 1 { format!("{} topics: ", names.len()) } else { String::new() };
-    let question = format!("Delete {count}{}, with all records? [y/N] ", pattern::some(&names));
+    let verb = if args.purge { "Delete and purge" } else { "Delete" };
+    let question = format!("{verb} {count}{}, with all records? [y/N] ", pattern::some(&names));
     if !args.yes && !output::confirmed(&question)? {
         return Err(CliError::Failed("nothing was deleted".to_owned()));
     }
-    delete_named(client, &names, report).await
-}
-
-async fn delete_named(client: &Client, names: &[&str], report: &mut Report) -> Result<(), CliError> {
-    for (name, result) in client.controller().await?.delete_topics(names, TIMEOUT_MS).await? {
-        match result {
-            Ok(()) => report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?,
-            Err(error) => report.failed(&error),
+    let controller = client.controller().await?;
+    for (name, result) in controller.delete_topics(&names, TIMEOUT_MS).await? {
+        if let Err(error) = result {
+            report.failed(&error);
+        } else if let Some(topic) = known.get(&name).filter(|_| args.purge) {
+            match controller.purge_topic(topic.id).await {
+                Ok(_) => report
+                    .done(format!("deleted and purged topic {name}"), json!({"topic": name, "result": "purged"}))?,
+                Err(error) => report
+                    .failed(&format!("topic {name} is deleted, but not purged: {error}; run `jackdaw topic purge`")),
+            }
+        } else {
+            report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?;
         }
     }
     Ok(())

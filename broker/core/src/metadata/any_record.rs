@@ -2,6 +2,7 @@
 
 use jackdaw_protocol::PartitionId;
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use super::record::Record;
 use super::{balancer, copy_ids, stamps, tiered, write_times};
@@ -15,7 +16,10 @@ pub enum AnyRecord {
     #[serde(skip)]
     Released(Record),
     #[serde(skip)]
-    BackupChanged { partition: PartitionId, backup: tiered::Backup },
+    BackupChanged {
+        partition: PartitionId,
+        backup: tiered::Backup,
+    },
     #[serde(skip)]
     StampsChanged(stamps::Stamps),
     /// The only record of its command.
@@ -27,6 +31,22 @@ pub enum AnyRecord {
     /// Applies after the other records of its command, and does not advance the image's version.
     #[serde(skip)]
     BalancerChanged(balancer::State),
+    /// Ends the first command of a new cluster, and does not advance the image's version.
+    #[serde(skip)]
+    SoftDeletionIsDefault,
+    TopicSoftDeleted {
+        id: Uuid,
+        deleted_ms: i64,
+    },
+    /// With the ELR of each partition.
+    TopicUndeleted {
+        id: Uuid,
+        name: String,
+        elrs: Vec<Vec<i32>>,
+    },
+    TopicPurged {
+        id: Uuid,
+    },
 }
 
 impl AnyRecord {

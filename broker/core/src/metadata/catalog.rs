@@ -15,7 +15,7 @@ use super::placement::{self, PlacementError, State};
 use super::read_only::{self, ReadOnly};
 use super::record::Record;
 use super::tiered::{self, Tiered};
-use super::{AnyRecord, NotChanged, backups, copy_ids, record_versions, write_times};
+use super::{AnyRecord, NotChanged, backups, copy_ids, deleted_topics, record_versions, write_times};
 use crate::config::topic;
 
 /// Producer ids handed to a broker at a time. A crash wastes at most one block.
@@ -228,10 +228,23 @@ impl Catalog {
             AnyRecord::CopyIdsChanged(change) => copy_ids::apply(&mut self.image, change.clone()),
             AnyRecord::WriteTimesReported(times) => write_times::record(&mut self.image, times.clone()),
             AnyRecord::BalancerChanged(state) => self.image.balancer = Arc::new(state.clone()),
+            AnyRecord::SoftDeletionIsDefault => self.image.deleted.is_default = true,
+            AnyRecord::TopicSoftDeleted { id, deleted_ms } => {
+                let topic = self.remove_topic(*id)?;
+                deleted_topics::keep(&mut self.image, &topic, *deleted_ms);
+            }
+            AnyRecord::TopicUndeleted { id, name, elrs } => self.undelete_topic(*id, name.as_str().into(), elrs)?,
+            AnyRecord::TopicPurged { id } => {
+                self.image.deleted.topics.remove(id).ok_or(ApplyError::UnknownTopic(*id))?;
+                self.forget_topic_id(*id);
+            }
         }
         let generation = record_versions::of_command(&self.image, std::slice::from_ref(record));
         self.image.generation = self.image.generation.max(generation);
-        if !matches!(record, AnyRecord::WriteTimesReported(_) | AnyRecord::BalancerChanged(_)) {
+        if !matches!(
+            record,
+            AnyRecord::WriteTimesReported(_) | AnyRecord::BalancerChanged(_) | AnyRecord::SoftDeletionIsDefault
+        ) {
             self.image.version += 1;
         }
         Ok(())
@@ -240,7 +253,9 @@ impl Catalog {
     fn apply_released(&mut self, record: &Record) -> Result<(), ApplyError> {
         match record {
             Record::TopicCreated { name, id, assignments, configs } => {
-                if self.image.topic(name).is_some() || self.image.topic_by_id(*id).is_some() {
+                let is_id_used =
+                    self.image.topic_by_id(*id).is_some() || deleted_topics::get(&self.image, *id).is_some();
+                if self.image.topic(name).is_some() || is_id_used {
                     return Err(ApplyError::TopicExists(name.clone()));
                 }
                 let name: Arc<str> = name.as_str().into();
@@ -260,7 +275,10 @@ impl Catalog {
                     partition.leader_epoch = partition.leader_epoch.max(*epoch);
                 }
             })?,
-            Record::TopicRemoved { id } => self.remove_topic(*id)?,
+            Record::TopicRemoved { id } => {
+                self.remove_topic(*id)?;
+                self.forget_topic_id(*id);
+            }
             Record::TopicConfigsChanged { id, configs } => self.replace_topic_configs(*id, configs)?,
             Record::BrokerConfigsChanged { broker: None, configs } => {
                 self.configure_brokers(configs)?;
@@ -342,17 +360,33 @@ impl Catalog {
         Ok(())
     }
 
-    fn remove_topic(&mut self, id: Uuid) -> Result<(), ApplyError> {
+    fn remove_topic(&mut self, id: Uuid) -> Result<Arc<TopicImage>, ApplyError> {
         let topic = self.image.remove(id).ok_or(ApplyError::UnknownTopic(id))?;
         if let Some(key) = names::collision_key(&topic.name) {
             self.colliding.remove(&(Arc::<str>::from(key), topic.name.clone()));
         }
         self.image.rewinds.remove(&id);
+        self.image.mirrors.remove_topic(id, &topic.name);
+        self.image.deleted.undeletions.remove(&id);
+        Ok(topic)
+    }
+
+    /// Removes what describes the logs and objects of a topic that cannot return.
+    fn forget_topic_id(&mut self, id: Uuid) {
         self.image.losses.remove(&id);
         self.image.uncertain_elections.remove(&id);
         copy_ids::remove_topic(&mut self.image, id);
-        self.image.mirrors.remove_topic(id, &topic.name);
         self.image.tiered.remove_topic(id);
+    }
+
+    fn undelete_topic(&mut self, id: Uuid, name: Arc<str>, elrs: &[Vec<i32>]) -> Result<(), ApplyError> {
+        if self.image.topic(&name).is_some() {
+            return Err(ApplyError::TopicExists(name.to_string()));
+        }
+        deleted_topics::undelete(&mut self.image, id, name.clone(), elrs).ok_or(ApplyError::UnknownTopic(id))?;
+        self.note_name(&name);
+        // The cluster may have disabled backups meanwhile.
+        backups::remove_ended(&mut self.image, Some(id));
         Ok(())
     }
 
@@ -407,6 +441,11 @@ impl Catalog {
         };
         batch.take_name(&command.name);
         Ok(Record::TopicCreated { name: command.name.clone(), id: (rules.new_id)(), assignments, configs })
+    }
+
+    /// Checks the name of a topic that is undeleted.
+    pub(crate) fn check_free_name(&self, name: &str) -> Result<(), CreateTopicError> {
+        self.check_new_name(name, &Batch::default())
     }
 
     fn check_new_name(&self, name: &str, batch: &Batch) -> Result<(), CreateTopicError> {

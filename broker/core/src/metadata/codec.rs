@@ -10,7 +10,7 @@
 //! | stamps | JSON text, as a log directory of a node id that no node can have |
 //! | copy ids | a field of a command whose record repeats the broker's log directories, to advance every node's version |
 //! | write times | a field of a command that is stale for earlier releases |
-//! | the balancer's state | a field of a command |
+//! | the balancer's state; soft deletion as the default | a field of a command |
 //! | a cluster that was created with a balancer | a feature of level 0 |
 //! | the ELR's feature at its highest level | level -1 |
 
@@ -47,6 +47,8 @@ struct Envelope<R> {
     copy_ids: Option<copy_ids::Change>,
     #[serde(skip_serializing_if = "Option::is_none")]
     balancer: Option<balancer::State>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    soft_deletion_is_default: bool,
 }
 
 /// A command that this release cannot read.
@@ -62,7 +64,15 @@ pub(super) enum CommandError {
 
 /// The command of `records`, which were decided on version `base`. Only copy ids need `image`, the metadata of that version.
 pub fn encode(image: &Image, base: u64, records: &[AnyRecord]) -> Command {
-    let mut out = Envelope { v: VERSION, base, records: Vec::new(), write_times: None, copy_ids: None, balancer: None };
+    let mut out = Envelope {
+        v: VERSION,
+        base,
+        records: Vec::new(),
+        write_times: None,
+        copy_ids: None,
+        balancer: None,
+        soft_deletion_is_default: false,
+    };
     let carrier;
     match records {
         [AnyRecord::WriteTimesReported(times)] => (out.base, out.write_times) = (u64::MAX, Some(times.clone())),
@@ -73,6 +83,7 @@ pub fn encode(image: &Image, base: u64, records: &[AnyRecord]) -> Command {
         }
         _ => records.iter().for_each(|record| match record {
             AnyRecord::BalancerChanged(state) => out.balancer = Some(state.clone()),
+            AnyRecord::SoftDeletionIsDefault => out.soft_deletion_is_default = true,
             _ => out.records.push(StoredRecord(record)),
         }),
     }
@@ -88,10 +99,11 @@ pub(super) fn decode(command: &Command) -> Result<(Option<u64>, Vec<AnyRecord>),
         Envelope { v, .. } if v > VERSION => Err(CommandError::TooNew(v)),
         Envelope { write_times: Some(times), .. } => Ok((None, vec![AnyRecord::WriteTimesReported(times)])),
         Envelope { base, copy_ids: Some(change), .. } => Ok((Some(base), vec![AnyRecord::CopyIdsChanged(change)])),
-        Envelope { base, records, balancer, .. } => {
+        Envelope { base, records, balancer, soft_deletion_is_default, .. } => {
             let records = records.iter().map(|raw| decode_record(raw.get().as_bytes()));
             let state = balancer.map(|state| Ok(AnyRecord::BalancerChanged(state)));
-            Ok((Some(base), records.chain(state).collect::<Result<_, _>>()?))
+            let default = soft_deletion_is_default.then_some(Ok(AnyRecord::SoftDeletionIsDefault));
+            Ok((Some(base), records.chain(state).chain(default).collect::<Result<_, _>>()?))
         }
     }
 }

@@ -11,7 +11,7 @@ use super::footprint::{acl, configs, credential, mirror, quota, resource, token}
 use super::image::{Configs, Image};
 use super::mirrors::Mirror;
 use super::record::Record;
-use super::{AnyRecord, names};
+use super::{AnyRecord, deleted_topics, names};
 pub use crate::compat::records::check_growth as check;
 use crate::config::MemoryLimits;
 
@@ -152,7 +152,14 @@ pub fn check_any(image: &Image, records: &[AnyRecord], limits: &MemoryLimits) ->
     let limit = limits.metadata_bytes_per_type;
     let mut changes: BTreeMap<EntryType, (usize, usize)> = BTreeMap::new();
     let mut new_partitions = 0;
-    for record in records.iter().filter_map(AnyRecord::released) {
+    for record in records {
+        if let AnyRecord::TopicUndeleted { id, .. } = record
+            && let Some(topic) = deleted_topics::get(image, *id)
+        {
+            new_partitions += topic.partitions.len();
+            changes.entry(EntryType::TopicConfig).or_default().1 += configs(&topic.configs);
+        }
+        let Some(record) = record.released() else { continue };
         match record {
             // The coordinators need their topics, however full the cluster is.
             Record::TopicCreated { name, .. } if names::is_internal(name) => continue,

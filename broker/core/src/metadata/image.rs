@@ -77,6 +77,8 @@ pub struct Image {
     pub(super) stamps: Arc<Stamps>,
     /// What partitions have in the object store.
     pub tiered: Tiered,
+    /// The topics that can be undeleted, and those that were.
+    pub(super) deleted: super::deleted_topics::State,
     /// The first producer id that no broker has.
     pub next_producer_id: i64,
 }
@@ -250,11 +252,12 @@ impl Image {
         self.by_name.range::<_, str>((std::ops::Bound::Included(from), std::ops::Bound::Unbounded)).map(|(_, t)| t)
     }
 
-    /// The topics of `before` that this image does not have. For an earlier version of this image, the cost is that of the
+    /// The topics of `before` that this image does not have under their names. For an earlier version of this image, the cost is that of the
     /// changes since.
     pub fn topics_removed_since<'a>(&'a self, before: &'a Image) -> impl Iterator<Item = &'a Arc<TopicImage>> {
         before.by_id.diff(&self.by_id).filter_map(|change| match change {
             DiffItem::Remove(_, topic) => Some(topic),
+            DiffItem::Update { old, new } if old.1.name != new.1.name => Some(old.1),
             DiffItem::Add(..) | DiffItem::Update { .. } => None,
         })
     }
@@ -267,6 +270,10 @@ impl Image {
             match change {
                 DiffItem::Add(_, topic) | DiffItem::Remove(_, topic) => {
                     names.push(topic.name.clone());
+                    list_changed = true;
+                }
+                DiffItem::Update { old, new } if old.1.name != new.1.name => {
+                    names.extend([old.1.name.clone(), new.1.name.clone()]);
                     list_changed = true;
                 }
                 DiffItem::Update { old, new } if old.1.partitions.len() != new.1.partitions.len() => {

@@ -149,7 +149,13 @@ impl Touched {
             | AnyRecord::StampsChanged(_)
             | AnyRecord::CopyIdsChanged(_)
             | AnyRecord::WriteTimesReported(_)
-            | AnyRecord::BalancerChanged(_) => return,
+            | AnyRecord::BalancerChanged(_)
+            | AnyRecord::SoftDeletionIsDefault
+            | AnyRecord::TopicPurged { .. } => return,
+            AnyRecord::TopicSoftDeleted { id, .. } | AnyRecord::TopicUndeleted { id, .. } => {
+                self.topics.insert(*id);
+                return;
+            }
         };
         match record {
             Record::TopicCreated { id, .. }

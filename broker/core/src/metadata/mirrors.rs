@@ -233,7 +233,8 @@ impl MirrorTopic {
 
 /// Whether a topic setting belongs to this cluster: it is not copied from the source, and can be set on a mirror topic.
 pub fn is_local_setting(name: &str) -> bool {
-    const NAMES: [&str; 4] = [
+    const NAMES: [&str; 5] = [
+        "deletion.protection.enable",
         "min.insync.replicas",
         "unclean.leader.election.enable",
         "write.caching",

@@ -6,16 +6,17 @@ use std::collections::BTreeMap;
 use super::image::Image;
 use super::mirrors::MirrorState;
 use super::record::Record;
-use super::{AnyRecord, backups, tiered};
+use super::{AnyRecord, backups, deleted_topics, tiered};
 pub use crate::compat::records::check_versions as check;
+use crate::config::protection;
 use crate::config::remote::BACKUP;
 
 /// The generation of this release, which nodes report to the active controller. Generation 1 reads access rules and subscriptions to
 /// client metrics. Generation 2 has no new metadata record, and supports the features of consumer, share and Streams groups.
 /// Generation 3 reads mirrors, and generation 4 tiered storage. Generation 5 has no new metadata record, and reports its
 /// logs for elections. Generation 6 reads backups, and tiers the topics of mirrors. Generation 7 has no new metadata record, and
-/// confirms a smaller ISR.
-pub const READS: u16 = 7;
+/// confirms a smaller ISR. Generation 8 reads soft deletions, and protects topics.
+pub const READS: u16 = 8;
 /// A node of an earlier generation lowers no group offsets after a mirror's rewind, and its snapshots omit the truncations.
 const KEEPS_REWINDS: u16 = 5;
 /// A leader of an earlier generation would rewind a mirror below its tiered records.
@@ -57,7 +58,11 @@ fn generation(record: &AnyRecord) -> u16 {
     let record = match record {
         AnyRecord::Released(record) => record,
         AnyRecord::BackupChanged { .. } => return backups::GENERATION,
-        AnyRecord::StampsChanged(_)
+        AnyRecord::TopicSoftDeleted { .. } | AnyRecord::TopicUndeleted { .. } | AnyRecord::TopicPurged { .. } => {
+            return deleted_topics::GENERATION;
+        }
+        AnyRecord::SoftDeletionIsDefault
+        | AnyRecord::StampsChanged(_)
         | AnyRecord::CopyIdsChanged(_)
         | AnyRecord::WriteTimesReported(_)
         | AnyRecord::BalancerChanged(_) => return 0,
@@ -65,6 +70,11 @@ fn generation(record: &AnyRecord) -> u16 {
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
         Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
+        Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
+            if protection::is_enabled(configs) =>
+        {
+            deleted_topics::GENERATION
+        }
         Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
             if backups::flag(configs, BACKUP) == Some(true) =>
         {
@@ -111,9 +121,11 @@ pub fn check_any(
     if needed == 0 || needed <= of(image) {
         return Ok(());
     }
+    // A voter that is down must not block the first deletion in a cluster that was created with this generation.
+    let is_known = needed == deleted_topics::GENERATION && deleted_topics::is_default(image);
     match with_brokers(image, voters())
         .into_iter()
-        .find(|(node, reads)| *node != own && reads.is_none_or(|reads| reads < needed))
+        .find(|(node, reads)| *node != own && reads.map_or(!is_known, |reads| reads < needed))
     {
         Some((node, _)) => Err(Unread { node }),
         None => Ok(()),

@@ -19,11 +19,11 @@ use super::mirrors::Mirrors;
 use super::rewinds::Rewinds;
 use super::tiered::Tiered;
 use super::write_times::WriteTimes;
-use super::{balancer, codec, record_versions};
+use super::{balancer, codec, deleted_topics, record_versions};
 
 /// The highest version that is read. A snapshot has the generation of the newest kind of record that was ever applied, so that an
-/// earlier release rejects it. Generations 2 and 5 added none.
-const VERSION: u16 = 6;
+/// earlier release rejects it. Generations 2, 5 and 7 added none.
+const VERSION: u16 = 8;
 
 /// Declares the snapshot with the fields of [`Image`] that it stores as they are, in their stored order.
 macro_rules! snapshot {
@@ -72,6 +72,7 @@ snapshot! {
     copy_ids: Arc<AllCopies> [omit if "AllCopies::is_empty"],
     balancer: Arc<balancer::State> [omit if "balancer::State::is_empty"],
     tiered: Tiered [omit if "Tiered::is_empty"],
+    deleted: deleted_topics::State [omit if "deleted_topics::State::is_empty"],
 }
 
 #[derive(Serialize, Deserialize)]

@@ -229,6 +229,16 @@ impl Tiered {
         }
     }
 
+    /// Moves what `from` has of a topic here.
+    pub(super) fn take_topic(&mut self, from: &mut Tiered, topic: Uuid) {
+        if from.topics.contains(&topic) {
+            self.topics.insert(topic);
+            from.heads_of(topic).for_each(|(index, head)| self.set_head(topic, index, head.clone()));
+            from.backups_of(topic).for_each(|(index, backup)| self.set_backup(topic, index, backup.clone()));
+            from.remove_topic(topic);
+        }
+    }
+
     pub(super) fn remove_topic(&mut self, topic: Uuid) {
         if self.topics.remove(&topic).is_some() {
             remove_topic(&mut self.heads, topic);

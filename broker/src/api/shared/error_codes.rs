@@ -40,6 +40,8 @@ error_codes! {
     AddRaftVoterResponse { error_code }
     SyncSchemasResponse { error_code }
     PrepareHandoverResponse { error_code }
+    AlterDeletedTopicResponse { error_code }
+    DescribeDeletedTopicsResponse { error_code }
     AdvanceTieredHeadsResponse { error_code, partitions { error_code } }
     AllocateProducerIdsResponse { error_code }
     AlterClientQuotasResponse { entries { error_code } }

@@ -54,7 +54,7 @@ throttled! {
     with:
         AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, AddRaftVoterResponse,
         AdvanceTieredHeadsResponse,
-        SyncSchemasResponse, PrepareHandoverResponse,
+        SyncSchemasResponse, PrepareHandoverResponse, AlterDeletedTopicResponse, DescribeDeletedTopicsResponse,
         AllocateProducerIdsResponse, AlterClientQuotasResponse, AlterConfigsResponse,
         AlterPartitionReassignmentsResponse, AlterPartitionResponse, AlterReplicaLogDirsResponse,
         AlterShareGroupOffsetsResponse, AlterUserScramCredentialsResponse, ApiVersionsResponse,

@@ -27,7 +27,8 @@ const ADMIN: (&str, &str) = ("super.users", "User:ANONYMOUS;User:admin");
 /// No answer may take longer.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// These leave out what one may not see, and say nothing of it; or they are for everybody.
-const SILENT: [&str; 6] = [
+const SILENT: [&str; 7] = [
+    "DescribeDeletedTopics",
     "ListGroups",
     "ListTransactions",
     "DescribeCluster",

@@ -67,6 +67,13 @@ pub(crate) fn request(key: i16, version: i16, thing: Thing) -> Option<Bytes> {
         DescribeClientsRequest::KEY => return body(version, DescribeClientsRequest::default()),
         SyncSchemasRequest::KEY => return body(version, SyncSchemasRequest::default()),
         PrepareHandoverRequest::KEY => return body(version, PrepareHandoverRequest::default()),
+        DescribeDeletedTopicsRequest::KEY => {
+            return body(version, DescribeDeletedTopicsRequest::default().with_include_topics(true));
+        }
+        AlterDeletedTopicRequest::KEY => {
+            let request = AlterDeletedTopicRequest::default().with_action(StrBytes::from_static_str("undelete"));
+            return body(version, request.with_topic_id(thing.id).with_name(thing.topic()));
+        }
         DescribeNodeRequest::KEY => return body(version, DescribeNodeRequest::default()),
         DescribeTieringRequest::KEY => {
             return body(version, DescribeTieringRequest::default().with_topics(vec![thing.topic()]));

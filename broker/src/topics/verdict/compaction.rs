@@ -12,10 +12,10 @@ use super::found_logs::is_of;
 use crate::topics::hosting::Hosting;
 
 impl Hosting {
-    /// For a log that an operator has copied here, or that is taken back from a stray.
-    pub(super) fn reset_compaction_of_copy(&self, topic: &TopicImage, log: &Log) {
+    /// For a log that an operator has copied here, or that is undeleted or taken back from a stray.
+    pub(in crate::topics) fn reset_compaction_of_copy(&self, topic: &TopicImage, log: &Log) {
         if log.cleaned_offset().is_none() && TopicConfig::resolve(&topic.configs, &self.config.load()).compact {
-            reset(log, "it was copied here, or taken back from a stray directory");
+            reset(log, "it was copied here, undeleted, or taken back from a stray directory");
         }
     }
 

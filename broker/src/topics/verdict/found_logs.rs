@@ -52,7 +52,7 @@ pub(in crate::topics) struct FoundLogs {
     copies: BTreeMap<(Uuid, i32), Vec<i64>>,
     /// Partitions that may be in a missing directory.
     pub(super) offline: usize,
-    /// Partitions that have a stray to take back. If that failed, they get no empty log.
+    /// Partitions that have a stray or a deleted log to take back. If that failed, they get no empty log.
     pub(super) in_strays: BTreeSet<(Uuid, i32)>,
     /// The suspect logs without another replica.
     pub(super) unreplicated: Vec<PossibleLoss>,
@@ -111,6 +111,11 @@ impl FoundLogs {
     pub(in crate::topics) fn add(&mut self, dir: usize, logs: Vec<Arc<Log>>) {
         self.logs.extend(logs.into_iter().map(|log| Found { dir, log, is_settled: false, is_gained: false }));
         self.logs.sort_by(|one, other| one.name().cmp(&other.name()));
+    }
+
+    /// Removes the selected logs of the `dir`-th directory.
+    pub(super) fn extract(&mut self, dir: usize, is_selected: impl Fn(&Log) -> bool) -> Vec<Arc<Log>> {
+        self.logs.extract_if(.., |found| found.dir == dir && is_selected(&found.log)).map(|found| found.log).collect()
     }
 
     /// What [`FoundLogs::take`] would return.

@@ -48,7 +48,7 @@ checks! {
         WriteShareGroupStateRequest ReadShareGroupStateSummaryRequest StreamsGroupHeartbeatRequest
         StreamsGroupDescribeRequest DescribeShareGroupOffsetsRequest StreamsGroupTopologyDescriptionUpdateRequest
         UnregisterControllerRequest DescribeClientsRequest DescribeNodeRequest AdvanceTieredHeadsRequest
-        SyncSchemasRequest PrepareHandoverRequest
+        SyncSchemasRequest PrepareHandoverRequest DescribeDeletedTopicsRequest AlterDeletedTopicRequest
         AlterMirrorRequest DescribeMirrorsRequest ReportMirrorPartitionsRequest DescribeTieringRequest;
     decode:
         ProduceRequest FetchRequest MetadataRequest FindCoordinatorRequest JoinGroupRequest HeartbeatRequest

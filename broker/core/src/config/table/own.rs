@@ -26,6 +26,16 @@ pub const METRICS_LISTENER: &str = "metrics.listener";
 
 pub(super) const TOPIC_DEFS: &[Def] = &[
     row(
+        crate::config::protection::ENABLE,
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Jackdaw only. Rejects DeleteTopics, DeleteRecords and config changes that shorten the topic's retention, \
+         also from super users. Disable it in a request that changes no other config of the topic.",
+    ),
+    row(
         "remote.backup.enable",
         Boolean,
         Some("false"),
@@ -110,6 +120,17 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          assigned replica lacks. A replica that returns after its removal copies the partition again.",
     ),
     row(
+        "delete.topic.undo.enable",
+        Boolean,
+        None,
+        Check::Any,
+        High,
+        ClusterWide,
+        "Jackdaw only. Whether a deleted topic is kept for log.discarded.retention.ms, so that `jackdaw topic undelete` \
+         can bring it back. Unset: true, or false in a cluster that was upgraded from a release without this setting, \
+         or imported.",
+    ),
+    row(
         "log.discarded.max.disk.percent",
         Int,
         Some("10"),
@@ -127,7 +148,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Medium,
         ClusterWide,
         "Jackdaw only. How long a broker keeps the records that it truncates from a log, and the replicas that it no \
-         longer hosts, for `jackdaw log discarded`. 0 keeps none.",
+         longer hosts, for `jackdaw log discarded`; also how long a deleted topic can be undeleted. 0 keeps none.",
     ),
     row(
         "log.journal.max.bytes",

@@ -6,12 +6,12 @@ use super::error::TopicError;
 use super::lineage::{derive_id, epoch_above, is_epoch_too_close, share_history};
 use super::plan::{Draft, Outcome, Plan, Previous, enter_failed, store};
 use super::tiering;
-use crate::config::{MemoryLimits, remote, topic};
+use crate::config::{MemoryLimits, protection, remote, topic};
 use crate::metadata::catalog::{AddPartitions, Catalog, CreateTopic, Rules};
-use crate::metadata::growth;
 use crate::metadata::image::{Configs, TopicImage};
 use crate::metadata::mirrors::{Cause, Mirror, MirrorPartition, MirrorState, MirrorTopic, is_local_setting};
 use crate::metadata::record::Record;
+use crate::metadata::{deleted_topics, growth};
 
 /// A source's epochs overtake ours once whenever it fails back. Two clusters that mirror a topic from each other would
 /// overtake each other until no epoch is left, so the topic fails after this many times.
@@ -104,6 +104,10 @@ impl Follower<'_> {
     /// Creates the topic, in one command with the deletion of `replaced`, whose local settings it keeps.
     pub(super) fn create(&mut self, replaced: Option<&TopicImage>) -> Result<(), TopicError> {
         let Surroundings { rules, limits, .. } = self.surroundings;
+        replaced
+            .filter(|old| protection::is_enabled(&old.configs))
+            .map_or(Ok(()), protection::check_deletion)
+            .map_err(rejected)?;
         let mut catalog = self.draft.catalog.clone();
         let mut records: Vec<Record> = replaced.map(|old| Record::TopicRemoved { id: old.id }).into_iter().collect();
         records.iter().try_for_each(|record| catalog.apply(record)).map_err(rejected)?;
@@ -123,7 +127,7 @@ impl Follower<'_> {
         };
         let mut created = catalog.create_topics(&[command], rules).remove(0).map_err(rejected)?;
         let id = derive_id(self.source.id, (rules.new_id)());
-        if self.draft.image().topic_by_id(id).is_some() {
+        if self.draft.image().topic_by_id(id).is_some() || deleted_topics::get(self.draft.image(), id).is_some() {
             return Err(rejected("another topic has the id that was chosen for this one: retry"));
         }
         if let Record::TopicCreated { id: random, .. } = &mut created {

@@ -1,4 +1,4 @@
-//! Each file here is a history that the code of that commit has encoded and applied: one command in each line, or the snapshot or
+//! Each file here is a history that the code of that commit or format has encoded and applied: one command in each line, or the snapshot or
 //! the bucket's checkpoint after the commands above it. Files are added, and never changed.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
@@ -9,7 +9,7 @@ use super::*;
 use crate::metadata::machine::{self, CommandResult, MetadataMachine};
 use crate::metadata::{backups, checkpoint, snapshot, stamps};
 
-const HISTORIES: &[&str] = &[include_str!("b94ff0f4.txt"), include_str!("450230f4.txt")];
+const HISTORIES: &[&str] = &[include_str!("b94ff0f4.txt"), include_str!("450230f4.txt"), include_str!("format-9.txt")];
 const BACKED_UP: Uuid = Uuid::from_u128(4);
 
 fn lines(kind: &'static str) -> impl Iterator<Item = &'static str> {

@@ -1,0 +1,91 @@
+//! Decides soft deletions, undeletions and purges ([`crate::metadata::deleted_topics`]). Pure, and internal to Jackdaw.
+
+use uuid::Uuid;
+
+use crate::config::Config;
+use crate::metadata::catalog::{Catalog, CheckConfigs, CreateTopicError};
+use crate::metadata::growth::SharedLimit;
+use crate::metadata::image::{Image, TopicImage};
+use crate::metadata::record::{PartitionState, Record};
+use crate::metadata::{AnyRecord, NotChanged, deleted_topics, names};
+
+/// Bounds the size of a command.
+const PURGED_AT_ONCE: usize = 1_000;
+
+/// Why a topic is not undeleted or purged.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DeletedTopicError {
+    #[error("No deleted topic has this id. It may have been undeleted or purged.")]
+    Unknown,
+    #[error("{0} is the name of an internal topic: choose another name.")]
+    InternalName(String),
+    #[error("The topic has {actual} partitions, and the request has {given}.")]
+    PartitionCount { actual: usize, given: usize },
+    #[error(transparent)]
+    Creation(#[from] CreateTopicError),
+    #[error(transparent)]
+    NotChanged(#[from] NotChanged),
+}
+
+/// Whether a topic that is deleted now is kept.
+pub fn is_enabled(image: &Image, config: &Config) -> bool {
+    let given = config.get("delete.topic.undo.enable").map(|it| it.trim().eq_ignore_ascii_case("true"));
+    given.unwrap_or_else(|| deleted_topics::is_default(image)) && config.discard_limits().retention_ms > 0
+}
+
+/// The record that deletes a topic. Internal topics are not kept, because the brokers recreate them at once.
+pub fn deletion(image: &Image, config: &Config, topic: &TopicImage, now_ms: i64) -> AnyRecord {
+    if is_enabled(image, config) && !names::is_internal(&topic.name) {
+        AnyRecord::TopicSoftDeleted { id: topic.id, deleted_ms: now_ms }
+    } else {
+        Record::TopicRemoved { id: topic.id }.into()
+    }
+}
+
+/// The record that brings a topic back as `name`. `best` has the brokers with the best copies of each partition.
+pub fn undeletion(
+    catalog: &Catalog,
+    id: Uuid,
+    name: &str,
+    best: &[Vec<i32>],
+    check_configs: &CheckConfigs<'_>,
+) -> Result<AnyRecord, DeletedTopicError> {
+    let image = catalog.image();
+    let topic = deleted_topics::get(image, id).ok_or(DeletedTopicError::Unknown)?;
+    if best.len() != topic.partitions.len() {
+        return Err(DeletedTopicError::PartitionCount { actual: topic.partitions.len(), given: best.len() });
+    }
+    if names::is_internal(name) {
+        return Err(DeletedTopicError::InternalName(name.to_owned()));
+    }
+    catalog.check_free_name(name)?;
+    check_configs(name, &topic.configs).map_err(CreateTopicError::InvalidConfig)?;
+    let elrs = topic.partitions.iter().zip(best).map(|(partition, best)| elr(image, partition, best)).collect();
+    Ok(AnyRecord::TopicUndeleted { id, name: name.to_owned(), elrs })
+}
+
+/// Without a known copy, the running replicas start empty. If none runs, the partition waits for a former eligible one.
+fn elr(image: &Image, partition: &PartitionState, best: &[i32]) -> Vec<i32> {
+    let select = |is_wanted: &dyn Fn(&i32) -> bool| {
+        Some(Vec::from_iter(partition.replicas.iter().copied().filter(is_wanted))).filter(|it| !it.is_empty())
+    };
+    let running = select(&|it| best.contains(it)).or_else(|| select(&|it| image.is_active(*it)));
+    running.unwrap_or_else(|| [&partition.isr[..], &partition.elr].concat())
+}
+
+/// The record that purges a deleted topic before its time.
+pub fn purge(image: &Image, id: Uuid) -> Result<AnyRecord, DeletedTopicError> {
+    deleted_topics::get(image, id).map(|_| AnyRecord::TopicPurged { id }).ok_or(DeletedTopicError::Unknown)
+}
+
+/// The purges that are due. Deleted topics may take as much of the metadata as existing ones.
+pub fn due_purges(image: &Image, config: &Config, now_ms: i64) -> Vec<AnyRecord> {
+    let [partitions, config_bytes] =
+        [SharedLimit::Partitions, SharedLimit::TopicConfigs].map(|limit| limit.usage(image, &config.memory).1);
+    let deleted_by_ms = now_ms.saturating_sub(config.discard_limits().retention_ms);
+    let expired = deleted_topics::expired(image, deleted_by_ms, partitions, config_bytes);
+    expired.take(PURGED_AT_ONCE).map(|id| AnyRecord::TopicPurged { id }).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,73 @@
+//! Descriptions of Jackdaw's own APIs for deleted topics that can still be undeleted.
+
+use uuid::Uuid;
+
+use super::{StrBytes, TopicName};
+use crate::codec::api;
+
+api! {
+    DescribeDeletedTopics, key 20009, flexible 0;
+    request 0..=0 {
+        pub struct DescribeDeletedTopicsRequest {
+            /// Otherwise the response has only the settings.
+            include_topics: bool,
+        }
+    }
+    response 0..=0 {
+        pub struct DescribeDeletedTopicsResponse {
+            throttle_time_ms: i32,
+            error_code: i16,
+            metadata_version: i64,
+            /// Whether a topic that is deleted now is kept.
+            is_enabled: bool,
+            retention_ms: i64,
+            topics: Vec<DescribedDeletedTopic>,
+        }
+        pub struct DescribedDeletedTopic {
+            name: TopicName,
+            topic_id: Uuid,
+            deleted_ms: i64,
+            /// In the order of their indexes.
+            partitions: Vec<DescribedDeletedPartition>,
+        }
+        pub struct DescribedDeletedPartition {
+            /// The ISR and the ELR at the deletion.
+            eligible_replicas: Vec<i32>,
+            /// What this broker can bring back, from both tiers: one copy, or none.
+            copies: Vec<DeletedLog>,
+        }
+        pub struct DeletedLog {
+            /// At the deletion, as is the high watermark.
+            log_start_offset: i64,
+            high_watermark: i64,
+            kept_start_offset: i64,
+            kept_end_offset: i64,
+        }
+    }
+}
+
+api! {
+    AlterDeletedTopic, key 20010, flexible 0;
+    request 0..=0 {
+        pub struct AlterDeletedTopicRequest {
+            topic_id: Uuid,
+            /// `undelete` or `purge`. The name and the partitions are for `undelete`.
+            action: StrBytes,
+            name: TopicName,
+            /// In the order of their indexes.
+            partitions: Vec<UndeletedPartition>,
+            validate_only: bool,
+        }
+        pub struct UndeletedPartition {
+            /// The brokers with the best copies, which become eligible to lead; empty if no copy is known.
+            best_replicas: Vec<i32>,
+        }
+    }
+    response 0..=0 {
+        pub struct AlterDeletedTopicResponse {
+            throttle_time_ms: i32,
+            error_code: i16,
+            error_message: Option<StrBytes> = None,
+        }
+    }
+}

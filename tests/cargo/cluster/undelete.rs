@@ -1,0 +1,148 @@
+//! A deleted topic returns with its records, until it is purged.
+
+mod coordinators;
+
+use std::path::PathBuf;
+
+use jackdaw_test_support::{Cluster, ClusterOptions};
+use serde_json::Value;
+
+use crate::{Producer, expected, numbered, texts};
+
+const TOPIC: &str = "orders";
+
+/// Partition 0 has five records on every node, and partition 1 has none.
+fn start(options: ClusterOptions) -> Cluster {
+    let cluster = options.start();
+    cluster.create_topic(TOPIC, 2, cluster.ids().len() as i16, &[("retention.ms", "123456789")]);
+    (0..2).for_each(|index| cluster.wait_isr(TOPIC, index, &cluster.ids()));
+    cluster.produce(TOPIC, 0, &numbered(0, 5));
+    cluster
+}
+
+fn delete(cluster: &Cluster) {
+    cluster.jackdaw(&["topic", "delete", TOPIC, "--yes"]);
+}
+
+fn deleted(cluster: &Cluster) -> Vec<Value> {
+    serde_json::from_str(&cluster.jackdaw(&["topic", "list", "--deleted", "--json"])).unwrap()
+}
+
+/// The directories that a node has set aside.
+fn entries(cluster: &Cluster, node: i32) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(cluster.data_dir(node)).unwrap().map(|entry| entry.unwrap().path());
+    paths.filter(|path| ["-discarded", "-stray"].iter().any(|end| path.to_string_lossy().ends_with(end))).collect()
+}
+
+fn wait_entries(cluster: &Cluster, node: i32, count: usize) {
+    let what = format!("{count} entries on node {node}");
+    cluster.wait_for(&what, |cluster| (entries(cluster, node).len() == count).then_some(()));
+}
+
+/// Every node has the same segment, and none has raised an alarm.
+fn assert_replicated(cluster: &Cluster, name: &str, records: usize) {
+    (0..2).for_each(|index| cluster.wait_isr(name, index, &cluster.ids()));
+    assert_eq!(texts(&cluster.read_all(name, 0)), expected(records), "[DATA_LOSS]");
+    let segment = |node| std::fs::read(cluster.data_dir(node).join(format!("{name}-0/{:020}.log", 0))).unwrap();
+    for node in cluster.ids() {
+        assert_eq!(segment(node), segment(1), "[DATA_LOSS] on node {node}");
+        assert!(!cluster.data_dir(node).join("possible-loss.json").exists());
+    }
+}
+
+#[test]
+fn topic_returns_with_its_configs_and_producers_across_crashes() {
+    let mut cluster = start(ClusterOptions::nodes(1));
+    let batch = Producer::new(&cluster).batch(0, 2);
+    cluster.produce(TOPIC, 1, &batch);
+    delete(&cluster);
+    cluster.kill(1);
+    cluster.start_node(1);
+    assert_eq!(deleted(&cluster)[0]["records"], 7);
+    cluster.jackdaw(&["topic", "undelete", TOPIC, "--dry-run"]);
+    assert!(!cluster.jackdaw(&["topic", "list"]).contains(TOPIC));
+    cluster.jackdaw(&["topic", "undelete", TOPIC]);
+    assert_eq!(cluster.produce(TOPIC, 1, &batch), 0, "a retry is still recognized");
+    cluster.produce(TOPIC, 0, &numbered(5, 1));
+    cluster.kill(1);
+    cluster.start_node(1);
+    assert_replicated(&cluster, TOPIC, 6);
+    assert!(cluster.jackdaw(&["topic", "describe", TOPIC, "--json"]).contains("123456789"));
+    assert!(deleted(&cluster).is_empty());
+}
+
+#[test]
+fn broker_that_missed_the_deletion_and_a_new_name_reuses_its_logs() {
+    let mut cluster = start(ClusterOptions::nodes(3));
+    cluster.stop(3);
+    delete(&cluster);
+    cluster.create_topic(TOPIC, 1, 2, &[]);
+    cluster.produce(TOPIC, 0, &numbered(0, 1));
+    assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("--as NEW"));
+    cluster.jackdaw(&["topic", "undelete", TOPIC, "--as", "old"]);
+    cluster.produce("old", 0, &numbered(5, 2));
+    cluster.start_node(3);
+    assert_replicated(&cluster, "old", 7);
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(1));
+    assert!(entries(&cluster, 3).is_empty());
+}
+
+#[test]
+fn topic_is_incomplete_until_the_broker_with_the_only_whole_copy_returns() {
+    let evicts = |options: ClusterOptions, node| options.set_of(node, "log.discarded.max.disk.percent", 0);
+    let mut cluster = start([1, 2].into_iter().fold(ClusterOptions::nodes(3), evicts));
+    delete(&cluster);
+    wait_entries(&cluster, 3, 2);
+    cluster.stop(3);
+    cluster.wait_for("the eviction", |cluster| (deleted(cluster)[0]["records"] == 0).then_some(()));
+    let error = cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err();
+    assert!(error.contains("partition 0 lacks offsets 0 to 4; broker 3 is unavailable"), "{error}");
+    cluster.start_node(3);
+    cluster.jackdaw(&["topic", "undelete", TOPIC]);
+    assert_replicated(&cluster, TOPIC, 5);
+}
+
+#[test]
+fn topic_whose_directories_were_removed_returns_only_on_request() {
+    let cluster = start(ClusterOptions::nodes(1));
+    delete(&cluster);
+    entries(&cluster, 1).iter().for_each(|path| std::fs::remove_dir_all(path).unwrap());
+    assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("has no copy"));
+    cluster.jackdaw(&["topic", "undelete", TOPIC, "--allow-incomplete"]);
+    assert_eq!(cluster.produce(TOPIC, 0, &numbered(0, 1)), 0);
+}
+
+#[test]
+fn deleted_topics_of_one_name_are_chosen_by_id() {
+    let cluster = start(ClusterOptions::nodes(1));
+    delete(&cluster);
+    cluster.create_topic(TOPIC, 1, 1, &[]);
+    delete(&cluster);
+    assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("2 deleted topics match"));
+    cluster.create_topic(TOPIC, 1, 1, &[]);
+    let error = cluster.try_jackdaw(&["topic", "delete", TOPIC, "--purge", "--yes"]).unwrap_err();
+    assert!(error.contains("an earlier deletion is still kept"), "{error}");
+    assert_eq!(deleted(&cluster).len(), 2);
+    cluster.jackdaw(&["topic", "undelete", deleted(&cluster)[0]["id"].as_str().unwrap()]);
+    cluster.jackdaw(&["topic", "purge", TOPIC, "--yes"]);
+    wait_entries(&cluster, 1, 0);
+    assert_replicated(&cluster, TOPIC, 5);
+}
+
+#[test]
+fn deleted_topic_expires() {
+    let mut cluster = start(ClusterOptions::nodes(1));
+    delete(&cluster);
+    cluster.configure(1, "log.discarded.retention.ms", 1);
+    cluster.restart(1);
+    cluster.wait_for("the purge", |cluster| deleted(cluster).is_empty().then_some(()));
+    wait_entries(&cluster, 1, 0);
+}
+
+#[test]
+fn topic_is_erased_at_once_if_undo_is_disabled() {
+    let cluster = start(ClusterOptions::nodes(1).set("delete.topic.undo.enable", false));
+    delete(&cluster);
+    assert!(entries(&cluster, 1).is_empty());
+    assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("erases them at once"));
+}

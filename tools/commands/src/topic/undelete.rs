@@ -1,0 +1,174 @@
+//! `jackdaw topic list --deleted`, `topic undelete` and `topic purge`.
+
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use jackdaw_admin::deleted_topics::{self, DeletedTopic};
+use jackdaw_client::{Client, ClientError, human, pattern};
+use jackdaw_protocol::messages::ResponseError;
+use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
+use jackdaw_terminal::report::Report;
+use serde_json::json;
+
+const POLL: Duration = Duration::from_millis(100);
+/// Just after a deletion, brokers may still be setting its logs aside.
+const DELETION_WAIT: Duration = Duration::from_secs(2);
+/// The wait for leaders ends when no partition has got one for this long.
+const LEADER_WAIT: Duration = Duration::from_secs(30);
+const SHOWN_PARTITIONS: usize = 5;
+
+#[derive(Debug, Args)]
+pub(super) struct UndeleteArgs {
+    /// The name of a deleted topic, or its id if several had that name
+    #[arg(value_name = "TOPIC")]
+    name: String,
+    /// Bring it back under this name
+    #[arg(long = "as", value_name = "NEW")]
+    new_name: Option<String>,
+    /// Bring it back even if records are missing
+    #[arg(long)]
+    allow_incomplete: bool,
+    /// Only validate the request
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct PurgeArgs {
+    /// Names, patterns or ids of deleted topics
+    #[arg(required = true, value_name = "TOPIC")]
+    names: Vec<String>,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+fn matches(given: &str, topic: &DeletedTopic) -> bool {
+    given == topic.id || pattern::matches(given, &topic.name)
+}
+
+pub(super) async fn list(client: &Client, names: &[String], output: OutputArgs) -> Result<(), CliError> {
+    let mut deleted = deleted_topics::list(client).await?;
+    deleted.topics.retain(|topic| names.is_empty() || names.iter().any(|name| matches(name, topic)));
+    if output.is_json() {
+        return output::json(&deleted.topics);
+    }
+    let row = |topic: &DeletedTopic| {
+        let state = match &topic.incomplete[..] {
+            [] => "complete".to_owned(),
+            [only] => format!("incomplete: {only}"),
+            [first, others @ ..] => format!("incomplete: {first} (and {} more)", others.len()),
+        };
+        let [deleted, expires] = [topic.deleted_ms, topic.expires_ms].map(human::time_text);
+        let (partitions, records) = (topic.partitions.to_string(), topic.records.to_string());
+        vec![topic.name.clone(), topic.id.clone(), partitions, records, deleted, expires, state]
+    };
+    let headings = ["NAME", "ID", "PARTITIONS", "RECORDS", "DELETED", "EXPIRES", "STATE"];
+    output::table(&headings, &Vec::from_iter(deleted.topics.iter().map(row)))
+}
+
+/// The names of the deleted topics. Apache Kafka keeps none.
+pub(super) async fn kept_names(client: &Client) -> Result<Vec<String>, ClientError> {
+    match deleted_topics::list(client).await {
+        Err(ClientError::Unsupported { .. }) => Ok(Vec::new()),
+        deleted => Ok(deleted?.topics.into_iter().map(|topic| topic.name).collect()),
+    }
+}
+
+pub(super) async fn undelete(client: &Client, args: &UndeleteArgs, report: &mut Report) -> Result<(), CliError> {
+    let topic = find(client, &args.name).await?;
+    let (former, name) = (&topic.name, args.new_name.as_ref().unwrap_or(&topic.name));
+    for gap in topic.incomplete.iter().take(SHOWN_PARTITIONS) {
+        report.say(gap)?;
+    }
+    if let Some(first) = topic.incomplete.first().filter(|_| !args.allow_incomplete) {
+        return Err(CliError::Failed(format!(
+            "{} of the {} partitions of topic {former} are incomplete ({first}): start any unavailable broker, or pass \
+             --allow-incomplete to give up the missing records",
+            topic.incomplete.len(),
+            topic.partitions
+        )));
+    }
+    match deleted_topics::undelete(client, &topic, name, args.dry_run).await {
+        Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => {
+            return Err(CliError::Failed(format!("another topic is named {name}: choose a free name with --as NEW")));
+        }
+        result => result?,
+    }
+    let result = if args.dry_run { "would undelete" } else { "undeleted" };
+    let renamed = if name == former { String::new() } else { format!(" as {name}") };
+    let entry =
+        json!({"topic": name, "former_name": former, "id": topic.id, "incomplete": topic.incomplete, "result": result});
+    report.done(format!("{result} topic {former}{renamed}"), entry)?;
+    if args.dry_run { Ok(()) } else { await_leaders(client, name, topic.partitions).await }
+}
+
+async fn find(client: &Client, given: &str) -> Result<DeletedTopic, CliError> {
+    let started = Instant::now();
+    loop {
+        let mut topics = deleted_topics::list(client).await?.topics;
+        topics.retain(|topic| matches(given, topic));
+        let is_late = started.elapsed() > DELETION_WAIT;
+        match &topics[..] {
+            [topic] if is_late || topic.incomplete.is_empty() => return Ok(topic.clone()),
+            [] if is_late => return Err(CliError::Failed(not_found(client, given).await)),
+            [] | [_] => tokio::time::sleep(POLL).await,
+            several => {
+                return Err(CliError::Failed(format!(
+                    "{} deleted topics match {given}: give an id from `jackdaw topic list --deleted` instead",
+                    several.len()
+                )));
+            }
+        }
+    }
+}
+
+async fn not_found(client: &Client, given: &str) -> String {
+    let advice = match deleted_topics::undo_period(client).await {
+        Ok(None) => "this cluster erases them at once; see the setting delete.topic.undo.enable",
+        _ => "`jackdaw topic list --deleted` shows those that have not expired",
+    };
+    format!("no deleted topic matches {given}: {advice}")
+}
+
+async fn await_leaders(client: &Client, name: &str, mut leaderless: usize) -> Result<(), CliError> {
+    let mut progressed = Instant::now();
+    while leaderless > 0 {
+        if progressed.elapsed() > LEADER_WAIT {
+            return Err(CliError::Failed(format!(
+                "{leaderless} partitions of topic {name} have no leader yet: `jackdaw cluster status` shows why"
+            )));
+        }
+        tokio::time::sleep(POLL).await;
+        // The broker may not know the topic yet.
+        let Ok(topic) = client.topic(name).await else { continue };
+        let left = topic.partitions.values().filter(|partition| partition.leader < 0).count();
+        if left < leaderless {
+            (leaderless, progressed) = (left, Instant::now());
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn purge(client: &Client, args: &PurgeArgs, report: &mut Report) -> Result<(), CliError> {
+    let mut topics = deleted_topics::list(client).await?.topics;
+    topics.retain(|topic| args.names.iter().any(|name| matches(name, topic)));
+    for name in args.names.iter().filter(|name| !topics.iter().any(|topic| matches(name, topic))) {
+        report.failed(&not_found(client, name).await);
+    }
+    let is_dry_run = args.confirmation.dry_run;
+    if !is_dry_run && !topics.is_empty() {
+        let names = Vec::from_iter(topics.iter().map(|topic| topic.name.as_str()));
+        args.confirmation.require(&format!("Erase the deleted {} for good?", pattern::some(&names)))?;
+    }
+    for topic @ DeletedTopic { name, id, .. } in &topics {
+        let purged =
+            if is_dry_run { Ok("would purge") } else { deleted_topics::purge(client, topic).await.map(|()| "purged") };
+        match purged {
+            Ok(result) => {
+                report.done(format!("{result} topic {name}"), json!({"topic": name, "id": id, "result": result}))?
+            }
+            Err(error) => report.failed(&error),
+        }
+    }
+    Ok(())
+}
