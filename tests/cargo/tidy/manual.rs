@@ -10,7 +10,7 @@ const BUDGETS: &[(usize, &[&str])] = &[
     (1600, &["cluster", "durability", "mirroring", "troubleshooting"]),
     (1200, &["deploy", "migrate", "monitoring", "restore", "tiered-storage", "upgrade"]),
     (1000, &["console", "group-protocols", "kafka", "kubernetes", "schemas", "settings", "share-groups"]),
-    (800, &["README", "balancer", "commands", "disaster-recovery", "diskless", "images", "kerberos"]),
+    (800, &["README", "balancer", "commands", "disaster-recovery", "diskless", "images", "kerberos", "topics"]),
     (600, &["chaos", "client-monitoring", "consumer-groups", "load-testing", "old-clients", "transactions"]),
     (500, &["backup", "kafka-tools", "secure-a-broker", "testing", "top", "topic-backups", "zookeeper-bridge"]),
     (400, &["profiles"]),
