@@ -23,7 +23,7 @@ use crate::names::set_aside_name;
 use crate::segment::Segment;
 
 pub use entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
-pub(crate) use keep::Part;
+pub(crate) use keep::{Part, log_bytes};
 pub(crate) use store::Store;
 pub use store::{Kept, Limits};
 

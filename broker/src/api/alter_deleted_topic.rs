@@ -3,7 +3,7 @@
 //! Both need DELETE on the former name, and an undeletion needs CREATE on the new one. Another name has other ACLs, so it also
 //! needs READ on the former one.
 
-use jackdaw_broker_core::controller::deleted_topics::DeletedTopicError;
+use jackdaw_broker_core::controller::deleted_topics::{BestCopies, DeletedTopicError};
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_broker_core::metadata::deleted_topics::{self, DeletedTopic};
 use jackdaw_protocol::messages::{AlterDeletedTopicRequest, AlterDeletedTopicResponse, ResponseError};
@@ -40,7 +40,11 @@ fn undelete(ctx: &Context<'_>, request: AlterDeletedTopicRequest) -> Result<(), 
     let configs = topic.configs.into_iter().map(|(key, value)| (key, Some(value))).collect();
     let (mut share, partitions) = (MetadataShare::of(ctx), topic.partitions.len() as i32);
     share.reserve_topic(CreateTopic { partitions, configs, ..CreateTopic::with_defaults(name) })?;
-    let best = Vec::from_iter(request.partitions.into_iter().map(|partition| partition.best_replicas));
+    let best =
+        Vec::from_iter(request.partitions.into_iter().map(|it| BestCopies {
+            replicas: it.best_replicas,
+            truncated_at: it.is_truncated.then_some(it.end_offset),
+        }));
     let result = ctx.broker.blocking(|| ctx.broker.topics.undelete(id, name, &best, request.validate_only));
     result.map_err(|error| errors::deleted_topic(&error))?;
     if !request.validate_only {

@@ -1,7 +1,7 @@
 //! DescribeDeletedTopics, 0: the topics that can be undeleted, with this broker's copies of their partitions. The API is specific to
 //! Jackdaw. The response is built on a blocking thread.
 
-use jackdaw_broker_core::controller::deleted_topics::is_enabled;
+use jackdaw_broker_core::controller::deleted_topics::{is_enabled, retention_ms};
 use jackdaw_broker_core::metadata::deleted_topics::{self, DeletedTopic};
 use jackdaw_protocol::messages::describe_deleted_topics_response::{
     DeletedLog, DescribedDeletedPartition, DescribedDeletedTopic,
@@ -34,7 +34,7 @@ fn describe(ctx: &Context<'_>, include_topics: bool) -> Result<DescribeDeletedTo
     Ok(DescribeDeletedTopicsResponse::default()
         .with_metadata_version(image.version.cast_signed())
         .with_is_enabled(is_enabled(&image, &config))
-        .with_retention_ms(config.discard_limits().retention_ms)
+        .with_retention_ms(retention_ms(&image, &config))
         .with_topics(ResponseLimit::new(ctx).collect(topics).map_err(|too_large| too_large.error())?))
 }
 

@@ -13,7 +13,7 @@ use futures_util::future::join_all;
 use jackdaw_broker_core::controller::deleted_topics::due_purges;
 use jackdaw_broker_core::controller::recovery::is_recovered;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
-use jackdaw_broker_core::metadata::{deleted_topics, losses};
+use jackdaw_broker_core::metadata::{AnyRecord, deleted_topics, losses};
 use jackdaw_storage::discard::{Entry, Kept, Reason, Severity};
 use jackdaw_storage::{LogDir, StorageError};
 use uuid::Uuid;
@@ -31,18 +31,30 @@ const REMOTE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Runs until its task is dropped. The metadata must have caught up before, because an unknown topic counts as deleted.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let dirs = join_all(broker.flushers().iter().map(|flusher| tend(&broker, flusher.dir())));
-    tokio::join!(dirs, expire_loss_report(&broker), purge_deleted_topics(&broker));
+    tokio::join!(dirs, expire_loss_report(&broker), expire_deleted_topics(&broker));
 }
 
-async fn purge_deleted_topics(broker: &Arc<Broker>) {
-    let due = |broker: &Broker, image: &Image| due_purges(image, &broker.config(), broker.clock.now_ms());
+async fn expire_deleted_topics(broker: &Arc<Broker>) {
+    let is_due = || !due_purges(&broker.topics.image(), &broker.config(), broker.clock.now_ms()).is_empty();
     loop {
-        if broker.cluster.is_active_controller() && !due(broker, &broker.topics.image()).is_empty() {
+        if broker.cluster.is_active_controller() && is_due() {
             let here = broker.clone();
-            // The panic hook reports a panic, and the next round retries.
-            let _ = spawn::blocking(move || here.topics.store().change(|it| (due(&here, it.image()), ()))).await;
+            // The panic hook reports a panic.
+            let _ = spawn::blocking(move || purge_expired(&here)).await;
         }
         broker.pause(INTERVAL).await;
+    }
+}
+
+fn purge_expired(broker: &Broker) {
+    let purged = broker.topics.store().change(|catalog| {
+        let due = due_purges(catalog.image(), &broker.config(), broker.clock.now_ms());
+        let names = due.iter().filter_map(|id| Some((*id, deleted_topics::get(catalog.image(), *id)?.name.clone())));
+        (due.iter().map(|id| AnyRecord::TopicPurged { id: *id }).collect(), Vec::from_iter(names))
+    });
+    // After an error, the next round retries.
+    for (id, topic) in purged.unwrap_or_default() {
+        tracing::info!(%topic, %id, "purged a deleted topic that has expired");
     }
 }
 
@@ -103,8 +115,8 @@ async fn deletions(
     let (image, mut deletions, mut remote) = (broker.topics.image(), Vec::new(), Vec::new());
     for kept in entries {
         let (entry, is_stray) = (&kept.entry, kept.entry.reason == Reason::Stray);
-        if entry.reason == Reason::SoftDeleted && deleted_topics::get(&image, entry.topic_id).is_some() {
-            known_topics.insert(entry.topic_id);
+        if deleted_topics::get(&image, entry.topic_id).is_some() {
+            known_topics.extend((!is_stray).then_some(entry.topic_id));
             continue;
         }
         let Some(topic) = topic_of(&image, entry) else {

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use jackdaw_broker_core::config::{Config, TopicConfig};
-use jackdaw_broker_core::controller::deleted_topics::{self, DeletedTopicError};
+use jackdaw_broker_core::controller::deleted_topics::{self, BestCopies, DeletedTopicError};
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::controller::size_rule;
 use jackdaw_broker_core::metadata::AnyRecord;
@@ -196,12 +196,12 @@ impl Topics {
         results.into_iter().map(|result| result.map(|_| ())).collect()
     }
 
-    /// Brings a deleted topic back as `name`. `best` has the brokers with the best copies of each partition.
+    /// Brings a deleted topic back as `name`.
     pub(crate) fn undelete(
         &self,
         id: Uuid,
         name: &str,
-        best: &[Vec<i32>],
+        best: &[BestCopies],
         validate_only: bool,
     ) -> Result<(), DeletedTopicError> {
         let config = self.store.config.load_full();

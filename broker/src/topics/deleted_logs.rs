@@ -22,10 +22,10 @@ pub(crate) struct DeletedCopy {
 }
 
 impl DeletedCopy {
-    /// None if no working directory has an entry of the partition. Blocks.
+    /// None if no working directory has an intact entry of the partition. Blocks.
     pub(crate) fn find(dirs: &[Arc<Flusher>], topic: &DeletedTopic, id: PartitionId) -> Option<DeletedCopy> {
-        let (_, kept) =
-            entry(dirs, id).filter(|(dir, kept)| !dirs[*dir].is_hung() && dirs[*dir].dir().has_discarded(kept))?;
+        let (_, kept) = entry(dirs, id)
+            .filter(|(dir, kept)| !dirs[*dir].is_hung() && dirs[*dir].dir().has_discarded(kept).unwrap_or(false))?;
         Some(DeletedCopy::new(&kept.entry, &topic.tiered))
     }
 

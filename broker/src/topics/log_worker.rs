@@ -76,14 +76,18 @@ impl Hosting {
         }
     }
 
-    /// Brings back those of these logs that have an entry. It must be in the `dir`-th directory.
+    /// Brings back those of these logs that have an intact entry. It must be in the `dir`-th directory.
     pub(super) fn undelete_logs(
         &self,
         image: &Image,
         dir: usize,
         ids: impl Iterator<Item = PartitionId>,
     ) -> UndeletedLogs {
-        let entries = Vec::from_iter(ids.filter_map(|id| Some(undeleted_log(&self.dirs, image, self.node_id, id)?.1)));
+        let entries = ids.filter_map(|id| undeleted_log(&self.dirs, image, self.node_id, id));
+        // An error does not show that segments are missing.
+        let intact =
+            entries.filter(|(own, log)| *own != dir || self.dirs[dir].dir().has_discarded(&log.kept).unwrap_or(true));
+        let entries = Vec::from_iter(intact.map(|(_, log)| log));
         let mut results = UndeletedLogs::new();
         for of_topic in entries.chunk_by(|one, other| one.topic == other.topic) {
             let Some(topic) = image.topic(&of_topic[0].topic) else { continue };

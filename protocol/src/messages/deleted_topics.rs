@@ -61,6 +61,9 @@ api! {
         pub struct UndeletedPartition {
             /// The brokers with the best copies, which become eligible to lead; empty if no copy is known.
             best_replicas: Vec<i32>,
+            /// Whether they may lack the last records. Committed offsets are then lowered to their end offset.
+            is_truncated: bool,
+            end_offset: i64,
         }
     }
     response 0..=0 {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::LogDir;
-use crate::discard::{Kept, Limits, Reason};
+use crate::discard::{Kept, Limits, Reason, log_bytes};
 use crate::error::StorageError;
 use crate::log::Log;
 
@@ -20,10 +20,12 @@ impl LogDir {
         self.shared.discarded.list()
     }
 
-    /// Whether the directory of an entry can be found: an operator may have deleted it.
+    /// Whether an entry has all the segments that it describes: an operator may have deleted some.
     #[doc(hidden)]
-    pub fn has_discarded(&self, kept: &Kept) -> bool {
-        self.is_online() && self.shared.disk.exists(&self.path().join(&*kept.name)).unwrap_or(false)
+    pub fn has_discarded(&self, kept: &Kept) -> Result<bool, StorageError> {
+        let (disk, path) = (&self.shared.disk, self.path().join(&*kept.name));
+        disk.check_online()?;
+        Ok(disk.exists(&path)? && log_bytes(disk, &path)? >= kept.entry.log_bytes)
     }
 
     /// How often committed records were discarded since the directory was opened.

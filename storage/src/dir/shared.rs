@@ -10,6 +10,8 @@ use uuid::Uuid;
 
 use super::cleaned::Cleaned;
 use super::corruption::FoundDamage;
+use super::flush::{SYNCS_AT_ONCE, flush_many};
+use super::parallel::in_parallel;
 use super::recovery_point::lower_in_place;
 use super::retention_schedule::Agenda;
 use crate::checkpoint::{
@@ -175,6 +177,10 @@ impl Shared {
     }
 
     pub(super) fn detach(&self, logs: &[Arc<Log>], reason: Reason) -> Result<(), StorageError> {
+        if reason == Reason::SoftDeleted {
+            // An undeletion does not check every batch. A directory that is full or has failed keeps nothing.
+            drop(flush_many(&self.disk, logs));
+        }
         for log in logs {
             log.stop_cleaning();
             // No startup replays the journal into a renamed directory.
@@ -189,14 +195,12 @@ impl Shared {
         }
         // Whatever fails from here on: a new log of such a name is not to be taken for compacted.
         let forgotten = self.forget_cleaned(logs);
-        let mut renamed = false;
-        for log in logs {
-            if self.has(log) {
-                self.remove_log(log, reason)?;
-                renamed = true;
-            }
-        }
-        if renamed {
+        let present = Vec::from_iter(logs.iter().filter(|log| self.has(log)));
+        // Each entry takes a few syncs, and the client that deletes a topic waits for all.
+        let threads = if reason == Reason::SoftDeleted { SYNCS_AT_ONCE } else { 1 };
+        let removed = in_parallel(threads, present.len(), 1, |at| self.remove_log(present[at.start], reason));
+        removed.into_iter().try_for_each(|result| result.map(drop))?;
+        if !present.is_empty() {
             self.disk.sync_dir(self.disk.root())?;
         }
         // Once their directories are purged, a startup would set aside what the journal has of them.

@@ -141,10 +141,14 @@ fn settle(disk: &Disk, path: &Path) -> Result<(), StorageError> {
     file.sync(disk)
 }
 
+/// The size of the segment files in `directory`.
+pub(crate) fn log_bytes(disk: &Disk, directory: &Path) -> Result<u64, StorageError> {
+    Ok(disk.list(directory)?.iter().filter(|file| base_of(&file.name, "log").is_some()).map(|file| file.len).sum())
+}
+
 /// Writes the description into `directory`, durably.
 pub(super) fn describe(disk: &Disk, entry: &mut Entry, directory: &Path) -> Result<(), StorageError> {
-    entry.log_bytes =
-        disk.list(directory)?.iter().filter(|file| base_of(&file.name, "log").is_some()).map(|file| file.len).sum();
+    entry.log_bytes = log_bytes(disk, directory)?;
     disk.replace_file(&directory.join(DESCRIPTION), &entry.encode())?;
     disk.sync_dir(directory)
 }

@@ -110,10 +110,11 @@ impl Store {
                 Some(bytes) => {
                     let (mut entry, segments) =
                         (Entry::decode(&bytes)?, segments(disk, &path).map_err(|error| error.to_string())?);
-                    if entry.reason == Reason::SoftDeleted {
-                        // An eviction removes the files before it describes that.
-                        let first = segments.iter().find(|(_, segment)| segment.has_data());
-                        entry.kept_from = entry.kept_from.max(first.map_or(entry.end_offset, |(base, _)| *base));
+                    let first =
+                        segments.iter().find(|(_, it)| it.has_data()).map_or(entry.end_offset, |(base, _)| *base);
+                    // An eviction removes the files before it describes that.
+                    if entry.reason == Reason::SoftDeleted && first > entry.kept_from {
+                        (entry.kept_from, entry.log_bytes) = (first, 0);
                     }
                     Ok((entry, segments.values().map(|segment| segment.bytes).sum()))
                 }

@@ -25,6 +25,7 @@ mod retention;
 mod size_rule;
 mod start;
 mod transactions;
+mod undelete_format;
 mod upgrade;
 
 use jackdaw_test_support::shared::{client, unique, with_topic};

@@ -3,8 +3,9 @@
 mod coordinators;
 
 use std::path::PathBuf;
+use std::process::Command;
 
-use jackdaw_test_support::{Cluster, ClusterOptions};
+use jackdaw_test_support::{Cluster, ClusterOptions, broker, commands};
 use serde_json::Value;
 
 use crate::{Producer, expected, numbered, texts};
@@ -105,11 +106,14 @@ fn topic_is_incomplete_until_the_broker_with_the_only_whole_copy_returns() {
 #[test]
 fn topic_whose_directories_were_removed_returns_only_on_request() {
     let cluster = start(ClusterOptions::nodes(1));
+    let consume = || cluster.jackdaw(&["consume", TOPIC, "--group", "g", "--from-beginning", "--exit"]).lines().count();
+    assert_eq!(consume(), 5);
     delete(&cluster);
     entries(&cluster, 1).iter().for_each(|path| std::fs::remove_dir_all(path).unwrap());
     assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("has no copy"));
     cluster.jackdaw(&["topic", "undelete", TOPIC, "--allow-incomplete"]);
-    assert_eq!(cluster.produce(TOPIC, 0, &numbered(0, 1)), 0);
+    assert_eq!(cluster.produce(TOPIC, 0, &numbered(0, 8)), 0);
+    assert_eq!(consume(), 8, "the group skips none of the reused offsets");
 }
 
 #[test]
@@ -130,11 +134,11 @@ fn deleted_topics_of_one_name_are_chosen_by_id() {
 }
 
 #[test]
-fn deleted_topic_expires() {
-    let mut cluster = start(ClusterOptions::nodes(1));
+fn shorter_period_warns_and_expires_deleted_topics() {
+    let cluster = start(ClusterOptions::nodes(1));
     delete(&cluster);
-    cluster.configure(1, "log.discarded.retention.ms", 1);
-    cluster.restart(1);
+    let set = ["config", "set", "--all-brokers", "log.discarded.retention.ms=3", "-b", &cluster.bootstrap()];
+    assert!(commands::run(Command::new(broker::binary()).args(set), "").expect(0).err.contains("may delete"));
     cluster.wait_for("the purge", |cluster| deleted(cluster).is_empty().then_some(()));
     wait_entries(&cluster, 1, 0);
 }
@@ -145,4 +149,37 @@ fn topic_is_erased_at_once_if_undo_is_disabled() {
     delete(&cluster);
     assert!(entries(&cluster, 1).is_empty());
     assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("erases them at once"));
+}
+
+#[test]
+fn copy_that_has_lost_its_segments_is_replicated_again() {
+    let cluster = start(ClusterOptions::nodes(3));
+    delete(&cluster);
+    wait_entries(&cluster, 1, 2);
+    entries(&cluster, 1).iter().for_each(|path| std::fs::remove_file(path.join(format!("{:020}.log", 0))).unwrap());
+    cluster.jackdaw(&["topic", "undelete", TOPIC]);
+    assert_replicated(&cluster, TOPIC, 5);
+}
+
+#[test]
+fn broker_that_missed_a_purge_erases_its_logs() {
+    let mut cluster = start(ClusterOptions::nodes(3));
+    cluster.stop(3);
+    cluster.jackdaw(&["topic", "delete", TOPIC, "--purge", "--yes"]);
+    cluster.start_node(3);
+    assert!(entries(&cluster, 3).is_empty() && !cluster.data_dir(3).join("orders-0").exists());
+}
+
+#[test]
+fn settings_in_a_brokers_file_apply_on_the_controller() {
+    let options = ClusterOptions::nodes(1).and_brokers(1).set_of(2, "delete.topic.undo.enable", true);
+    let mut cluster =
+        options.set_of(1, "delete.topic.undo.enable", false).set_of(1, "log.discarded.retention.ms", 0).start();
+    cluster.start_node(2);
+    cluster.create_topic(TOPIC, 2, 2, &[]);
+    cluster.produce(TOPIC, 0, &numbered(0, 5));
+    cluster.produce(TOPIC, 1, &numbered(0, 1));
+    delete(&cluster);
+    cluster.jackdaw(&["topic", "undelete", TOPIC]);
+    assert_replicated(&cluster, TOPIC, 5);
 }

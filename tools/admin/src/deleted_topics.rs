@@ -34,7 +34,7 @@ pub struct DeletedTopic {
     #[serde(skip)]
     uuid: Uuid,
     #[serde(skip)]
-    best_replicas: Vec<Vec<i32>>,
+    best_copies: Vec<UndeletedPartition>,
 }
 
 /// For how many milliseconds a topic that is deleted now can be undeleted; none if it is erased at once.
@@ -72,7 +72,7 @@ pub async fn list(client: &Client) -> Result<DeletedTopics, ClientError> {
 }
 
 fn merge(topic: &DescribedDeletedTopic, retention_ms: i64, reports: &[(i32, &DescribedDeletedTopic)]) -> DeletedTopic {
-    let (mut records, mut incomplete, mut best_replicas) = (0_i64, Vec::new(), Vec::new());
+    let (mut records, mut incomplete, mut best_copies) = (0_i64, Vec::new(), Vec::new());
     for (index, partition) in topic.partitions.iter().enumerate() {
         let copies = reports.iter().filter_map(|(node, it)| Some((*node, it.partitions.get(index)?.copies.first()?)));
         let best = choose(&Vec::from_iter(copies), &partition.eligible_replicas);
@@ -82,7 +82,10 @@ fn merge(topic: &DescribedDeletedTopic, retention_ms: i64, reports: &[(i32, &Des
             incomplete.push(format!("partition {index} {gap}{}", hint.unwrap_or_default()));
         }
         records = records.saturating_add(best.records);
-        best_replicas.push(best.replicas);
+        let copies = UndeletedPartition::default().with_best_replicas(best.replicas);
+        best_copies.push(
+            copies.with_is_truncated(best.truncated_at.is_some()).with_end_offset(best.truncated_at.unwrap_or(0)),
+        );
     }
     DeletedTopic {
         name: topic.name.to_string(),
@@ -93,7 +96,7 @@ fn merge(topic: &DescribedDeletedTopic, retention_ms: i64, reports: &[(i32, &Des
         records,
         incomplete,
         uuid: topic.topic_id,
-        best_replicas,
+        best_copies,
     }
 }
 
@@ -101,6 +104,8 @@ fn merge(topic: &DescribedDeletedTopic, retention_ms: i64, reports: &[(i32, &Des
 struct Best {
     replicas: Vec<i32>,
     records: i64,
+    /// The end of their committed records, if they may lack the last ones.
+    truncated_at: Option<i64>,
     /// What they lack.
     gap: Option<String>,
 }
@@ -117,7 +122,12 @@ fn choose(copies: &[(i32, &DeletedLog)], eligible: &[i32]) -> Best {
     let rank =
         |copy: &(i32, &DeletedLog)| (kept(copy).end.saturating_sub(kept(copy).start), eligible.contains(&copy.0));
     let Some(best) = copies.iter().max_by_key(|it| (rank(it), it.1.kept_end_offset)) else {
-        return Best { replicas: Vec::new(), records: 0, gap: Some("has no copy on a running broker".to_owned()) };
+        return Best {
+            replicas: Vec::new(),
+            records: 0,
+            truncated_at: Some(0),
+            gap: Some("has no copy on a running broker".to_owned()),
+        };
     };
     let (offsets, mut gaps) = (kept(best), Vec::new());
     for gap in [start..offsets.start, offsets.end..committed].into_iter().filter(|gap| !gap.is_empty()) {
@@ -129,6 +139,7 @@ fn choose(copies: &[(i32, &DeletedLog)], eligible: &[i32]) -> Best {
     Best {
         replicas: copies.iter().filter(|it| rank(it) == rank(best)).map(|(node, _)| *node).collect(),
         records: best.1.kept_end_offset.saturating_sub(offsets.start).max(0),
+        truncated_at: (offsets.end < committed || !eligible.contains(&best.0)).then_some(offsets.end),
         gap: (!gaps.is_empty()).then(|| gaps.join(", and ")),
     }
 }
@@ -140,13 +151,11 @@ pub async fn undelete(
     name: &str,
     validate_only: bool,
 ) -> Result<(), ClientError> {
-    let partitions =
-        topic.best_replicas.iter().map(|best| UndeletedPartition::default().with_best_replicas(best.clone()));
     let request = AlterDeletedTopicRequest::default()
         .with_action(text("undelete"))
         .with_topic_id(topic.uuid)
         .with_name(topic_name(name))
-        .with_partitions(partitions.collect())
+        .with_partitions(topic.best_copies.clone())
         .with_validate_only(validate_only);
     let response = client.controller().await?.send(&request).await?;
     ClientError::check(format!("topic {name}"), response.error_code, response.error_message.as_deref())

@@ -44,6 +44,8 @@ pub fn may_delete_records(key: &str, before: Option<&str>, after: Option<&str>) 
         | "retention.hold.max.ms"
         | "retention.hold.max.bytes"
         | "delete.retention.ms"
+        | "discarded.retention.ms"
+        | "discarded.max.disk.percent"
         | "max.compaction.lag.ms"
         | "min.compaction.lag.ms" => after.is_none_or(|after| limit(after) < before.map_or(u64::MAX, limit)),
         "cleanup.policy" => after.is_none_or(|after| has_more(after, before.unwrap_or_default())),

@@ -75,7 +75,7 @@ pub(crate) fn run(args: &ShareArgs, html: Option<&Path>) -> Result<(), BenchErro
     };
     let report = produced.and_then(|produced| runtime.block_on(run_group(args, &topic, produced, &reporter)));
     if !args.target.keeps() {
-        control.delete_topic(&topic.name)?;
+        control.delete_topic(&topic.name, topic.id)?;
     }
     reporter.finish(&report?)
 }

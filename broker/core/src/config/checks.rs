@@ -43,12 +43,13 @@ pub(super) fn check_given(values: &Values, errors: &mut Vec<ConfigError>) {
 }
 
 /// What a file may say against settings made at run time: all that stands in a rule with one of them. The size rule has fields
-/// of its own in a registration. Elections also need the wait after a crash, and deletion protection the retention.
+/// of its own in a registration. The controller also needs those of elections, deleted topics and deletion protection.
 pub(super) fn tied_to_dynamic() -> impl Iterator<Item = &'static str> {
     let pairs = ORDERED.iter().filter(|(less, more)| is_for_all(less) || is_for_all(more));
     let others = [CLEANER_BUFFER, CLEANER_THREADS, CORDONED, "log.dir", "log.dirs", PER_IP, PER_IP_OVERRIDES];
     let others = others.into_iter().chain(super::protection::inherited_settings());
-    pairs.flat_map(|(less, more)| [*less, *more]).chain(others).chain(["crash.leader.election.wait.ms"])
+    let for_controller = ["crash.leader.election.wait.ms", "delete.topic.undo.enable", "log.discarded.retention.ms"];
+    pairs.flat_map(|(less, more)| [*less, *more]).chain(others).chain(for_controller)
 }
 
 fn is_for_all(name: &str) -> bool {

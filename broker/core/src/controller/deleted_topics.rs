@@ -6,8 +6,9 @@ use crate::config::Config;
 use crate::metadata::catalog::{Catalog, CheckConfigs, CreateTopicError};
 use crate::metadata::growth::SharedLimit;
 use crate::metadata::image::{Image, TopicImage};
+use crate::metadata::placement::broker_setting;
 use crate::metadata::record::{PartitionState, Record};
-use crate::metadata::{AnyRecord, NotChanged, deleted_topics, names};
+use crate::metadata::{AnyRecord, NotChanged, backups, deleted_topics, names};
 
 /// Bounds the size of a command.
 const PURGED_AT_ONCE: usize = 1_000;
@@ -27,10 +28,30 @@ pub enum DeletedTopicError {
     NotChanged(#[from] NotChanged),
 }
 
+/// The best copies of a deleted partition, by the brokers' reports.
+#[derive(Clone, Debug, Default)]
+pub struct BestCopies {
+    pub replicas: Vec<i32>,
+    /// Their end offset, if they may lack the last records.
+    pub truncated_at: Option<i64>,
+}
+
+/// The values of a setting on all brokers. A dedicated controller's file may lack it, and the one that keeps most applies.
+fn of_brokers<'a>(image: &'a Image, name: &'a str) -> impl Iterator<Item = &'a str> {
+    image.brokers.keys().filter_map(move |broker| Some(broker_setting(image, *broker, name)?.as_str()))
+}
+
+/// How long a deleted topic is kept.
+pub fn retention_ms(image: &Image, config: &Config) -> i64 {
+    let longest = of_brokers(image, "log.discarded.retention.ms").filter_map(|it| it.trim().parse().ok()).max();
+    longest.unwrap_or_else(|| config.discard_limits().retention_ms)
+}
+
 /// Whether a topic that is deleted now is kept.
 pub fn is_enabled(image: &Image, config: &Config) -> bool {
-    let given = config.get("delete.topic.undo.enable").map(|it| it.trim().eq_ignore_ascii_case("true"));
-    given.unwrap_or_else(|| deleted_topics::is_default(image)) && config.discard_limits().retention_ms > 0
+    const ENABLE: &str = "delete.topic.undo.enable";
+    let given = of_brokers(image, ENABLE).chain(config.get(ENABLE)).map(|it| it.trim().eq_ignore_ascii_case("true"));
+    given.max().unwrap_or_else(|| deleted_topics::is_default(image)) && retention_ms(image, config) > 0
 }
 
 /// The record that deletes a topic. Internal topics are not kept, because the brokers recreate them at once.
@@ -42,12 +63,12 @@ pub fn deletion(image: &Image, config: &Config, topic: &TopicImage, now_ms: i64)
     }
 }
 
-/// The record that brings a topic back as `name`. `best` has the brokers with the best copies of each partition.
+/// The record that brings a topic back as `name`.
 pub fn undeletion(
     catalog: &Catalog,
     id: Uuid,
     name: &str,
-    best: &[Vec<i32>],
+    best: &[BestCopies],
     check_configs: &CheckConfigs<'_>,
 ) -> Result<AnyRecord, DeletedTopicError> {
     let image = catalog.image();
@@ -60,8 +81,13 @@ pub fn undeletion(
     }
     catalog.check_free_name(name)?;
     check_configs(name, &topic.configs).map_err(CreateTopicError::InvalidConfig)?;
-    let elrs = topic.partitions.iter().zip(best).map(|(partition, best)| elr(image, partition, best)).collect();
-    Ok(AnyRecord::TopicUndeleted { id, name: name.to_owned(), elrs })
+    let elrs =
+        topic.partitions.iter().zip(best).map(|(partition, best)| elr(image, partition, &best.replicas)).collect();
+    let truncated = (0..).zip(best).filter_map(|(index, best)| {
+        let in_bucket = topic.tiered.head(id, index).into_iter().chain(backups::of(&topic.tiered, id, index));
+        Some((index, in_bucket.map(|head| head.end).fold(best.truncated_at?.max(0), i64::max)))
+    });
+    Ok(AnyRecord::TopicUndeleted { id, name: name.to_owned(), elrs, truncated: truncated.collect() })
 }
 
 /// Without a known copy, the running replicas start empty. If none runs, the partition waits for a former eligible one.
@@ -78,13 +104,13 @@ pub fn purge(image: &Image, id: Uuid) -> Result<AnyRecord, DeletedTopicError> {
     deleted_topics::get(image, id).map(|_| AnyRecord::TopicPurged { id }).ok_or(DeletedTopicError::Unknown)
 }
 
-/// The purges that are due. Deleted topics may take as much of the metadata as existing ones.
-pub fn due_purges(image: &Image, config: &Config, now_ms: i64) -> Vec<AnyRecord> {
+/// The topics to purge now. Deleted topics may take as much of the metadata as existing ones.
+pub fn due_purges(image: &Image, config: &Config, now_ms: i64) -> Vec<Uuid> {
     let [partitions, config_bytes] =
         [SharedLimit::Partitions, SharedLimit::TopicConfigs].map(|limit| limit.usage(image, &config.memory).1);
-    let deleted_by_ms = now_ms.saturating_sub(config.discard_limits().retention_ms);
+    let deleted_by_ms = now_ms.saturating_sub(retention_ms(image, config));
     let expired = deleted_topics::expired(image, deleted_by_ms, partitions, config_bytes);
-    expired.take(PURGED_AT_ONCE).map(|id| AnyRecord::TopicPurged { id }).collect()
+    expired.take(PURGED_AT_ONCE).collect()
 }
 
 #[cfg(test)]

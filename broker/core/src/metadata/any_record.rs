@@ -38,11 +38,12 @@ pub enum AnyRecord {
         id: Uuid,
         deleted_ms: i64,
     },
-    /// With the ELR of each partition.
+    /// With the ELR of each partition, and the end offsets of those that may lack their last records.
     TopicUndeleted {
         id: Uuid,
         name: String,
         elrs: Vec<Vec<i32>>,
+        truncated: Vec<(i32, i64)>,
     },
     TopicPurged {
         id: Uuid,

@@ -233,9 +233,11 @@ impl Catalog {
                 let topic = self.remove_topic(*id)?;
                 deleted_topics::keep(&mut self.image, &topic, *deleted_ms);
             }
-            AnyRecord::TopicUndeleted { id, name, elrs } => self.undelete_topic(*id, name.as_str().into(), elrs)?,
+            AnyRecord::TopicUndeleted { id, name, elrs, truncated } => {
+                self.undelete_topic(*id, name.as_str().into(), elrs, truncated)?
+            }
             AnyRecord::TopicPurged { id } => {
-                self.image.deleted.topics.remove(id).ok_or(ApplyError::UnknownTopic(*id))?;
+                deleted_topics::purge(&mut self.image, *id).ok_or(ApplyError::UnknownTopic(*id))?;
                 self.forget_topic_id(*id);
             }
         }
@@ -379,11 +381,18 @@ impl Catalog {
         self.image.tiered.remove_topic(id);
     }
 
-    fn undelete_topic(&mut self, id: Uuid, name: Arc<str>, elrs: &[Vec<i32>]) -> Result<(), ApplyError> {
+    fn undelete_topic(
+        &mut self,
+        id: Uuid,
+        name: Arc<str>,
+        elrs: &[Vec<i32>],
+        truncated: &[(i32, i64)],
+    ) -> Result<(), ApplyError> {
         if self.image.topic(&name).is_some() {
             return Err(ApplyError::TopicExists(name.to_string()));
         }
-        deleted_topics::undelete(&mut self.image, id, name.clone(), elrs).ok_or(ApplyError::UnknownTopic(id))?;
+        deleted_topics::undelete(&mut self.image, id, name.clone(), elrs, truncated)
+            .ok_or(ApplyError::UnknownTopic(id))?;
         self.note_name(&name);
         // The cluster may have disabled backups meanwhile.
         backups::remove_ended(&mut self.image, Some(id));

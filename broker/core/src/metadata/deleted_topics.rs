@@ -6,6 +6,7 @@
 //! An undeleted topic has its former id, and possibly another name. A node can apply both records between two publications.
 //! Its partitions begin without a leader, and with the best copies in their ELR, so the ordinary election waits until a log is back.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use imbl::OrdSet;
@@ -20,6 +21,8 @@ use super::tiered::Tiered;
 
 /// The generation (`record_versions::READS`) from which nodes read the records of this module.
 pub const GENERATION: u16 = 8;
+/// The number of purges that a broker can miss, and still erase their logs instead of keeping strays.
+const REMEMBERED_PURGES: usize = 10_000;
 
 /// A topic as it was at its deletion.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +44,8 @@ pub struct Undeletion {
     pub deleted_ms: i64,
     /// In every partition, earlier records have a lower leader epoch, and later ones a higher one.
     pub leader_epoch: i32,
+    /// The end offsets of the partitions that may have returned without their last records.
+    pub truncated: BTreeMap<i32, i64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,11 +55,13 @@ pub(super) struct State {
     pub(super) is_default: bool,
     pub(super) topics: PersistentMap<Uuid, DeletedTopic, Totals>,
     pub(super) undeletions: PersistentMap<Uuid, Undeletion, ()>,
+    /// The ids of the last purged topics, by the version of the image.
+    purged: PersistentMap<u64, Uuid, ()>,
 }
 
 impl State {
     pub(super) fn is_empty(&self) -> bool {
-        !self.is_default && self.topics.is_empty() && self.undeletions.is_empty()
+        !self.is_default && self.topics.is_empty() && self.undeletions.is_empty() && self.purged.is_empty()
     }
 }
 
@@ -97,6 +104,11 @@ pub fn undeletion(image: &Image, id: Uuid) -> Option<&Undeletion> {
 /// The last undeletions of all existing topics.
 pub fn undeletions(image: &Image) -> impl Iterator<Item = (Uuid, &Undeletion)> {
     image.deleted.undeletions.iter().map(|(id, undeletion)| (*id, undeletion))
+}
+
+/// The topics that were purged last.
+pub fn purged(image: &Image) -> impl Iterator<Item = Uuid> {
+    image.deleted.purged.values().copied()
 }
 
 /// Whether any topic is soft-deleted or was undeleted.
@@ -146,8 +158,26 @@ pub(super) fn keep(image: &mut Image, topic: &TopicImage, deleted_ms: i64) {
     image.deleted.topics.insert(topic.id, DeletedTopic { name, deleted_ms, configs, partitions, tiered });
 }
 
+/// None if the topic is unknown.
+pub(super) fn purge(image: &mut Image, id: Uuid) -> Option<()> {
+    let State { topics, purged, .. } = &mut image.deleted;
+    topics.remove(&id)?;
+    purged.insert(image.version, id);
+    let oldest = *purged.keys().next()?;
+    if purged.len() > REMEMBERED_PURGES {
+        purged.remove(&oldest);
+    }
+    Some(())
+}
+
 /// Returns a deleted topic to the image, with these ELRs; none if it is unknown.
-pub(super) fn undelete(image: &mut Image, id: Uuid, name: Arc<str>, elrs: &[Vec<i32>]) -> Option<()> {
+pub(super) fn undelete(
+    image: &mut Image,
+    id: Uuid,
+    name: Arc<str>,
+    elrs: &[Vec<i32>],
+    truncated: &[(i32, i64)],
+) -> Option<()> {
     let mut topic = image.deleted.topics.remove(&id)?;
     let leader_epoch = topic.partitions.iter().map(|it| it.leader_epoch).max().unwrap_or(0).saturating_add(1);
     let leaderless = |(index, before): (usize, PartitionState)| PartitionState {
@@ -163,7 +193,12 @@ pub(super) fn undelete(image: &mut Image, id: Uuid, name: Arc<str>, elrs: &[Vec<
     let partitions = topic.partitions.into_iter().enumerate().map(leaderless).map(PartitionImage::from).collect();
     image.put(TopicImage { name, id, partitions, configs: topic.configs });
     image.tiered.take_topic(&mut topic.tiered, id);
-    let undeletion = Undeletion { former_name: topic.name, deleted_ms: topic.deleted_ms, leader_epoch };
+    let undeletion = Undeletion {
+        former_name: topic.name,
+        deleted_ms: topic.deleted_ms,
+        leader_epoch,
+        truncated: truncated.iter().copied().collect(),
+    };
     image.deleted.undeletions.insert(id, undeletion);
     Some(())
 }

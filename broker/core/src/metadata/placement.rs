@@ -53,7 +53,7 @@ pub fn brokers(image: &Image) -> Vec<Broker<'_>> {
 }
 
 /// A broker's dynamic value of a setting, or else the one that it has registered.
-pub(super) fn broker_setting<'a>(image: &'a Image, broker: i32, name: &str) -> Option<&'a String> {
+pub(crate) fn broker_setting<'a>(image: &'a Image, broker: i32, name: &str) -> Option<&'a String> {
     let file = &image.brokers.get(&broker)?.registration.settings;
     image
         .broker_configs

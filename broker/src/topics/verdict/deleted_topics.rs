@@ -1,17 +1,20 @@
 //! Catches up with the soft deletions and undeletions that this broker has missed, or that a crash has interrupted.
 
+use std::collections::HashSet;
+
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::{copy_ids, deleted_topics};
-use jackdaw_storage::Log;
 use jackdaw_storage::discard::Reason;
+use jackdaw_storage::{Log, LogOrigin};
 
 use super::found_logs::FoundLogs;
 use crate::topics::deleted_logs::{may_return, undeleted_log};
 use crate::topics::hosting::Hosting;
 
 impl Hosting {
-    /// Sets aside the logs of the topics that are soft-deleted, or that have returned under other names.
+    /// Sets aside the logs of the topics that are soft-deleted, or that have returned under other names, and erases those of purged ones.
     pub(super) fn discard_deleted_logs(&self, image: &Image, found: &mut FoundLogs) {
+        let purged: HashSet<_> = deleted_topics::purged(image).collect();
         for (index, dir) in self.dirs.iter().map(|flusher| flusher.dir()).enumerate() {
             let is_deleted = |log: &Log| {
                 let (id, partition) = (log.topic_id(), log.partition());
@@ -26,11 +29,16 @@ impl Hosting {
                         None => image.topic_by_id(id).is_some_and(|topic| *topic.name != *log.topic()),
                     }
             };
-            let logs = found.extract(index, is_deleted);
-            if !logs.is_empty()
-                && let Err(error) = dir.discard(&logs, Reason::SoftDeleted)
-            {
-                tracing::error!(dir = %dir.path().display(), %error, "cannot set the logs of deleted topics aside");
+            // A copy from an operator's backup becomes a stray.
+            let is_purged =
+                |log: &Log| purged.contains(&log.topic_id()) && dir.origin_of(log) != Some(LogOrigin::Copied);
+            let (kept, erased) = (found.extract(index, is_deleted), found.extract(index, is_purged));
+            for (logs, reason) in [(kept, Reason::SoftDeleted), (erased, Reason::Deleted)] {
+                if !logs.is_empty()
+                    && let Err(error) = dir.discard(&logs, reason)
+                {
+                    tracing::error!(dir = %dir.path().display(), %error, "cannot remove the logs of deleted topics");
+                }
             }
         }
     }

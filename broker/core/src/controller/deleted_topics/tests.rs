@@ -18,8 +18,8 @@ fn only_the_best_copies_are_eligible_or_else_the_running_replicas() {
     let id = delete(&mut cluster, "t", 0);
     cluster.fence(3);
     let catalog = Catalog::restored(cluster.image().clone());
-    let undelete = |name, best: &[Vec<i32>]| undeletion(&catalog, id, name, best, &|_, _| Ok(()));
-    let best = [vec![2, 9], vec![], vec![]];
+    let undelete = |name, best: &[BestCopies]| undeletion(&catalog, id, name, best, &|_, _| Ok(()));
+    let best = [vec![2, 9], vec![], vec![]].map(|replicas| BestCopies { replicas, truncated_at: None });
     assert_eq!(undelete("u", &[]), Err(DeletedTopicError::PartitionCount { actual: 3, given: 0 }));
     assert!(undelete(names::CONSUMER_OFFSETS, &best).is_err() && undelete("a/b", &best).is_err());
     cluster.apply_any(&undelete("u", &best).unwrap());

@@ -112,7 +112,7 @@ impl Shard {
     /// Drops the saved offsets of a topic, after restoring them if it exists.
     fn release_saved_offsets(&mut self, topic_id: Uuid, step: &mut Step) {
         let name = step.config.environment.image.topic_by_id(topic_id).map(|topic| topic.name.clone());
-        for ((group, partition), value) in self.saved.by_topic.get(&topic_id).cloned().unwrap_or_default() {
+        for ((group, partition), mut value) in self.saved.by_topic.get(&topic_id).cloned().unwrap_or_default() {
             let is_superseded = |topic: &str| {
                 self.groups.get(&group).is_some_and(|it| {
                     it.membership.group_type() == GroupType::Share
@@ -120,6 +120,13 @@ impl Shard {
                 })
             };
             if let Some(topic) = name.clone().filter(|topic| !is_superseded(topic)) {
+                let undeletion = deleted_topics::undeletion(&step.config.environment.image, topic_id);
+                // New records will get the offsets of those that did not return.
+                if let Some(&end) =
+                    undeletion.and_then(|it| it.truncated.get(&partition)).filter(|end| **end < value.offset)
+                {
+                    (value.offset, value.leader_epoch) = (end, -1);
+                }
                 // The retention starts again.
                 let value =
                     OffsetValue { topic_id, commit_timestamp_ms: step.now_ms, expire_timestamp_ms: None, ..value };

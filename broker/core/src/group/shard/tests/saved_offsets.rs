@@ -38,7 +38,12 @@ impl Coordinator {
     }
 
     fn undelete(&mut self, name: &str) {
-        self.apply(&AnyRecord::TopicUndeleted { id: OLD, name: name.into(), elrs: vec![vec![1]] });
+        self.apply(&AnyRecord::TopicUndeleted {
+            id: OLD,
+            name: name.into(),
+            elrs: vec![vec![1]],
+            truncated: Vec::new(),
+        });
     }
 
     fn step(&mut self, verb: impl FnOnce(&mut Shard, &mut Step)) {
