@@ -48,7 +48,9 @@ impl Control {
     pub(crate) fn delete_topic(&self, name: &str, id: uuid::Uuid) -> Result<(), ClientError> {
         let results = self.runtime.block_on(self.connection.delete_topics(&[name], TIMEOUT_MS))?;
         results.into_iter().try_for_each(|(_, result)| result)?;
-        self.runtime.block_on(self.connection.purge_topic(id)).map(drop)
+        // It expires anyway, and an error here would hide the run's result.
+        drop(self.runtime.block_on(self.connection.purge_topic(id)));
+        Ok(())
     }
 
     /// The newest version of `R` that both sides know; `wanted` instead if given and served.
