@@ -178,6 +178,7 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ),
     ("docs/balancer.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/profiles.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/topics.md", "", "begin jackdaw-data 'jackdaw serve'"),
     (
         "docs/commands.md",
         "",

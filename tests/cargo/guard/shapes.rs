@@ -216,7 +216,7 @@ pub(crate) fn versions_outside_the_shape_are_refused() {
             assert_eq!(error.fault, Fault::UnknownVersion, "{} version {version}", api.name);
         }
     }
-    for key in [i16::MIN, -1, 4, 5, 6, 7, 95, 128, 19_999, 20_009, i16::MAX] {
+    for key in [i16::MIN, -1, 4, 5, 6, 7, 95, 128, 19_999, 20_011, i16::MAX] {
         assert_eq!(guard::check_request(key, 0, &[]).unwrap_err().fault, Fault::UnknownApi);
     }
 }
