@@ -1,12 +1,13 @@
 //! The only way to truncate, restart or remove a log: [`discard`] keeps the records, and then permits their removal.
 //!
 //! The records of one call are an *entry*: a directory `TOPIC-PARTITION.ID-discarded` in the log directory, with segment files
-//! and a description. `entry` has the description, `keep` writes the files, and `store` knows the entries and releases them.
+//! and a description. `entry` has the description, `keep` writes the files, `index` lists the entries, and `store` releases them.
 //! Retention, compaction and DeleteRecords remove segments by themselves, because they are meant to erase records.
 //!
 //! Internal: the broker and the tools use this module, and it may change in any release.
 
 mod entry;
+mod index;
 mod keep;
 mod store;
 
@@ -23,9 +24,10 @@ use crate::names::set_aside_name;
 use crate::segment::Segment;
 
 pub use entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
+pub use index::Kept;
 pub(crate) use keep::{Part, log_bytes};
+pub use store::Limits;
 pub(crate) use store::Store;
-pub use store::{Kept, Limits};
 
 /// A soft-deleted log to bring back.
 #[derive(Debug, Clone)]

@@ -79,8 +79,7 @@ impl Flusher {
 
     /// Waits for the disk. Discarded records count as free if they are evicted when space is needed.
     pub(crate) fn measure_space(&self) {
-        let discarded: u64 =
-            self.dir.discarded().iter().filter(|kept| kept.yields_space()).map(|kept| kept.bytes).sum();
+        let discarded = self.dir.discarded_bytes(|kept| kept.yields_space());
         let space = |(capacity, usable): (u64, u64)| Space {
             capacity,
             used: capacity.saturating_sub(usable).saturating_sub(discarded),

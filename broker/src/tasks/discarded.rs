@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jackdaw_broker_core::controller::deleted_topics::due_purges;
+use jackdaw_broker_core::controller::deleted_topics::{due_purges, retention_ms};
 use jackdaw_broker_core::controller::recovery::is_recovered;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
 use jackdaw_broker_core::metadata::{AnyRecord, deleted_topics, losses};
@@ -72,12 +72,20 @@ async fn expire_loss_report(broker: &Arc<Broker>) {
 /// Each log directory has its own loop, so a slow disk delays no other.
 async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
     let (mut known_topics, mut has_warned, began) = (HashSet::new(), false, broker.clock.monotonic());
+    let mut image = Arc::<Image>::default();
     for round in 0_u64.. {
         let limits = broker.config().discard_limits();
         dir.set_discard_limits(limits);
-        // Before the image is read, which then knows the topics of all these entries.
+        let before = std::mem::replace(&mut image, broker.topics.image());
+        for id in deleted_topics::changed_since(&image, &before) {
+            dir.hold_soft_deleted(id, deleted_topics::get(&image, id).is_some());
+        }
+        // Before the image is read again, which then knows the topics of all these entries.
         let entries = dir.discarded();
-        if !entries.is_empty() && dir.is_online() {
+        let ids = entries.iter().filter(|kept| kept.entry.reason != Reason::Stray).map(|kept| kept.entry.topic_id);
+        known_topics.extend(ids.filter(|id| deleted_topics::get(&before, *id).is_some()));
+        drop(before);
+        if (!entries.is_empty() || dir.discarded_bytes(Kept::yields_space) > 0) && dir.is_online() {
             let mut deletions =
                 deletions(broker, &entries, &mut known_topics, round.is_multiple_of(REMOTE_ROUNDS)).await;
             let uptime = broker.clock.monotonic().saturating_sub(began);
@@ -113,10 +121,15 @@ async fn deletions(
     asks_leaders: bool,
 ) -> Vec<Deletion> {
     let (image, mut deletions, mut remote) = (broker.topics.image(), Vec::new(), Vec::new());
+    let expired_ms = broker.clock.now_ms().saturating_sub(retention_ms(&image, &broker.config()));
     for kept in entries {
         let (entry, is_stray) = (&kept.entry, kept.entry.reason == Reason::Stray);
         if deleted_topics::get(&image, entry.topic_id).is_some() {
-            known_topics.extend((!is_stray).then_some(entry.topic_id));
+            continue;
+        }
+        // An undeletion may not have reached it yet, so it gets the cluster's period, not this broker's.
+        if entry.reason == Reason::SoftDeleted && entry.time_ms <= expired_ms {
+            deletions.push((kept.name.clone(), i64::MAX));
             continue;
         }
         let Some(topic) = topic_of(&image, entry) else {

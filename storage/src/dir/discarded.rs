@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use super::LogDir;
 use crate::discard::{Kept, Limits, Reason, log_bytes};
 use crate::error::StorageError;
@@ -14,10 +16,22 @@ impl LogDir {
         self.shared.detach(logs, reason)
     }
 
-    /// The entries of discarded records. Never waits for the disk.
+    /// The entries of discarded records, without the [held](LogDir::hold_soft_deleted) ones. Never waits for the disk.
     #[doc(hidden)]
     pub fn discarded(&self) -> Vec<Arc<Kept>> {
         self.shared.discarded.list()
+    }
+
+    /// The size of the held entries, and of the others that are selected. Never waits for the disk.
+    #[doc(hidden)]
+    pub fn discarded_bytes(&self, is_selected: fn(&Kept) -> bool) -> u64 {
+        self.shared.discarded.bytes(is_selected)
+    }
+
+    /// Holds the logs of a topic while it can be undeleted, so that they cost no periodic work. They can still be evicted.
+    #[doc(hidden)]
+    pub fn hold_soft_deleted(&self, topic_id: Uuid, is_held: bool) {
+        self.shared.discarded.hold(topic_id, is_held);
     }
 
     /// Whether an entry has all the segments that it describes: an operator may have deleted some.

@@ -1,7 +1,7 @@
 //! The entries of one log directory: how long they stay, how much space they may take, and which are evicted first.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
+use super::index::{Index, Kept};
 use super::keep::{FULL, describe};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
@@ -36,34 +37,11 @@ impl Default for Limits {
     }
 }
 
-/// An entry in a log directory. An incident stays until it expires, even if none of its records could be kept.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Kept {
-    /// The name of its directory.
-    pub name: Arc<str>,
-    /// Its description.
-    pub entry: Entry,
-    /// The size of its segments and their indexes.
-    pub bytes: u64,
-    /// False if not even the description could be written.
-    is_on_disk: bool,
-}
-
-impl Kept {
-    /// Whether it is evicted when the disk needs space. A stray and an incident may be the only copies of their records.
-    #[must_use]
-    pub fn yields_space(&self) -> bool {
-        self.entry.reason != Reason::Stray && self.entry.severity != Severity::Incident
-    }
-}
-
 /// The entries of one log directory.
 #[derive(Default)]
 pub(crate) struct Store {
     /// Never locked across IO.
-    entries: Mutex<BTreeMap<Arc<str>, Arc<Kept>>>,
-    /// The names of the soft-deleted logs, by topic id and partition.
-    soft_deleted: Mutex<BTreeSet<(Uuid, i32, Arc<str>)>>,
+    index: Mutex<Index>,
     /// Held while the files of listed entries change.
     changing: Mutex<()>,
     limits: Mutex<Limits>,
@@ -100,6 +78,13 @@ fn size_of_files(disk: &Disk, path: &Path) -> Result<u64, StorageError> {
     Ok(segments(disk, path)?.values().map(|segment| segment.bytes).sum())
 }
 
+/// Within a severity the largest entry is the least valuable, so that one which cannot stay anyway does not displace the others.
+/// Deleted topics follow the other ordinary entries.
+fn value(kept: &Kept) -> (Severity, bool, Reverse<u64>, i64) {
+    let Entry { severity, reason, time_ms, .. } = kept.entry;
+    (severity, reason == Reason::SoftDeleted, Reverse(kept.bytes), time_ms)
+}
+
 impl Store {
     /// Lists the entries on the disk. One that cannot be read is reported and left alone.
     pub(crate) fn load(&self, disk: &Disk) -> Result<(), StorageError> {
@@ -134,8 +119,19 @@ impl Store {
         Ok(())
     }
 
+    /// Without the held entries.
     pub(crate) fn list(&self) -> Vec<Arc<Kept>> {
-        self.entries.lock().values().cloned().collect()
+        self.index.lock().unheld()
+    }
+
+    pub(crate) fn hold(&self, topic_id: Uuid, is_held: bool) {
+        self.index.lock().hold(topic_id, is_held);
+    }
+
+    /// The size of the held entries, and of the others that are selected.
+    pub(crate) fn bytes(&self, is_selected: fn(&Kept) -> bool) -> u64 {
+        let index = self.index.lock();
+        index.held_bytes() + index.unheld().iter().filter(|kept| is_selected(kept)).map(|kept| kept.bytes).sum::<u64>()
     }
 
     /// Since the directory was opened.
@@ -149,18 +145,16 @@ impl Store {
 
     /// The soft-deleted log of a partition. Of several, that of the last deletion.
     pub(crate) fn soft_deleted(&self, topic_id: Uuid, partition: i32) -> Option<Arc<Kept>> {
-        let names = self.soft_deleted.lock();
-        let from = names.range((topic_id, partition, Arc::default())..);
-        let own = from.take_while(|(id, index, _)| (*id, *index) == (topic_id, partition));
-        let entries = own.filter_map(|(.., name)| self.entries.lock().get(name).cloned());
-        entries.max_by_key(|kept| kept.entry.time_ms)
+        let index = self.index.lock();
+        let own = index.soft_deleted(topic_id, partition).take_while(|kept| kept.entry.partition == partition);
+        own.max_by_key(|kept| kept.entry.time_ms).cloned()
     }
 
     /// Takes entries out of the list, so that nothing evicts them. Takes none if any has changed.
     pub(crate) fn take<'a>(&self, entries: impl Iterator<Item = &'a Kept> + Clone) -> bool {
         let _changing = self.changing.lock();
         let is_unchanged =
-            entries.clone().all(|kept| self.entries.lock().get(&kept.name).is_some_and(|it| **it == *kept));
+            entries.clone().all(|kept| self.index.lock().get(&kept.name).is_some_and(|it| **it == *kept));
         if is_unchanged {
             entries.for_each(|kept| self.unlist(kept));
         }
@@ -168,15 +162,11 @@ impl Store {
     }
 
     fn unlist(&self, kept: &Kept) {
-        self.entries.lock().remove(&kept.name);
-        self.soft_deleted.lock().remove(&(kept.entry.topic_id, kept.entry.partition, Arc::clone(&kept.name)));
+        self.index.lock().remove(kept);
     }
 
     pub(crate) fn put(&self, kept: Kept) {
-        if kept.entry.reason == Reason::SoftDeleted {
-            self.soft_deleted.lock().insert((kept.entry.topic_id, kept.entry.partition, Arc::clone(&kept.name)));
-        }
-        self.entries.lock().insert(Arc::clone(&kept.name), Arc::new(kept));
+        self.index.lock().put(Arc::new(kept));
     }
 
     /// Lists a new entry.
@@ -231,35 +221,28 @@ impl Store {
         total / 100 * u64::from(self.limits.lock().disk_percent)
     }
 
-    /// The entries that may be evicted, the least valuable first. Within a severity that is the largest, so that one which
-    /// cannot stay anyway does not displace the others. Deleted topics follow the other ordinary entries.
+    /// The entries that may be evicted, the least valuable first.
     fn by_value(&self) -> Vec<Arc<Kept>> {
-        let mut entries = self.list();
+        let mut entries = self.index.lock().all();
         entries.retain(|kept| kept.entry.reason != Reason::Stray);
-        entries.sort_by_key(|kept| {
-            let Entry { severity, reason, time_ms, .. } = kept.entry;
-            (severity, reason == Reason::SoftDeleted, Reverse(kept.bytes), time_ms)
-        });
+        entries.sort_by_key(|kept| value(kept));
         entries
     }
 
-    /// Removes the entries that have expired or were deleted by hand, and evicts what exceeds the budget.
+    /// Removes the entries that have expired or were deleted by hand, and evicts what exceeds the budget. The broker decides when
+    /// strays and soft-deleted logs expire.
     pub(crate) fn expire(&self, disk: &Disk, now_ms: i64) -> Result<(), StorageError> {
         let _changing = self.changing.lock();
-        for stray in self.list().iter().filter(|kept| kept.entry.reason == Reason::Stray) {
+        let (mut entries, retention_ms) = (self.list(), self.limits.lock().retention_ms);
+        for stray in entries.iter().filter(|kept| kept.entry.reason == Reason::Stray) {
             if !disk.exists(&disk.root().join(&*stray.name))? {
-                self.entries.lock().remove(&stray.name);
+                self.unlist(stray);
             }
         }
-        let (entries, retention_ms) = (self.by_value(), self.limits.lock().retention_ms);
-        if entries.is_empty() {
-            return Ok(());
-        }
-        let is_counted = |kept: &Kept| kept.entry.reason != Reason::SoftDeleted;
-        let mut following = entries.iter().filter(|kept| is_counted(kept)).count();
-        for kept in &entries {
+        entries.retain(|kept| !matches!(kept.entry.reason, Reason::Stray | Reason::SoftDeleted));
+        entries.sort_by_key(|kept| value(kept));
+        for (kept, following) in entries.iter().zip((0..entries.len()).rev()) {
             let entry = &kept.entry;
-            following -= usize::from(is_counted(kept));
             // An operator closes a finding of the doctor by deleting the entry's directory.
             let is_open = |path: &Path| if kept.is_on_disk { disk.exists(path) } else { Ok(true) };
             if entry.time_ms < 0 {
@@ -268,18 +251,26 @@ impl Store {
                 || (entry.severity != Severity::Ordinary && !is_open(&disk.root().join(&*kept.name))?)
             {
                 self.remove(disk, kept)?;
-            } else if is_counted(kept) && following >= MAX_ENTRIES {
+            } else if following >= MAX_ENTRIES {
                 entry.report_erased(entry.kept_from..entry.end_offset, "the log directory has too many entries");
                 self.remove(disk, kept)?;
             }
         }
-        let bytes = |entries: &[Arc<Kept>]| entries.iter().map(|kept| kept.bytes).sum::<u64>();
-        let (entries, share) = (self.by_value(), self.share_of(disk.total_and_usable()?.0));
-        self.evict(disk, &entries, bytes(&entries).saturating_sub(share), OVER_SHARE)?;
-        let (mut entries, usable) = (self.by_value(), disk.total_and_usable()?.1);
-        entries.retain(|kept| kept.yields_space());
+        self.evict_excess(disk)
+    }
+
+    fn evict_excess(&self, disk: &Disk) -> Result<(), StorageError> {
+        let bytes @ 1.. = self.bytes(|kept| kept.entry.reason != Reason::Stray) else { return Ok(()) };
+        if let excess @ 1.. = bytes.saturating_sub(self.share_of(disk.total_and_usable()?.0)) {
+            self.evict(disk, &self.by_value(), excess, OVER_SHARE)?;
+        }
         // They take no more than they leave free, so they are released well before the disk is full.
-        self.evict(disk, &entries, bytes(&entries).saturating_sub(usable).div_ceil(2), LOW_SPACE)
+        if let excess @ 1.. = self.bytes(Kept::yields_space).saturating_sub(disk.total_and_usable()?.1).div_ceil(2) {
+            let mut victims = self.by_value();
+            victims.retain(|kept| kept.yields_space());
+            self.evict(disk, &victims, excess, LOW_SPACE)?;
+        }
+        Ok(())
     }
 
     /// Evicts entries from a full disk, one severity at a time, until it has space again. Returns whether it has.
@@ -329,7 +320,7 @@ impl Store {
     /// without its records, unless `offset` is `i64::MAX`.
     pub(crate) fn delete_before(&self, disk: &Disk, name: &str, offset: i64) -> Result<(), StorageError> {
         let _changing = self.changing.lock();
-        let Some(kept) = self.entries.lock().get(name).cloned() else { return Ok(()) };
+        let Some(kept) = self.index.lock().get(name).cloned() else { return Ok(()) };
         let (entry, is_incident) = (&kept.entry, kept.entry.severity == Severity::Incident);
         if offset == i64::MAX || (offset >= entry.end_offset && !is_incident) {
             return self.remove(disk, &kept);

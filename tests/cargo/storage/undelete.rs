@@ -95,6 +95,21 @@ fn evicted_log_returns_empty_at_its_end_offset() {
 }
 
 #[test]
+fn held_log_is_counted_and_evicted_but_not_listed() {
+    let temp = fast_temp();
+    leave_log(temp.path());
+    let dir = open(temp.path(), &tiny());
+    dir.hold_soft_deleted(ID, true);
+    assert!(delete(&dir));
+    assert_eq!((dir.discarded(), dir.discarded_bytes(|_| true)), (vec![], dir.soft_deleted(ID, 0).unwrap().bytes));
+    dir.set_discard_limits(Limits { disk_percent: 0, ..Limits::default() });
+    dir.expire_discarded(0).unwrap();
+    assert_eq!(dir.discarded_bytes(|_| true), 0);
+    dir.hold_soft_deleted(ID, false);
+    assert!(!dir.discarded()[0].entry.has_records());
+}
+
+#[test]
 fn crash_after_a_soft_deletion_is_not_taken_for_a_lost_log() {
     let temp = fast_temp();
     leave_log(temp.path());
