@@ -24,9 +24,8 @@ pub(crate) struct DeletedCopy {
 impl DeletedCopy {
     /// None if no working directory has an intact entry of the partition. Blocks.
     pub(crate) fn find(dirs: &[Arc<Flusher>], topic: &DeletedTopic, id: PartitionId) -> Option<DeletedCopy> {
-        let (_, kept) = entry(dirs, id)
-            .filter(|(dir, kept)| !dirs[*dir].is_hung() && dirs[*dir].dir().has_discarded(kept).unwrap_or(false))?;
-        Some(DeletedCopy::new(&kept.entry, &topic.tiered))
+        let (dir, kept) = entry(dirs, id).filter(|(dir, _)| !dirs[*dir].is_hung())?;
+        Some(DeletedCopy::new(&dirs[dir].dir().verify_soft_deleted(&kept).ok()??, &topic.tiered))
     }
 
     fn new(entry: &Entry, tiered: &Tiered) -> DeletedCopy {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::LogDir;
-use crate::discard::{Kept, Limits, Reason, log_bytes};
+use crate::discard::{Entry, Kept, Limits, Reason, log_bytes};
 use crate::error::StorageError;
 use crate::log::Log;
 
@@ -40,6 +40,19 @@ impl LogDir {
         let (disk, path) = (&self.shared.disk, self.path().join(&*kept.name));
         disk.check_online()?;
         Ok(disk.exists(&path)? && log_bytes(disk, &path)? >= kept.entry.log_bytes)
+    }
+
+    /// What can return of a soft-deleted log: none if it lacks other segments than its first ones.
+    #[doc(hidden)]
+    pub fn verify_soft_deleted(&self, kept: &Kept) -> Result<Option<Entry>, StorageError> {
+        if self.has_discarded(kept)? {
+            return Ok(Some(kept.entry.clone()));
+        }
+        if !self.shared.disk.exists(&self.path().join(&*kept.name))? {
+            return Ok(None);
+        }
+        let Some(kept) = self.shared.discarded.remeasure(&self.shared.disk, &kept.name)? else { return Ok(None) };
+        Ok(self.has_discarded(&kept)?.then_some(kept.entry))
     }
 
     /// How often committed records were discarded since the directory was opened.

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
 use super::index::{Index, Kept};
-use super::keep::{FULL, describe};
+use super::keep::{FULL, describe, log_bytes};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
 use crate::names::temporary_name;
@@ -78,6 +78,17 @@ fn size_of_files(disk: &Disk, path: &Path) -> Result<u64, StorageError> {
     Ok(segments(disk, path)?.values().map(|segment| segment.bytes).sum())
 }
 
+/// An entry as its files have it, with their size. An interrupted eviction or an operator may have removed the first segments of a
+/// soft-deleted log.
+fn measure(disk: &Disk, path: &Path, mut entry: Entry) -> Result<(Entry, u64), StorageError> {
+    let segments = segments(disk, path)?;
+    let first = segments.iter().find(|(_, it)| it.has_data()).map_or(entry.end_offset, |(base, _)| *base);
+    if entry.reason == Reason::SoftDeleted && first > entry.kept_from {
+        (entry.kept_from, entry.log_bytes) = (first, log_bytes(disk, path)?);
+    }
+    Ok((entry, segments.values().map(|segment| segment.bytes).sum()))
+}
+
 /// Within a severity the largest entry is the least valuable, so that one which cannot stay anyway does not displace the others.
 /// Deleted topics follow the other ordinary entries.
 fn value(kept: &Kept) -> (Severity, bool, Reverse<u64>, i64) {
@@ -92,17 +103,7 @@ impl Store {
             let Some((_, kind @ (DISCARDED | STRAY))) = name.rsplit_once('-') else { continue };
             let path = disk.root().join(&name);
             let read = || match disk.read_file(&path.join(DESCRIPTION)).map_err(|error| error.to_string())? {
-                Some(bytes) => {
-                    let (mut entry, segments) =
-                        (Entry::decode(&bytes)?, segments(disk, &path).map_err(|error| error.to_string())?);
-                    let first =
-                        segments.iter().find(|(_, it)| it.has_data()).map_or(entry.end_offset, |(base, _)| *base);
-                    // An eviction removes the files before it describes that.
-                    if entry.reason == Reason::SoftDeleted && first > entry.kept_from {
-                        (entry.kept_from, entry.log_bytes) = (first, 0);
-                    }
-                    Ok((entry, segments.values().map(|segment| segment.bytes).sum()))
-                }
+                Some(bytes) => measure(disk, &path, Entry::decode(&bytes)?).map_err(|error| error.to_string()),
                 None => Err(format!("{DESCRIPTION} is missing")),
             };
             match read() {
@@ -148,6 +149,16 @@ impl Store {
         let index = self.index.lock();
         let own = index.soft_deleted(topic_id, partition).take_while(|kept| kept.entry.partition == partition);
         own.max_by_key(|kept| kept.entry.time_ms).cloned()
+    }
+
+    /// Lists an entry as a startup would find it. None if it is gone.
+    pub(crate) fn remeasure(&self, disk: &Disk, name: &str) -> Result<Option<Kept>, StorageError> {
+        let _changing = self.changing.lock();
+        let Some(listed) = self.index.lock().get(name).cloned() else { return Ok(None) };
+        let (entry, bytes) = measure(disk, &disk.root().join(name), listed.entry.clone())?;
+        let kept = Kept { entry, bytes, ..Kept::clone(&listed) };
+        self.put(kept.clone());
+        Ok(Some(kept))
     }
 
     /// Takes entries out of the list, so that nothing evicts them. Takes none if any has changed.

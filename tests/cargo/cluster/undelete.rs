@@ -110,7 +110,7 @@ fn topic_whose_directories_were_removed_returns_only_on_request() {
     assert_eq!(consume(), 5);
     delete(&cluster);
     entries(&cluster, 1).iter().for_each(|path| std::fs::remove_dir_all(path).unwrap());
-    assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("has no copy"));
+    assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("has no intact copy"));
     cluster.jackdaw(&["topic", "undelete", TOPIC, "--allow-incomplete"]);
     assert_eq!(cluster.produce(TOPIC, 0, &numbered(0, 8)), 0);
     assert_eq!(consume(), 8, "the group skips none of the reused offsets");

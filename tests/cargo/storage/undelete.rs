@@ -82,6 +82,24 @@ fn log_returns_without_the_segment_of_an_interrupted_eviction() {
 }
 
 #[test]
+fn log_returns_if_an_operator_has_removed_only_its_first_segment() {
+    for removed in 0..4 {
+        let temp = fast_temp();
+        let expected = leave_log(temp.path());
+        let dir = open(temp.path(), &tiny());
+        assert!(delete(&dir));
+        let kept = dir.soft_deleted(ID, 0).unwrap();
+        std::fs::remove_file(&data_files(&temp.path().join(&*kept.name))[removed]).unwrap();
+        let rest = dir.verify_soft_deleted(&kept).unwrap();
+        assert_eq!(rest.is_some(), removed == 0);
+        if let Some(rest) = rest {
+            assert!(undelete(&dir));
+            assert_intact(&dir, &expected[rest.kept_from as usize - 1..]);
+        }
+    }
+}
+
+#[test]
 fn evicted_log_returns_empty_at_its_end_offset() {
     let temp = fast_temp();
     let end = leave_log(temp.path()).len() as i64 + 1;

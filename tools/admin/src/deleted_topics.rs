@@ -126,7 +126,7 @@ fn choose(copies: &[(i32, &DeletedLog)], eligible: &[i32]) -> Best {
             replicas: Vec::new(),
             records: 0,
             truncated_at: Some(0),
-            gap: Some("has no copy on a running broker".to_owned()),
+            gap: Some("has no intact copy on a running broker".to_owned()),
         };
     };
     let (offsets, mut gaps) = (kept(best), Vec::new());

@@ -81,13 +81,17 @@ pub fn undeletion(
     }
     catalog.check_free_name(name)?;
     check_configs(name, &topic.configs).map_err(CreateTopicError::InvalidConfig)?;
-    let elrs =
+    let elrs: Vec<_> =
         topic.partitions.iter().zip(best).map(|(partition, best)| elr(image, partition, &best.replicas)).collect();
-    let truncated = (0..).zip(best).filter_map(|(index, best)| {
+    // A partition that waits for a stopped replica returns with that one's records.
+    let is_known =
+        |best: &BestCopies, elr: &[i32]| !best.replicas.is_empty() || elr.iter().any(|it| image.is_active(*it));
+    let known = (0..).zip(best).zip(&elrs).filter(|((_, best), elr)| is_known(best, elr));
+    let truncated = known.filter_map(|((index, best), _)| {
         let in_bucket = topic.tiered.head(id, index).into_iter().chain(backups::of(&topic.tiered, id, index));
         Some((index, in_bucket.map(|head| head.end).fold(best.truncated_at?.max(0), i64::max)))
     });
-    Ok(AnyRecord::TopicUndeleted { id, name: name.to_owned(), elrs, truncated: truncated.collect() })
+    Ok(AnyRecord::TopicUndeleted { id, name: name.to_owned(), truncated: truncated.collect(), elrs })
 }
 
 /// Without a known copy, the running replicas start empty. If none runs, the partition waits for a former eligible one.

@@ -28,5 +28,5 @@ fn a_partly_evicted_copy_leads_only_if_none_is_better() {
 fn a_copy_outside_the_isr_is_never_complete() {
     assert_eq!(best(&[(1, 9, 9..9), (3, 6, 0..12)]), (vec![3], "lacks offsets 6 to 8".to_owned()));
     assert!(best(&[(3, 6, 0..6)]).1.starts_with("may lack the offsets from 6"));
-    assert_eq!(best(&[]), (Vec::new(), "has no copy on a running broker".to_owned()));
+    assert_eq!(best(&[]), (Vec::new(), "has no intact copy on a running broker".to_owned()));
 }

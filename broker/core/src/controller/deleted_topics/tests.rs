@@ -28,6 +28,18 @@ fn only_the_best_copies_are_eligible_or_else_the_running_replicas() {
 }
 
 #[test]
+fn partition_that_waits_for_its_only_replica_keeps_its_committed_offsets() {
+    let mut cluster = Cluster::of(2);
+    cluster.topic("t", &[&[1], &[2]]);
+    let id = delete(&mut cluster, "t", 0);
+    cluster.fence(2);
+    let catalog = Catalog::restored(cluster.image().clone());
+    let no_copies = vec![BestCopies { replicas: Vec::new(), truncated_at: Some(0) }; 2];
+    cluster.apply_any(&undeletion(&catalog, id, "t", &no_copies, &|_, _| Ok(())).unwrap());
+    assert_eq!(deleted_topics::undeletion(cluster.image(), id).unwrap().truncated, [(0, 0)].into());
+}
+
+#[test]
 fn oldest_deletions_expire_by_time_and_above_the_limit() {
     let mut cluster = Cluster::of(1);
     let ids = [10, 20, 30].map(|deleted_ms| {
