@@ -58,7 +58,11 @@ fn a_super_user_deletes_nothing_until_the_protection_is_removed_alone() {
         client.call(6, &DeleteTopicsRequest::default().with_topics(vec![id])).responses[0].error_code,
         POLICY_VIOLATION
     );
-    assert!(run(&cluster, "topic trim kept --offset 1 --yes").unwrap_err().contains(ENABLE));
+    for line in
+        ["topic trim kept --offset 1 --yes", "topic trim kept --offset 1 --dry-run", "topic delete kept --dry-run"]
+    {
+        assert!(run(&cluster, line).unwrap_err().contains(ENABLE), "{line}");
+    }
     cluster.wait_for("the log to name the fix", |cluster| cluster.said(1).contains(FIX).then_some(()));
     for (line, cause) in [
         ("topic delete kept --yes", "cannot be deleted"),

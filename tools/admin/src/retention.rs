@@ -2,13 +2,25 @@
 
 mod count;
 
+use std::collections::BTreeMap;
+
 use futures_util::future::BoxFuture;
 use jackdaw_client::{Client, human};
 
 use crate::settings::{self, Resource, Setting};
+use crate::survey::Survey;
 
 /// The topic config that rejects deletions and a shorter retention.
 pub const PROTECTION: &str = "deletion.protection.enable";
+
+/// Those of these topics that are protected, as far as the principal may describe their configs. Each has a message with the fix.
+#[doc(hidden)]
+pub async fn protected(client: &Client, topics: &[&str]) -> BTreeMap<String, String> {
+    let configs = settings::of_topics(&Survey::new(client), topics, &[PROTECTION]).await;
+    let protected = configs.into_iter().filter(|(_, values)| values.0.get(PROTECTION).is_some_and(|it| it == "true"));
+    let message = |name: &str| format!("Topic {name} is protected. Alter it to set {PROTECTION}=false first.");
+    protected.map(|(name, _)| (name.clone(), message(&name))).collect()
+}
 
 /// The resource whose configs change.
 #[derive(Debug, Clone, Copy)]

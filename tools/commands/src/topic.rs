@@ -9,6 +9,7 @@ mod undelete;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use jackdaw_admin::retention;
 use jackdaw_admin::topics::id_text;
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
 use jackdaw_client::{Client, ClientError, human, pattern, topic_name};
@@ -261,7 +262,9 @@ async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Resu
         }
     }
     if args.dry_run {
-        for name in names {
+        let protected = retention::protected(client, &names).await;
+        protected.values().for_each(|message| report.failed(message));
+        for name in names.into_iter().filter(|name| !protected.contains_key(*name)) {
             let count = known.get(name).map_or(0, |topic| topic.partitions.len());
             let line = format!("would delete topic {name} and the records of its partitions ({count})");
             report.done(line, json!({"topic": name, "partitions": count, "result": "would delete"}))?;

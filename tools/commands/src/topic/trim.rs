@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use jackdaw_admin::retention;
 use jackdaw_client::topics::TIMEOUT_MS;
 use jackdaw_client::{Client, ClientError, topic_name};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
@@ -77,6 +78,9 @@ pub(super) async fn trim(client: &Client, args: &TrimArgs, report: &mut Report) 
     report.table(&["PARTITION", "START-OFFSET", "NEW-START-OFFSET", "OFFSETS-DELETED"], &rows)?;
     let offsets: i64 = due.iter().map(|it| it.after - it.before).sum();
     if args.dry_run {
+        if let Some(message) = retention::protected(client, &[&args.name]).await.remove(&args.name) {
+            return Err(CliError::Failed(message));
+        }
         due.iter().try_for_each(|it| report.entry(it))?;
         return report.say(format!("would delete the records of {offsets} offsets"));
     }

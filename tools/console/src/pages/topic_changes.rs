@@ -1,7 +1,7 @@
 //! Creates, alters and deletes a topic.
 
 use jackdaw_admin::groups;
-use jackdaw_admin::retention::{PROTECTION, Scope, deleted_records, may_delete_records};
+use jackdaw_admin::retention::{Scope, deleted_records, may_delete_records, protected};
 use jackdaw_admin::settings::{self, Resource, Setting};
 use jackdaw_admin::topics::{self, id_text};
 use jackdaw_client::human::{self, with_unit};
@@ -145,11 +145,7 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
 
 /// Fails before the preview of a deletion that the cluster would reject, if the principal may describe the configs.
 pub(super) async fn check_unprotected(client: &Client, topic: &str) -> Result<(), Halt> {
-    let current = settings::describe(client, Resource::Topic(topic)).await.unwrap_or_default();
-    if current.iter().any(|setting| setting.key == PROTECTION && setting.value.as_deref() == Some("true")) {
-        return Err(invalid(format!("Topic {topic} is protected. Alter it to set {PROTECTION}=false first.")));
-    }
-    Ok(())
+    protected(client, &[topic]).await.remove(topic).map_or(Ok(()), |message| Err(invalid(message)))
 }
 
 /// Names the active groups of a topic, for the preview of a deletion.

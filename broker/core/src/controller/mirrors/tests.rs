@@ -336,6 +336,20 @@ fn a_recreated_source_topic_replaces_the_local_one_only_on_rewind() {
 }
 
 #[test]
+fn a_protected_topic_keeps_its_protection_and_is_not_replaced() {
+    let (original, recreated) = (source("t", &[0]), source("t", &[0]));
+    let mut site = Site::mirroring(std::slice::from_ref(&original));
+    let id = site.id();
+    site.0
+        .apply(&Record::TopicConfigsChanged { id, configs: configs(&[("deletion.protection.enable", "true")]) })
+        .unwrap();
+    site.follow(&original);
+    site.follow(&recreated);
+    assert!(site.rewind(&[recreated]).first_error().unwrap().1.to_string().contains("deletion.protection.enable"));
+    assert_eq!(site.id(), id);
+}
+
+#[test]
 fn a_rewind_fails_if_the_source_has_recreated_the_topic_since_it_diverged() {
     let original = source("t", &[0]);
     let mut site = Site::mirroring(std::slice::from_ref(&original));
