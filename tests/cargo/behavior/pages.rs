@@ -179,6 +179,7 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ("docs/balancer.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/profiles.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/topics.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/topics.md", "# topics.yaml", "sed -n '/^# topics.yaml/,/^```/p' docs/topics.md | sed '$d' >topics.yaml"),
     (
         "docs/commands.md",
         "",
