@@ -112,7 +112,9 @@ fn brokers_and_dedicated_controllers_have_their_own_levels_and_need_no_quorum() 
     }
     cluster.launch(1);
     cluster.start_node(2);
-    cluster.wait_for("an unfenced broker", |cluster| cluster.ask(2, 4, &MetadataRequest::default())?.brokers.pop());
+    // A broker also lists itself before it has registered, but it has no topic then.
+    cluster.wait_for("an unfenced broker", |it| it.try_jackdaw(&["topic", "create", "t", "--if-not-exists"]).ok());
+    cluster.wait_for("the topic", |it| it.ask(2, 4, &MetadataRequest::default().with_topics(None))?.topics.pop());
     jackdaw(controller, "config set kafka.raft=DEBUG --broker-logger 1");
     assert_eq!(level(controller, 1, "kafka.raft"), "DEBUG");
     assert_eq!(level(cluster.address(2), 2, "kafka.raft"), "INFO");

@@ -187,11 +187,11 @@ fn settings_in_a_brokers_file_apply_on_the_controller() {
 #[test]
 fn broker_with_a_shorter_period_keeps_its_logs_as_long_as_the_list_says() {
     let mut cluster = ClusterOptions::nodes(1).and_brokers(1).set_of(1, "log.discarded.retention.ms", 1).start();
-    [TOPIC, "other"]
-        .into_iter()
-        .for_each(|name| drop(cluster.jackdaw(&["topic", "create", name, "-p", "1", "-r", "1"])));
+    cluster.create_topic(TOPIC, 1, 1, &[]);
+    cluster.create_topic("other", 1, 1, &[]);
     cluster.produce(TOPIC, 0, &numbered(0, 5));
     cluster.start_node(2);
+    cluster.wait_for("both brokers", |cluster| (cluster.metadata(None)?.brokers.len() == 2).then_some(()));
     cluster.jackdaw(&["topic", "delete", TOPIC, "other", "--yes"]);
     cluster.jackdaw(&["topic", "purge", "other", "--yes"]);
     // The same task erases the purged logs and the expired ones.
