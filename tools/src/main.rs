@@ -1,5 +1,8 @@
 //! The `jackdaw` binary.
 
+#[cfg(target_env = "gnu")]
+mod resolver;
+
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 use std::{env, io};
@@ -9,6 +12,8 @@ use jackdaw_security::sasl::kerberos;
 const KRB5_CONFIG: &str = "KRB5_CONFIG";
 
 fn main() -> ExitCode {
+    #[cfg(target_env = "gnu")]
+    resolver::use_built_in_sources_if_static();
     if let Err(error) = apply_krb5_option() {
         eprintln!("jackdaw: warning: cannot apply -Djava.security.krb5.conf: {error}; set {KRB5_CONFIG} instead");
     }

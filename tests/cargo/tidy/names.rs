@@ -201,10 +201,15 @@ const RULES: &[Rule] = &[
         example: ("storage/src/log/append.rs", "pub async fn append() {}"),
     },
     Rule {
-        rule: "unsafe is in three files: the map, the buffer trait that is unsafe to implement, and the Kerberos calls",
+        rule: "unsafe is in four files: the map, the buffer trait that is unsafe to implement, the Kerberos calls, and the static resolver",
         words: &["unsafe"],
         within: &["protocol/src/", "storage/src/", "broker/src/", "broker/core/src/", "security/kerberos/", "tools/"],
-        except: &["storage/src/disk/map.rs", "protocol/src/splice.rs", "security/kerberos/src/library.rs"],
+        except: &[
+            "storage/src/disk/map.rs",
+            "protocol/src/splice.rs",
+            "security/kerberos/src/library.rs",
+            "tools/src/resolver.rs",
+        ],
         tests_too: false,
         example: ("broker/src/net/outgoing.rs", "unsafe { slice.get_unchecked(0) }"),
     },
