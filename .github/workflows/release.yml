@@ -18,7 +18,7 @@ jobs:
     with:
       command: |
         tests/run
-        JACKDAW_PROFILE=dist packaging/make release
+        JACKDAW_BUILD_PROFILE=dist packaging/make release
         tests/packages/release target/packages/release
       runner: ${{ matrix.runner }}
       label: ${{ matrix.runner }}

@@ -99,6 +99,7 @@ def test_usual_health_checks_pass_once_the_broker_serves(image):
         "cub kafka-ready -b localhost:9092 1 0",
         "wget -qT 30 -O /dev/null http://localhost:9404/readyz",
         "wget --no-verbose --tries=1 --timeout=30 --spider http://localhost:9404/readyz",
+        "http_proxy=http://127.0.0.1:1 wget -qO- http://127.0.0.1:9404/readyz",
     ]
     with Container(image, command=["sleep", "infinity"]) as idle:
         assert [check for check in checks if idle.exec("sh", "-c", check).returncode == 0] == []
