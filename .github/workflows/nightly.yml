@@ -34,7 +34,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [faults, operator, clients, kubernetes, profiles, kafka]
+        stage: [faults, availability, simulation, operator, clients, kubernetes, profiles, kafka]
     uses: ./.github/workflows/run.yml
     with:
       command: tests/run soak ${{ matrix.stage }}
