@@ -9,11 +9,11 @@ import struct
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TypeVar
 
-from launcher import RUNNING, Nodes, cpu_seconds, memory
+from launcher import METRICS_OFFSET, RUNNING, Nodes, cpu_seconds, memory
 from runner import ROOT
 
 sys.path.insert(0, str(ROOT / "tests" / "clients"))
@@ -24,6 +24,8 @@ METADATA, LIST_OFFSETS, CREATE_TOPICS, DELETE_TOPICS, DESCRIBE_CONFIGS = 3, 2, 1
 ELECT_LEADERS, ALTER_CONFIGS, DESCRIBE_QUORUM = 43, 44, 55
 IDS = (1, 2, 3)
 T = TypeVar("T")
+# Index, error, leader, ISR and leader epoch.
+PartitionState = tuple[int, int, int, tuple[int, ...], int]
 # Every wait ends after so long.
 PATIENCE_S = {"jackdaw": 60, "kafka": 180}
 
@@ -35,14 +37,14 @@ class Connection(Broker):
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
-    def send(self, api, version, body):
+    def send(self, api: int, version: int, body: bytes) -> None:
         request = struct.pack(">hhi", api, version, 1) + string("figures") + body
         self.socket.sendall(struct.pack(">i", len(request)) + request)
 
     def answer(self):
         return Reader(self.receive(struct.unpack(">i", self.receive(4))[0])[4:])
 
-    def receive(self, size):
+    def receive(self, size: int) -> bytes:
         data, at = bytearray(size), 0
         while at < size:
             got = self.socket.recv_into(memoryview(data)[at:])
@@ -100,10 +102,15 @@ class Cluster:
         self.processes, self.connections = {}, {}
         self.patience = PATIENCE_S[name]
 
-    def start(self) -> Cluster:
+    def start(self, wrappers: Mapping[int, Sequence[str]] | None = None, has_metrics: bool = False) -> Cluster:
+        """`wrappers` has the commands that run some of the nodes, such as valgrind."""
         self.nodes = Nodes(self.name, self.folder, self.binary, self.settings)
+        for node, wrapper in (wrappers or {}).items():
+            self.nodes.commands[node][:0] = wrapper
         self.port = self.nodes.port
         for node in IDS:
+            if has_metrics:
+                self.nodes.commands[node] += ["--override", f"metrics.listener=127.0.0.1:{self.metrics_port(node)}"]
             self.start_node(node)
         self.wait("three brokers", lambda: len(self.brokers()) == 3)
         return self
@@ -111,14 +118,14 @@ class Cluster:
     def start_node(self, node: int) -> None:
         self.processes[node] = self.nodes.start(node)
 
-    def signal(self, node, how):
+    def signal(self, node: int, how: int) -> float:
         """Ends a node's process; the moment at which it was told to."""
         began = time.monotonic()
         self.processes[node].send_signal(how)
         self.connections.pop(node, None)
         return began
 
-    def reap(self, node):
+    def reap(self, node: int) -> float:
         """Waits until a node that was told to end has done so; the moment."""
         process = self.processes.pop(node)
         try:
@@ -146,6 +153,9 @@ class Cluster:
 
     def address(self, node):
         return f"127.0.0.1:{self.port + node - 1}"
+
+    def metrics_port(self, node: int) -> int:
+        return self.port + METRICS_OFFSET + node - 1
 
     def pids(self) -> list[int]:
         return [process.pid for process in self.processes.values()]
@@ -194,7 +204,7 @@ class Cluster:
         reply.take("i")
         return [row[0] for row in reply.array(lambda: (reply.take("i"), reply.string(), reply.take("i"), reply.string()))]
 
-    def topics(self, names, node=None):
+    def topics(self, names: Sequence[str], node: int | None = None) -> dict[str, tuple[int, list[PartitionState]]]:
         body = metadata_body(names)
         return read_metadata(self.ask(node, METADATA, 7, body) if node else self.ask_any(METADATA, 7, body))
 
@@ -242,7 +252,7 @@ class Cluster:
         for node in list(self.processes):
             self.wait(f"a full ISR for {names[0]}", lambda: whole(node), pause)
 
-    def controller(self):
+    def controller(self) -> int:
         """The active controller: the leader of the metadata quorum."""
         head = struct.pack(">hhi", DESCRIBE_QUORUM, 0, 1) + string("figures") + b"\0"
         body = head + b"\x02" + compact("__cluster_metadata") + b"\x02" + struct.pack(">i", 0) + b"\0\0\0"

@@ -26,6 +26,9 @@ TIMEOUT_S = 600
 SETTLE_TIMEOUT_S = 60
 # `peers/kafka` puts a node's controller listener this far above its client listener.
 CONTROLLER_OFFSET = 101
+METRICS_OFFSET = 150
+# A file system in memory.
+MEMORY = Path("/dev/shm")
 
 # `end_all` stops these servers, and kills these other processes (cluster nodes, clients).
 SERVERS: list[Server] = []
@@ -52,7 +55,8 @@ def free_ports() -> int:
         reservation = socket.socket()
         with suppress(OSError):
             reservation.bind(("127.0.0.1", first + 200))
-            if all(is_free(first + node + offset) for node in range(3) for offset in (0, CONTROLLER_OFFSET)):
+            offsets = (0, CONTROLLER_OFFSET, METRICS_OFFSET)
+            if all(is_free(first + node + offset) for node in range(3) for offset in offsets):
                 RESERVATIONS.append(reservation)
                 return first
         reservation.close()

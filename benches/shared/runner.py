@@ -6,6 +6,7 @@ import argparse
 import datetime
 import os
 import platform
+import shutil
 import subprocess
 import sys
 import time
@@ -31,13 +32,16 @@ LITTLE = {
 }
 
 
-def parser_for(about: str | None) -> argparse.ArgumentParser:
+def parser_for(about: str | None, several_binaries: bool = False) -> argparse.ArgumentParser:
     """A parser of the options that every program has; `about` is what the program says of itself."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument(
         "--quick", action="store_true", help="check in seconds that every part runs; the results are meaningless and are not saved"
     )
-    parser.add_argument("--binary", help="the jackdaw binary to measure (default: build this tree)")
+    if several_binaries:
+        parser.add_argument("--binary", nargs="+", action="extend", help="the jackdaw binaries to measure (default: build this tree)")
+    else:
+        parser.add_argument("--binary", help="the jackdaw binary to measure (default: build this tree)")
     return parser
 
 
@@ -80,6 +84,14 @@ def build() -> str:
     subprocess.run(["cargo", "build", "--release", "-p", "jackdaw", "--quiet"], cwd=ROOT, check=True)
     target = os.environ.get("CARGO_TARGET_DIR", ROOT / "target")
     return str(Path(target) / "release" / "jackdaw")
+
+
+def executable(binary: str) -> str:
+    """The absolute path of a `--binary`."""
+    path = str(Path(binary).resolve())
+    if not shutil.which(path):
+        raise RuntimeError(f"--binary {path} is not an executable file")
+    return path
 
 
 def kafka_client() -> str:
