@@ -5,17 +5,18 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from launcher import cpu_seconds
+from launcher import MEMORY, cpu_seconds
 from runner import say
 
 KINDS = {"shared": "one shared file system", "own": "a file system for each node", "cloud": "cloud-like disks"}
 LATENCY_US, OPERATIONS_PER_S, BYTES_PER_S = 1000, 3000, 125_000_000
-LARGEST_IMAGE = 128 << 30
+LARGEST_IMAGE, LEAST_MEMORY = 128 << 30, 2 << 30
 
 
 class Counters(NamedTuple):
@@ -93,16 +94,39 @@ def mount(directory: Path, size: int, emulator: Path | None, cleanup: ExitStack)
     return pids
 
 
+def is_in_memory(directory: Path) -> bool:
+    return MEMORY.exists() and directory.stat().st_dev == MEMORY.stat().st_dev
+
+
+def free_space(directory: Path) -> int:
+    """A file system in memory may be as large as the machine's memory, which the programs need too."""
+    free = shutil.disk_usage(directory).free
+    if not is_in_memory(directory):
+        return free
+    words = Path("/proc/meminfo").read_text().split()
+    return min(free, 1024 * int(words[words.index("MemAvailable:") + 1]) * 3 // 4)
+
+
+def default_parent() -> Path | None:
+    """Disks in memory do not have the stalls of the host's disk. None is the temporary directory."""
+    if os.access(MEMORY, os.W_OK) and free_space(MEMORY) >= LEAST_MEMORY:
+        return MEMORY
+    say(f"the nodes use the host's disk, because {MEMORY} has under {LEAST_MEMORY >> 30} GiB of free space")
+    return None
+
+
 @contextmanager
 def mounted(kind: str, parent: Path, nodes: Sequence[int]) -> Iterator[Disks]:
     """Creates `parent` with a directory for each node on that kind of disk, and deletes it on exit."""
     parent.mkdir()
     with ExitStack() as cleanup:
         cleanup.callback(shutil.rmtree, parent, ignore_errors=True)
-        size = min(shutil.disk_usage(parent).free // (len(nodes) + 1), LARGEST_IMAGE) >> 20 << 20
+        size = min(free_space(parent) // (len(nodes) + 1), LARGEST_IMAGE) >> 20 << 20
         disks = Disks([parent / str(node) for node in nodes], size, [])
-        emulator = parent / "cloud_disk" if kind == "cloud" else None
-        if emulator:
+        emulator = None
+        if kind == "cloud":
+            # A file system in memory is often mounted with noexec.
+            emulator = Path(cleanup.enter_context(tempfile.TemporaryDirectory())) / "cloud_disk"
             run("cc", "-O2", "-fno-strict-aliasing", "-o", emulator, Path(__file__).with_name("cloud_disk.c"))
         for directory in disks.directories:
             directory.mkdir()

@@ -1,6 +1,7 @@
 """The librdkafka clients of `benches/sustained`. Sustained.java describes the commands.
 
 One thread drives the producer and the consumer, because two would wait for Python's interpreter lock.
+The producer is idempotent, unless the program gets `--no-idempotence`.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ class Clients:
     def __init__(self, bootstrap: str, topic: str, has_keys: bool, has_consumer: bool) -> None:
         self.topic, self.has_keys, self.consumer = topic, has_keys, None
         servers = {"bootstrap.servers": bootstrap}
-        self.producer = Producer({**servers, "enable.idempotence": True})
+        self.producer = Producer({**servers, "enable.idempotence": "--no-idempotence" not in sys.argv})
         if has_consumer:
             self.consumer = Consumer({**servers, "group.id": topic, "auto.offset.reset": "earliest"})
             self.consumer.subscribe([topic])

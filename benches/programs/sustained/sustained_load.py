@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import argparse
 import json
 import subprocess
+import time
 from pathlib import Path
 
 import runner
@@ -12,24 +12,44 @@ from cluster_nodes import IDS, Cluster
 from cpu_usage import Sample, Usage, compiler_seconds
 from launcher import RUNNING, cpu_seconds
 from node_disks import Disks
+from stolen_time import stolen_time
 from sustained_control import BLOCK, control_loop
 from sustained_rates import P99_LIMIT_MS
 
 HERE = Path(__file__).resolve().parent
 RECORD_BYTES, UNLIMITED = 1024, 2**31 - 1
+SETTINGS = ["min.insync.replicas=2", "group.initial.rebalance.delay.ms=0"]
+# A deleted topic frees its space at once.
+SETTINGS += ["log.segment.delete.delay.ms=100", "log.discarded.retention.ms=0"]
+# As a rate: as fast as possible. Only franz-go supports it.
+PEAK = 0
+# The shares of a disk that one step, and all records of a topic, may fill.
+STEP_SHARE, TOPIC_SHARE = 0.6, 0.8
+DELETION_S, REFILL_RATE = 2, 10_000
+
+
+def library_of(workload: str) -> str:
+    return workload.removesuffix("-keys")
+
+
+def client_command(library: str, directory: Path) -> list[str]:
+    """Compiles the clients into `directory`."""
+    if library == "java":
+        jars = runner.kafka_client()
+        subprocess.run(["javac", "-cp", jars, "-d", directory, HERE / "Sustained.java"], check=True)
+        return ["java", "-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", "-cp", f"{jars}:{directory}", "Sustained"]
+    if library == "franz-go":
+        subprocess.run(["go", "build", "-buildvcs=false", "-o", directory / library], cwd=HERE / library, check=True)
+        return [str(directory / library)]
+    options = ["--no-idempotence"] if library == "librdkafka-plain" else []
+    return [runner.librdkafka_python(), str(HERE / "sustained_librdkafka.py"), *options]
 
 
 class Clients:
-    """The process of Sustained.java or of sustained_librdkafka.py."""
+    """The process of franz-go/main.go, Sustained.java or sustained_librdkafka.py."""
 
     def __init__(self, library: str, directory: Path) -> None:
-        self.log = directory / f"{library}.log"
-        if library == "java":
-            jars = runner.kafka_client()
-            subprocess.run(["javac", "-cp", jars, "-d", directory, HERE / "Sustained.java"], check=True)
-            command = ["java", "-Xms1g", "-Xmx1g", "-XX:+UseSerialGC", "-cp", f"{jars}:{directory}", "Sustained"]
-        else:
-            command = [runner.librdkafka_python(), str(HERE / "sustained_librdkafka.py")]
+        self.log, command = directory / f"{library}.log", client_command(library, directory)
         with self.log.open("w") as log:
             self.process = subprocess.Popen(
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
@@ -53,8 +73,9 @@ class Clients:
 class Load:
     """A topic on a running cluster, and the clients that are connected to it."""
 
-    def __init__(self, options: argparse.Namespace, system: str, cluster: Cluster, disks: Disks) -> None:
-        self.options, self.cluster, self.disks = options, cluster, disks
+    def __init__(self, system: str, cluster: Cluster, disks: Disks, partitions: int, has_consumer: bool) -> None:
+        self.cluster, self.disks, self.partitions, self.has_consumer = cluster, disks, partitions, has_consumer
+        self.capacity = disks.capacity / RECORD_BYTES
         self.configs = [("write.caching", "true")] if system == "unsynced" else []
         self.topics = 0
         self.create_topic()
@@ -62,47 +83,54 @@ class Load:
     def create_topic(self) -> None:
         self.topics += 1
         self.topic, self.records = f"sustained-{self.topics}", 0.0
-        leaders = [IDS[index % len(IDS)] for index in range(self.options.partitions)]
+        leaders = [IDS[index % len(IDS)] for index in range(self.partitions)]
         self.cluster.create_all([self.topic], leaders, self.configs)
 
     def connect(self, clients: Clients, has_keys: bool) -> None:
         """Returns when the first records have arrived, so the consumer has joined its group."""
         self.clients, self.has_keys = clients, has_keys
-        clients.call("connect", self.cluster.bootstrap(), self.topic, has_keys, self.options.consumer)
+        clients.call("connect", self.cluster.bootstrap(), self.topic, has_keys, self.has_consumer)
         self.send(1000, 0.1)
 
     def close(self) -> None:
         self.clients.call("close")
 
+    def fitting_seconds(self, rate: int, seconds: float) -> float:
+        """Fewer seconds if the disks could not hold the records."""
+        return seconds if rate == PEAK else min(seconds, STEP_SHARE * self.capacity / rate)
+
     def reserve(self, rate: int, seconds: float) -> None:
         """Replaces the topic if the disks could not hold these records too."""
-        capacity = 0.8 * self.disks.capacity / RECORD_BYTES
-        if rate * seconds > capacity:
-            space = f"{self.disks.capacity / 1e9:.1f} GB"
-            raise RuntimeError(f"{seconds:g} s at {rate:,} records/s would fill a node's {space}: pass a larger --dir")
-        if self.records + rate * seconds > capacity:
+        records = STEP_SHARE * self.capacity if rate == PEAK else rate * self.fitting_seconds(rate, seconds)
+        if self.records + records > TOPIC_SHARE * self.capacity:
             self.close()
             self.cluster.delete(self.topic)
+            time.sleep(DELETION_S)
             self.create_topic()
             self.connect(self.clients, self.has_keys)
-            self.send(rate, min(seconds, 3))
+            self.send(rate or REFILL_RATE, min(self.fitting_seconds(rate, seconds) / 4, 3))
 
     def send(self, rate: int, seconds: float, most_late: int = UNLIMITED) -> Sample:
-        """Ends early when more than `most_late` records have missed the latency limit."""
+        """Ends early when more than `most_late` records have missed the latency limit, or before the disks are full."""
+        seconds = self.fitting_seconds(rate, seconds)
         pid = self.clients.process.pid
         before, client, compiler = Usage.read(self.cluster, []), cpu_seconds(pid), compiler_seconds(pid)
         emulators = self.disks.cpu()
-        with control_loop(self.cluster.folder / "control") as control:
-            sample = self.clients.call("send", rate, seconds, P99_LIMIT_MS, most_late)
+        with control_loop(self.cluster.folder / "control") as control, stolen_time() as stolen:
+            if rate == PEAK:
+                sample = self.clients.call("flood", seconds, int(STEP_SHARE * self.capacity))
+            else:
+                sample = self.clients.call("send", rate, seconds, P99_LIMIT_MS, most_late)
         after = Usage.read(self.cluster, [])
         records, wall = sample["records"], after.wall - before.wall
         self.records += records
-        sample |= after.since(before) | control
+        sample |= after.since(before) | control | stolen
         sample["clients_percent"] = 100 * (cpu_seconds(pid) - client) / wall
         sample["compiler_percent"] += 100 * (compiler_seconds(pid) - compiler) / wall
         sample["emulators_percent"] = 100 * (self.disks.cpu() - emulators) / wall
         sample["delivered"] = records / sample["seconds"]
         sample["cpu_s_per_gib"] = (after.brokers - before.brokers) / (records * RECORD_BYTES / 2**30)
+        sample["cpu_us_per_record"] = 1e6 * (after.brokers - before.brokers) / records
         return sample
 
     def measure(self, rate: int, seconds: float, most_late: int) -> Sample:

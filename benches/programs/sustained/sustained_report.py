@@ -1,6 +1,7 @@
 """The results file, the tables, the targets and the chart of `benches/sustained`.
 
-`found` has the steps of each case by rate, `probes` the probes of `--search`, and `warm_up` the end of each warm-up.
+`found` has the steps of each case by rate, `probes` the probes of `--search`, `equal` the steps of `--equal-rates` and
+`--peak`, and `warm_up` the end of each warm-up.
 """
 
 from __future__ import annotations
@@ -18,6 +19,8 @@ from node_disks import KINDS
 from parts import Results, hardware
 from rounds import with_range
 from runner import PROGRAMS, ROOT, number
+from stolen_time import MOST_STOLEN
+from sustained_load import PEAK
 from sustained_rates import P99_LIMIT_MS, Step, first_failure, highest_rate, is_sustained
 
 RESULTS, CHART = PROGRAMS / "sustained/sustained.json", ROOT / "docs/sustained.svg"
@@ -25,10 +28,13 @@ RESULTS, CHART = PROGRAMS / "sustained/sustained.json", ROOT / "docs/sustained.s
 SYSTEMS = {"kafka": "Kafka 4.3.1", "unsynced": "Jackdaw, unsynced", "durable": "Jackdaw, durable"}
 COLORS = {"kafka": "#d1782f", "unsynced": "#2f81f7", "durable": "#2da44e"}
 WORKLOADS = {
+    "franz-go": "franz-go without keys",
+    "franz-go-keys": "franz-go with keys",
     "java": "Java without keys",
     "java-keys": "Java with keys",
     "librdkafka": "librdkafka without keys",
     "librdkafka-keys": "librdkafka with keys",
+    "librdkafka-plain-keys": "librdkafka with keys, without idempotence",
 }
 TARGETS = {"shared": 4, "own": 4, "cloud": 2}
 PERCENTILES = {"p50_ms": "p50", "p99_ms": "p99", "p999_ms": "p99.9"}
@@ -45,10 +51,11 @@ METRICS = {
     "flushes_per_s": "flushes/s",
     "control_p99_ms": "control p99 ms",
     "control_max_ms": "control max ms",
+    "stolen_percent": "stolen, % of a core",
 }
 # What a results file means if it lacks these fields.
 DEFAULTS: Results = {"workloads": ["java"], "disks": ["shared"], "partitions": 100, "consumer": True}
-DEFAULTS |= {"search": False, "probes": {}, "failed": []}
+DEFAULTS |= {"search": False, "probes": {}, "failed": [], "equal": {}, "in_memory": False}
 
 
 class Case(NamedTuple):
@@ -107,6 +114,10 @@ def variants(results: Results) -> list[tuple[str, str]]:
     return [(workload, disk) for disk in results["disks"] for workload in results["workloads"]]
 
 
+def variant_name(results: Results, workload: str, disk: str) -> str:
+    return WORKLOADS[workload] + (f", {KINDS[disk]}" if disk != results["disks"][0] else "")
+
+
 def row(*cells: str) -> str:
     return f"| {' | '.join(cells)} |"
 
@@ -126,7 +137,7 @@ def all_steps(results: Results) -> str:
         for rate in sorted(steps, key=int):
             status = "passed" if is_sustained(int(rate), steps[rate]) else "failed"
             lines.append(row(key, rate, status, *(with_range(steps[rate].get(it, [])) for it in columns)))
-    return "\n".join(lines) + "\n"
+    return "\n".join(lines) + "\n" if results["found"] else ""
 
 
 def comparison(results: Results, keys: Iterable[str]) -> list[str]:
@@ -151,9 +162,34 @@ def comparison(results: Results, keys: Iterable[str]) -> list[str]:
     for workload, disk in variants(results)[1:]:
         cases = [Case(system, workload, disk).key(results) for system in found]
         if any(it in results["found"] for it in cases):
-            title = WORKLOADS[workload] + f", {KINDS[disk]}" * (disk != results["disks"][0])
+            title = variant_name(results, workload, disk)
             lines.append(row(f"highest rate, {title}", *(rate_cell(results, it) for it in cases)))
     return lines
+
+
+def equal_rates(results: Results) -> list[str]:
+    """Every system at the same rates, whether it meets the latency limit there or not."""
+    measured = {key.partition("/")[0] for key in results["equal"]}
+    systems = [it for it in reversed(SYSTEMS) if it in measured]
+    latency = "end-to-end" if results["consumer"] else "produce"
+    cpu = {"cpu_us_per_record": "brokers' CPU µs/record"}
+    at_peak = {"delivered": "records/s"} | cpu
+    at_rate = {"p50_ms": f"{latency} p50 ms", "p99_ms": f"{latency} p99 ms"} | cpu
+    lines = head("metric", *(SYSTEMS[it] for it in systems))
+    for rate in sorted({int(rate) for steps in results["equal"].values() for rate in steps}):
+        title = "highest rate without a latency limit" if rate == PEAK else f"at {rate:,} records/s"
+        for workload, disk in variants(results):
+            keys = [Case(system, workload, disk).key(results) for system in systems]
+            steps = [results["equal"].get(key, {}).get(str(rate), {}) for key in keys]
+            for key, name in (at_peak if rate == PEAK else at_rate).items() if any(steps) else ():
+                cells = (with_range(step.get(key, [])) for step in steps)
+                lines.append(row(f"{title}, {variant_name(results, workload, disk)}: {name}", *cells))
+    return lines
+
+
+def tables(results: Results, keys: Iterable[str]) -> list[str]:
+    limits = [*comparison(results, keys), ""] if results["found"] else []
+    return limits + ([*equal_rates(results), ""] if results["equal"] else [])
 
 
 def rate_cell(results: Results, key: str) -> str:
@@ -163,13 +199,35 @@ def rate_cell(results: Results, key: str) -> str:
     return f"under {first_failure(steps):,}" if steps and not key.startswith("kafka") else "-"
 
 
+def rate_name(rate: int) -> str:
+    return "the peak rate" if rate == PEAK else f"{rate:,} records/s"
+
+
+def full_steps(results: Results, kinds: Iterable[str] = ("found", "equal")) -> list[tuple[str, int, Step]]:
+    cases = [case for kind in kinds for case in results[kind].items()]
+    return [(key, int(rate), step) for key, steps in cases for rate, step in steps.items()]
+
+
 def conditions(results: Results) -> list[str]:
     (workload, disk), seconds, rounds = variants(results)[0], results["seconds"], results["rounds"]
-    step = "one histogram" if rounds == 1 else f"the median and range of {rounds} rounds"
+    method = "one histogram" if rounds == 1 else f"the median and range of {rounds} rounds"
     lines = [
         f"- Unless stated otherwise: {WORKLOADS[workload]}, {results['partitions']:,} partitions, {KINDS[disk]}.",
-        f"- {hardware(results['machine'])}; {step} of {seconds:g} s for each result.",
+        f"- {hardware(results['machine'])}; {method} of {seconds:g} s for each result.",
     ]
+    if results["in_memory"]:
+        lines.append(f"- The disks are in memory. A step with over {MOST_STOLEN} % of a core stolen was repeated.")
+    if shortened := [
+        rate for _, rate, step in full_steps(results) if step.get("planned_seconds", [seconds])[0] < seconds
+    ]:
+        lines.append(
+            f"- From {min(shortened):,} records/s on, steps were shorter, so that their records fit on the disks."
+        )
+    for key, rate, step in full_steps(results, ["equal"]):
+        if (share := median(step["compiler_percent"])) >= IDLE_COMPILER_PERCENT:
+            lines.append(f"- `{key}` was not warm at {rate_name(rate)}: JIT compilers took {share:.0f} % of a core.")
+        if (delivered := median(step["delivered"])) < 0.95 * rate:
+            lines.append(f"- `{key}` did not keep up with {rate_name(rate)}: it delivered {delivered:,.0f}.")
     if results["search"]:
         lines.append("- Lower rates had only short probes, which can miss a rare stall.")
     if rounds > 1:
@@ -190,7 +248,7 @@ def limit(results: Results, key: str) -> str:
 
 
 def table(results: Results) -> str:
-    lines = [*comparison(results, METRICS), "", *conditions(results)]
+    lines = [*tables(results, METRICS), *conditions(results)]
     if result(results, "kafka"):
         warm_up = results["warm_up"]["kafka"]
         compilers = f"the JIT compilers took {number(warm_up['compiler_percent'])} % of a core"
@@ -260,5 +318,5 @@ def write(results: Results) -> None:
     save(RESULTS, results)
     CHART.write_text(chart(results))
     page.write("sustained", table(results))
-    summary = [*comparison(results, ["p99_ms", "brokers_percent"]), "", *conditions(results), ""]
+    summary = [*tables(results, ["p99_ms", "brokers_percent"]), *conditions(results), ""]
     page.write("sustained", "\n".join(summary), ROOT / "README.md")
