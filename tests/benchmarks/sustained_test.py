@@ -1,4 +1,4 @@
-"""Checks that `benches/sustained` overstates no result. A quick run cannot, because all of its steps count."""
+"""Checks that `benches/sustained` and `benches/keyed` overstate no result. In a quick run, all steps count."""
 
 import sys
 import unittest
@@ -8,6 +8,8 @@ BENCHES = Path(__file__).resolve().parents[2] / "benches"
 sys.path[:0] = [str(BENCHES / "shared"), str(BENCHES / "programs/sustained")]
 
 import sustained_report as report  # noqa: E402
+from keyed_targets import TARGETS, verdict  # noqa: E402
+from stolen_time import undisturbed  # noqa: E402
 from sustained_rates import highest_rate, most_late, search  # noqa: E402
 
 RATES = list(range(1000, 9000, 1000))
@@ -61,6 +63,28 @@ class Sustained(unittest.TestCase):
             self.assertEqual(report.targets(partial), "")
             self.assertNotIn("Kafka 4", report.table(partial) + report.chart(partial))
             self.assertIn("`kafka`: no result", report.table(partial))
+
+    def test_the_first_step_with_little_stolen_time_counts_even_if_another_is_faster(self):
+        samples = ({"stolen_percent": stolen, "p99_ms": ms} for stolen, ms in [(11, 5), (10, 80), (0, 5)])
+        self.assertEqual(undisturbed("a step", lambda: next(samples))["p99_ms"], 80)
+
+    def test_a_step_whose_time_is_always_stolen_has_no_result(self):
+        with self.assertRaisesRegex(RuntimeError, "every attempt at a step"):
+            undisturbed("a step", lambda: {"stolen_percent": 11}, attempts=2)
+
+    def test_a_cold_or_overloaded_system_is_named_below_the_equal_rates(self):
+        step = {"p50_ms": [1], "p99_ms": [9], "delivered": [1500], "compiler_percent": [30]}
+        table = report.table(results({1000: 10, 2000: 60}, 1) | {"equal": {"kafka": {"2000": step}}})
+        self.assertIn("`kafka` was not warm at 2,000 records/s", table)
+        self.assertIn("`kafka` did not keep up with 2,000 records/s", table)
+
+    def test_a_ratio_compares_only_steps_of_the_same_round(self):
+        (target,) = TARGETS["keys-cloud"]
+        with_keys, without = [None, {"p99_ms": 30}, {"p99_ms": 1}], [{"p99_ms": 99}, {"p99_ms": 10}, None]
+        self.assertEqual(
+            verdict(target, target.values({target.step: with_keys, target.baseline: without})), "3: missed"
+        )
+        self.assertEqual(verdict(target, target.values({target.step: with_keys})), "no result")
 
     def test_the_page_has_the_saved_results(self):
         self.assertIn(report.table(report.read(report.RESULTS)), report.page.PAGE.read_text())
