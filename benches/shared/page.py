@@ -57,6 +57,7 @@ BROKER = [
     *rows("produce 100 B records, 16 connections", "small, 16 partitions", CPU_REQUEST, REQUESTS),
     *rows("produce 16 KiB batches", "batches of 16 KiB", CPU_GIB, MIB),
     *rows("produce 800 KB batches", "batches of 800 KB", CPU_GIB, MIB),
+    *rows("produce 16 KiB batches, 2,000 connections", "2,000 connections", CPU_GIB, MIB),
     *rows("produce 16 KiB batches, fsync", "durable", CPU_GIB, MIB),
     *rows("fetch 64 KiB", "fetch 64 KiB", CPU_GIB, MIB),
     *rows("fetch 1 MiB", "fetch 1 MiB", CPU_GIB, MIB),

@@ -156,6 +156,17 @@ ROWS = [
         "show": [CPU_GIB, MIB],
         "aims": [cpu(CPU_GIB, "1/3"), most(CPU_GIB, "store", 1.2, "≤ 1.2 × (receive + CRC + pwrite)")],
     },
+    {
+        "name": "2,000 connections",
+        "title": "1 KiB records in 16 KiB batches, 2,000 connections, depth 1, 100 partitions",
+        "kind": "produce",
+        "command": "produce --record-size 1KiB --batch-size 16KiB --connections 2000 --depth 1 --partitions 100"
+        " --warmup 4000 --write-caching",
+        "work": {"kafka": "--bytes 1GiB", "jackdaw": "--bytes 1GiB"},
+        "show": [CPU_GIB, MIB, "latency_us.p99"],
+        "aims": [ratio(CPU_GIB, "kafka", "CPU relative to Kafka's"), ratio(MIB, "kafka", "throughput relative to Kafka's")],
+        "rests": True,
+    },
     *durable(
         "durable",
         "durable: acks=all, 16 KiB batches, 16 partitions, 16 connections, depth 32; Kafka with flush.messages=1",
