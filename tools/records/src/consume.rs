@@ -83,7 +83,7 @@ pub struct ConsumeArgs {
     /// Exit after this many records
     #[arg(short = 'n', long, value_name = "COUNT")]
     max_messages: Option<u64>,
-    /// Format string for each record
+    /// Format string for each record, or json for --json
     #[arg(short, long, default_value = "%s\\n", allow_hyphen_values = true, value_parser = format::parse)]
     format: Printer,
     /// Print each record as a JSON object, as kcat -J does

@@ -72,6 +72,17 @@ fn nested_json_with_readable_times_can_be_produced_again() {
 }
 
 #[test]
+fn the_format_json_prints_json_and_the_name_of_another_format_commits_nothing() {
+    let cli = Cli::new();
+    cli.ok(&["topic", "create", "named-format", "-p", "1"]);
+    cli.write(&["produce", "named-format"], "tea\ncoffee\n");
+    let consume = |options: &str| cli.line(&format!("consume named-format --exit {options}")).expect(0).out;
+    assert_eq!(consume("--format json --iso-time"), consume("--json --iso-time"));
+    cli.fails("consume named-format --exit --group named-format --format table", 2, "no format table: use json");
+    assert_eq!(consume("--group named-format --format json"), consume("--json"));
+}
+
+#[test]
 fn a_wrong_json_field_is_reported_with_its_line_and_value() {
     let cli = Cli::new();
     cli.ok(&["topic", "create", "mistyped", "-p", "1"]);

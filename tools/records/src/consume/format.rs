@@ -75,8 +75,17 @@ pub(super) enum Piece {
     Headers,
 }
 
-/// Reads a format: `%` tokens, and the escapes `\n \r \t \0 \\ \xHH`.
+/// Reads a format: `json`, or text with `%` tokens and the escapes `\n \r \t \0 \\ \xHH`.
 pub(super) fn parse(format: &str) -> Result<Printer, String> {
+    // Other commands and rpk have formats with these names. As text, a name would be printed in place of each record,
+    // which a group then commits.
+    match format.to_ascii_lowercase().as_str() {
+        "json" => return Ok(Printer::Json(JsonStyle::default())),
+        "table" | "text" | "wide" | "yaml" => {
+            return Err(format!("records have no format {format}: use json, or tokens such as '%k %s\\n'"));
+        }
+        _ => {}
+    }
     let mut pieces = Vec::new();
     let mut plain = Vec::new();
     let mut letters = format.chars();
@@ -142,8 +151,11 @@ fn escape(letters: &mut std::str::Chars<'_>) -> Result<u8, String> {
 impl Printer {
     /// The same format, with `%T` as a UTC time.
     pub(super) fn with_iso_time(mut self) -> Printer {
-        if let Printer::Pieces(pieces) = &mut self {
-            pieces.iter_mut().filter(|piece| **piece == Piece::Timestamp).for_each(|piece| *piece = Piece::IsoTime);
+        match &mut self {
+            Printer::Pieces(pieces) => {
+                pieces.iter_mut().filter(|piece| **piece == Piece::Timestamp).for_each(|piece| *piece = Piece::IsoTime);
+            }
+            Printer::Json(style) => style.has_iso_time = true,
         }
         self
     }
