@@ -149,6 +149,7 @@ async fn supervise(args: &DevArgs) -> Result<ExitCode, CliError> {
         // Scripts parse the lines of standard output.
         output::complain(&variable);
     }
+    crate::profile::select::warn_unless_used(&nodes.addresses());
     output::line(&format!("ready: {}={bootstrap}", child::BOOTSTRAP_VARIABLE))?;
     tokio::select! {
         _ = signals.next() => Ok(ExitCode::SUCCESS),

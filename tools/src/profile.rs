@@ -7,17 +7,19 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use jackdaw_client::registry::{Settings, URL_PROPERTY};
+use jackdaw_client::registry::{Settings, URL_PROPERTY, URL_VARIABLE};
 use jackdaw_security::properties;
 use jackdaw_terminal::input_file;
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
+use jackdaw_terminal::registry::shown_urls;
 use jackdaw_terminal::report::Report;
 use serde_json::json;
 
 /// Save and select the address, security settings and Schema Registry of a cluster
 ///
 /// A profile is a file of client properties in $XDG_CONFIG_HOME/jackdaw/profiles, or else in ~/.config/jackdaw/profiles.
-/// Options and environment variables override it. Its credentials are used only for its own addresses.
+/// Options, including --profile, override environment variables, which override the selected profile. Its credentials
+/// are used only for its own addresses.
 #[derive(Args, Debug)]
 pub(crate) struct ProfileArgs {
     #[command(flatten)]
@@ -127,14 +129,16 @@ fn list(report: &mut Report) -> Result<(), CliError> {
     for name in store::names()? {
         let Ok(profile) = store::read(&name).inspect_err(|error| report.failed(error)) else { continue };
         let is_current = current.as_ref() == Some(&name);
-        // A URL may contain a password.
-        let registry = profile.registry.map(|urls| if urls.contains('@') { "(hidden)".to_owned() } else { urls });
+        let registry = profile.registry.map(|urls| shown_urls(&urls).to_owned());
         let (servers, file) = (profile.servers, profile.path.display().to_string());
         report.entry(json!({
             "name": name, "current": is_current, "bootstrap_servers": servers, "schema_registry": registry, "file": file,
         }))?;
         let mark = if is_current { "yes" } else { "no" };
         rows.push(vec![name, mark.to_owned(), servers.join(","), registry.unwrap_or_else(|| "-".to_owned())]);
+    }
+    if current.is_some() {
+        warn_of_variables(true);
     }
     report.table(&["NAME", "CURRENT", "BOOTSTRAP", "REGISTRY"], &rows)
 }
@@ -145,12 +149,21 @@ fn set_current(name: Option<&str>, report: &mut Report) -> Result<(), CliError> 
         None => "using no profile".to_owned(),
     };
     store::set_current(name)?;
-    for variable in [select::VARIABLE, select::SERVERS_VARIABLE] {
-        if std::env::var_os(variable).is_some() {
-            output::complain(&format!("warning: {variable} overrides this selection until you unset it"));
+    warn_of_variables(name.is_some());
+    report.done(line, json!({"current": name}))
+}
+
+fn warn_of_variables(has_profile: bool) {
+    for (variable, overridden, applies) in [
+        (select::VARIABLE, "the selection", true),
+        (select::SERVERS_VARIABLE, "the selection", true),
+        (select::CONFIG_VARIABLE, "the security settings of the selected profile", has_profile),
+        (URL_VARIABLE, "the Schema Registry of the selected profile", has_profile),
+    ] {
+        if applies && std::env::var_os(variable).is_some() {
+            output::complain(&format!("warning: {variable} overrides {overridden} until you unset it"));
         }
     }
-    report.done(line, json!({"current": name}))
 }
 
 fn delete(name: &str, confirmation: Confirmation, report: &mut Report) -> Result<(), CliError> {

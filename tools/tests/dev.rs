@@ -163,6 +163,23 @@ fn concurrent_runs_each_get_their_own_registry() {
 }
 
 #[test]
+fn a_selected_profile_of_another_cluster_is_reported_at_startup() {
+    let (dev, home) = (Dev::new(), TempDir::new().unwrap());
+    for line in ["profile create prod -b 127.0.0.1:1", "profile use prod"] {
+        commands::run(Command::new(binary()).args(line.split(' ')).env("XDG_CONFIG_HOME", home.path()), "").expect(0);
+    }
+    let (mut command, (reader, writer)) = (dev.command(&["--port", "0", "--no-console"]), std::io::pipe().unwrap());
+    command.env("XDG_CONFIG_HOME", home.path()).env_remove("JACKDAW_PROFILE").env_remove("JACKDAW_BOOTSTRAP_SERVER");
+    let child = Running(command.stdout(writer.try_clone().unwrap()).stderr(writer).spawn().unwrap());
+    drop(command);
+    let lines = BufReader::new(&reader).lines().map(Result::unwrap);
+    let lines = Vec::from_iter(lines.take_while(|line| !line.starts_with("ready")));
+    assert!(after(&lines, "jackdaw: warning: ").contains("profile prod (127.0.0.1:1): pass -b 127.0.0.1:"));
+    child.send(Signal::INT);
+    assert_eq!(child.exit_code(), Some(0));
+}
+
+#[test]
 fn the_registry_has_the_chosen_port_or_is_off() {
     let (dev, port) = (Dev::new(), ports::reserve().to_string());
     let url = |arguments: &[&str]| dev.script(arguments, "printf %s \"$SCHEMA_REGISTRY_URL\"").expect(0).out;

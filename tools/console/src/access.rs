@@ -88,10 +88,12 @@ impl AccessInputs {
     /// The registry URLs of the environment or the properties. Those may be meant for other programs, so a mistake there
     /// does not fail startup, and the passwords of users are not sent there.
     pub(crate) fn default_registry(&self, access: &Access) -> Option<String> {
-        let urls = default_urls(&self.properties).filter(|_| !self.kafka_auth)?;
-        self.registry_at(&urls, access)
-            .inspect_err(|error| tracing::warn!("console: schemas are off: {error}"))
-            .ok()?;
+        if self.kafka_auth {
+            return None;
+        }
+        let warn = |error: &dyn std::fmt::Display| tracing::warn!("console: schemas are off: {error}");
+        let urls = default_urls(&self.properties).inspect_err(|error| warn(error)).ok()??;
+        self.registry_at(&urls, access).inspect_err(|error| warn(error)).ok()?;
         Some(urls)
     }
 

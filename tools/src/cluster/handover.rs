@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use jackdaw_client::human;
 use jackdaw_terminal::output::{self, CliError, OutputArgs};
+use jackdaw_terminal::target;
 use jackdaw_tiered::checkpoint::CheckpointId;
 use jackdaw_tiered::ownership::Owners;
 use jackdaw_tiered::{Error, Store, owner, probe};
@@ -37,13 +38,15 @@ pub(super) struct BucketArgs {
 }
 
 impl BucketArgs {
-    /// The cluster's id and its objects.
+    /// The cluster's id and its objects. Later confirmations name this cluster.
     pub(super) async fn open(&self) -> Result<(String, Store), CliError> {
         let bucket = open_store(&load_config(&self.url, self.config.clone(), self.overrides.clone())?)?;
-        match &self.cluster_id {
-            Some(id) => Ok((id.clone(), bucket.within(id))),
-            None => source::open_cluster(&bucket, None).await,
-        }
+        let (id, store) = match &self.cluster_id {
+            Some(id) => (id.clone(), bucket.within(id)),
+            None => source::open_cluster(&bucket, None).await?,
+        };
+        target::set_stored(&id, &self.url);
+        Ok((id, store))
     }
 
     pub(super) fn unclaimed(&self, cluster_id: &str) -> CliError {

@@ -22,6 +22,7 @@ use jackdaw_quorum::{At, Command, Machine, Recovery, Survivor};
 use jackdaw_storage::inspect::{partition_dir, topic_id_of};
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
+use jackdaw_terminal::target;
 use rustix::fs::FlockOperation;
 use serde::Serialize;
 use uuid::Uuid;
@@ -125,6 +126,7 @@ pub(super) async fn run(args: &RecoverArgs, report: &mut Report) -> Result<(), C
         check_stopped(recovery.survivor()).await?;
     }
     let node = summary.node;
+    target::set_stored(&summary.cluster_id, args.data_dir.display());
     if !args.yes && !output::confirmed(&format!("Make node {node} the only voter? This cannot be undone [y/N] "))? {
         return Err(CliError::Failed("nothing was changed".to_owned()));
     }

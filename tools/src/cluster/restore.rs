@@ -144,6 +144,7 @@ pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), Cl
         target::check_empty(&args.data_dir)?;
     }
     let (cluster_id, store) = source::open_cluster(&open_store(&config)?, args.cluster_id.as_deref()).await?;
+    jackdaw_terminal::target::set_stored(&cluster_id, &args.from);
     let job = Job { args, output, config, node, cluster_id, remote: Remote::new(store.clone(), CACHE_BYTES) };
 
     let mut preview = Contents::read(&job.remote, args.selection(), &job.config, None).await?;

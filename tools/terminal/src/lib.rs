@@ -2,7 +2,8 @@
 //!
 //! Reading order: `output` (options, errors and tables), `runtime` (how a command runs), `report` (the results of a change),
 //! `stop` (signals), `timestamp` (times in the wrong unit), `secrets` (values that are not shown), `input_file` and
-//! `schema_file` (files that users pass), `registry` (the options for a Schema Registry).
+//! `schema_file` (files that users pass), `registry` (the options for a Schema Registry), `target` (the profile and the
+//! cluster of a command).
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
@@ -17,4 +18,5 @@ pub mod runtime;
 pub mod schema_file;
 pub mod secrets;
 pub mod stop;
+pub mod target;
 pub mod timestamp;

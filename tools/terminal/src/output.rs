@@ -15,6 +15,8 @@ pub use jackdaw_security::text::escape as visible;
 use serde::Serialize;
 use thiserror::Error;
 
+use crate::target;
+
 /// A wider cell does not widen its column, so that one long name cannot pad every row.
 const MAX_COLUMN_WIDTH: usize = 300;
 /// A table with a longer cell has no frame, in which that cell would be wrapped over many screens.
@@ -43,8 +45,9 @@ pub struct ConnectArgs {
 }
 
 impl ConnectArgs {
-    /// Connects.
+    /// Connects. Later confirmations name this cluster.
     pub async fn client(&self) -> Result<Client, CliError> {
+        target::set(&format!("Cluster {}", self.bootstrap_server.join(",")), target::PROFILE.get());
         Ok(Client::connect_by(&self.bootstrap_server, self.entrance()?).await?)
     }
 
@@ -275,9 +278,9 @@ pub fn confirmed(question: &str) -> Result<bool, CliError> {
     ask(question).map_err(CliError::io("the terminal"))
 }
 
-/// Prints an escaped question to standard error, and returns whether the reply on standard input is yes.
+/// Prints the command's target and an escaped prompt to standard error, and returns whether the reply on standard input is yes.
 pub fn ask(question: &str) -> io::Result<bool> {
-    write!(io::stderr(), "{}", visible(question))?;
+    write!(io::stderr(), "{}", visible(&target::before(question)))?;
     let mut reply = String::new();
     io::stdin().read_line(&mut reply)?;
     Ok(matches!(reply.trim(), "y" | "Y" | "yes"))

@@ -2,24 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
+use clap::parser::ValueSource;
 use jackdaw_client::Entrance;
 use jackdaw_client::registry::{Registry, RegistryError, Settings, URL_PROPERTY, URL_VARIABLE};
 
 use crate::output::CliError;
-
-/// What the command's profile contributes to the choice of a registry.
-pub struct ProfileRegistry {
-    pub urls: Option<String>,
-    /// Whether the client properties are those of the profile.
-    pub owns_properties: bool,
-}
-
-/// Set before the command runs, if a profile applies to it.
-pub static PROFILE: OnceLock<ProfileRegistry> = OnceLock::new();
+use crate::target::{self, PROFILE, Profile};
 
 /// Options for connecting to a Schema Registry. A command that needs no registry does not examine them.
 #[derive(Debug, Clone, Args)]
@@ -48,34 +39,74 @@ impl ClientConfig {
 }
 
 impl RegistryArgs {
-    /// Checks the settings. The first request connects.
+    /// Checks the settings. The first request connects, and later confirmations name this registry.
     pub fn open(&self, ClientConfig { entrance, properties }: &ClientConfig) -> Result<Registry, CliError> {
-        let urls = self.schema_registry.clone().or_else(|| default_urls(properties)).ok_or_else(|| {
-            CliError::Usage(format!(
-                "no Schema Registry is configured: pass --schema-registry URL, set {URL_VARIABLE}, or set \
-                 {URL_PROPERTY} in --command-config"
-            ))
-        })?;
+        let urls = match &self.schema_registry {
+            Some(urls) => urls.clone(),
+            None => default_urls(properties)?.ok_or_else(not_configured)?,
+        };
         let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
         let properties = properties_for(&urls, properties);
         let settings = Settings::new(&urls, &properties, entrance.login.as_ref(), &read).map_err(CliError::Usage)?;
+        let profile = PROFILE.get().filter(|it| has_registry(it, &urls));
+        target::set(&format!("Schema Registry {}", settings.public_urls()), profile);
         Ok(Registry::new(settings, Duration::from_secs(self.schema_registry_timeout.into())))
     }
 }
 
+fn not_configured() -> CliError {
+    let fix = match PROFILE.get().filter(|it| it.source == ValueSource::CommandLine) {
+        Some(Profile { name, .. }) => {
+            format!("or set {URL_PROPERTY} in profile {name}, which overrides {URL_VARIABLE}")
+        }
+        None => format!("set {URL_VARIABLE}, or set {URL_PROPERTY} in --command-config"),
+    };
+    CliError::Usage(format!("no Schema Registry is configured: pass --schema-registry URL, {fix}"))
+}
+
 /// The URLs in `--command-config`, to which its credentials belong, or else in the environment, or else in the profile.
-pub fn default_urls(properties: &BTreeMap<String, String>) -> Option<String> {
-    let profile = PROFILE.get();
-    let configured = properties.get(URL_PROPERTY).filter(|_| !profile.is_some_and(|it| it.owns_properties));
-    let candidates = [configured.cloned(), std::env::var(URL_VARIABLE).ok(), profile.and_then(|it| it.urls.clone())];
-    candidates.into_iter().flatten().find(|urls| !urls.trim().is_empty())
+///
+/// `--profile` overrides the environment. It is an error if `JACKDAW_PROFILE` and another variable name different registries.
+pub fn default_urls(properties: &BTreeMap<String, String>) -> Result<Option<String>, CliError> {
+    let is_set = |urls: &String| !urls.trim().is_empty();
+    let configured = properties.get(URL_PROPERTY).cloned().filter(is_set);
+    let exported = std::env::var(URL_VARIABLE).ok().filter(is_set);
+    let Some(profile) = PROFILE.get() else { return Ok(configured.or(exported)) };
+    let (urls, source, origin) = match (configured.zip(profile.other_properties), exported) {
+        (Some((urls, source)), _) => (urls, source, "JACKDAW_COMMAND_CONFIG"),
+        (None, Some(urls)) if profile.source != ValueSource::CommandLine => {
+            (urls, ValueSource::EnvVariable, URL_VARIABLE)
+        }
+        (None, _) => return Ok(profile.registry_urls.clone()),
+    };
+    let are_variables = [source, profile.source] == [ValueSource::EnvVariable; 2];
+    if are_variables && profile.registry_urls.is_some() && !has_registry(profile, &urls) {
+        let (name, shown) = (&profile.name, shown_urls(&urls));
+        return Err(CliError::Usage(format!(
+            "JACKDAW_PROFILE and {origin} name different registries: profile {name} does not list {shown}; unset one of \
+             them, or pass --profile {name}"
+        )));
+    }
+    Ok(Some(urls))
+}
+
+/// Hides URLs that may contain a password.
+pub fn shown_urls(urls: &str) -> &str {
+    if urls.contains('@') { "(hidden)" } else { urls }
+}
+
+/// Whether the profile lists all of these URLs.
+fn has_registry(profile: &Profile, urls: &str) -> bool {
+    fn each(urls: &str) -> impl Iterator<Item = &str> {
+        urls.split(',').map(|url| url.trim().trim_end_matches('/'))
+    }
+    profile.registry_urls.as_deref().is_some_and(|own| each(urls).all(|url| each(own).any(|it| it == url)))
 }
 
 /// The properties for the registry at `urls`. Those of a profile are only for its own registry.
 pub fn properties_for(urls: &str, properties: &BTreeMap<String, String>) -> BTreeMap<String, String> {
-    let Some(profile) = PROFILE.get().filter(|it| it.owns_properties) else { return properties.clone() };
-    let is_own = |url: &str| profile.urls.iter().flat_map(|own| own.split(',')).any(|own| own.trim() == url.trim());
-    if urls.split(',').all(is_own) { properties.clone() } else { BTreeMap::new() }
+    let is_withheld = PROFILE.get().is_some_and(|it| it.other_properties.is_none() && !has_registry(it, urls));
+    if is_withheld { BTreeMap::new() } else { properties.clone() }
 }
 
 impl From<RegistryError> for CliError {

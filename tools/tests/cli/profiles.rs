@@ -39,6 +39,16 @@ impl Home {
         assert!(output.contains(text), "{line}: {output}");
         output
     }
+
+    /// Runs the arguments on a terminal, checks that the prompt begins with `text`, and declines it.
+    #[track_caller]
+    fn prompts(&self, arguments: &str, text: &str) {
+        let line = format!("'{}' {arguments}", jackdaw_test_support::broker::binary().display());
+        let mut script = Command::new("script");
+        script.env_clear().env("HOME", self.0.path()).args(["-qec", &line, "/dev/null"]);
+        let shown = commands::run(&mut script, "n\n").expect(1).out;
+        assert!(shown.lines().any(|line| line.starts_with(text) && line.contains("[y/N]")), "{arguments}: {shown}");
+    }
 }
 
 fn utf16(text: &str) -> Vec<u8> {
@@ -91,7 +101,9 @@ fn a_profile_supplies_the_address_and_credentials_that_no_option_or_variable_ove
     // This broker would reject an attempt to authenticate.
     home.prints(&format!("topic list -b {test}"), 0, "in-test");
     home.prints(&format!("JACKDAW_BOOTSTRAP_SERVER={test} topic list"), 0, "in-test");
-    home.prints(&format!("topic list --profile prod -b {test}"), 0, "profile prod is not used");
+    home.prints(&format!("JACKDAW_PROFILE=prod topic list -b {test}"), 0, "in-test");
+    home.prints("JACKDAW_COMMAND_CONFIG=wrong topic list --profile prod", 0, "in-prod");
+    home.prints("topic list --profile prod --command-config wrong", 1, "uthentication");
     fs::write(home.stored("current"), utf16("test\n")).unwrap();
     fs::write(home.stored("test.properties"), utf16(&format!("bootstrap.servers = {test}, {test} \n"))).unwrap();
     home.prints("topic list", 0, "in-test");
@@ -119,6 +131,94 @@ fn only_the_registry_of_a_profile_gets_its_credentials() {
     home.prints("JACKDAW_PROFILE= schema list", 2, "no Schema Registry");
     home.prints("profile clear", 0, "using no profile");
     home.prints("schema list", 2, "no Schema Registry");
+}
+
+#[test]
+fn the_profile_option_overrides_the_exported_address() {
+    let (home, brokers) = (Home::new(), [Broker::start(), Broker::start()]);
+    let [prod, staging] = brokers.each_ref().map(Broker::address);
+    home.prints(&format!("profile create staging -b {staging}"), 0, "");
+    let exported = format!("JACKDAW_BOOTSTRAP_SERVER={prod}");
+    home.prints(&format!("{exported} topic create orders"), 0, "created");
+    home.prints(&format!("{exported} topic create orders --profile staging"), 0, "created");
+    home.prints(&format!("{exported} produce orders --profile staging"), 0, "");
+    home.prints(&format!("{exported} topic --profile staging delete orders --yes"), 0, "deleted");
+    home.prints(&format!("{exported} consume orders --exit --profile staging"), 1, "orders");
+    home.prints(&format!("{exported} topic list"), 0, "orders");
+}
+
+#[test]
+fn the_profile_option_overrides_the_exported_registry() {
+    let (home, own, other) = (Home::new(), registry("own"), registry("other"));
+    home.file("other", format!("schema.registry.url={other}"));
+    home.prints(&format!("profile create p -b 127.0.0.1:1 --schema-registry {own}"), 0, "");
+    home.prints("profile create bare -b 127.0.0.1:1", 0, "");
+    for variable in [&format!("SCHEMA_REGISTRY_URL={other}"), "JACKDAW_COMMAND_CONFIG=other"] {
+        home.prints(&format!("{variable} JACKDAW_BOOTSTRAP_SERVER=127.0.0.1:2 schema list --profile p"), 0, "own-");
+        home.prints(&format!("{variable} schema list --profile bare"), 2, "in profile bare");
+        home.prints(&format!("{variable} JACKDAW_PROFILE=bare schema list"), 0, "other-");
+        home.prints(&format!("{variable} JACKDAW_PROFILE=p schema list"), 2, &format!("p does not list {other}"));
+    }
+    home.prints(&format!("SCHEMA_REGISTRY_URL={own}/ JACKDAW_PROFILE=p schema list"), 0, "own-");
+    home.prints("JACKDAW_PROFILE=p schema list --command-config other", 0, "other-");
+}
+
+#[test]
+fn two_variables_or_two_options_that_name_different_clusters_fail_the_command() {
+    let (home, brokers) = (Home::new(), [Broker::start(), Broker::start()]);
+    let [own, other] = brokers.each_ref().map(Broker::address);
+    home.file("own", format!("bootstrap.servers={own}"));
+    home.file("other", format!("bootstrap.servers={other}"));
+    home.prints("profile create p --command-config own", 0, "");
+    for line in [
+        format!("JACKDAW_PROFILE=p JACKDAW_BOOTSTRAP_SERVER={other} topic list"),
+        format!("JACKDAW_PROFILE=p JACKDAW_BOOTSTRAP_SERVER={other} schema list"),
+        "JACKDAW_PROFILE=p JACKDAW_COMMAND_CONFIG=other topic list".to_owned(),
+        format!("topic list --profile p -b {other}"),
+    ] {
+        home.prints(&line, 2, &format!("name different clusters: profile p does not list {other}"));
+    }
+    home.prints(
+        &format!("JACKDAW_PROFILE=p JACKDAW_BOOTSTRAP_SERVER={own} JACKDAW_COMMAND_CONFIG=own topic list"),
+        0,
+        "",
+    );
+    home.prints(&format!("JACKDAW_PROFILE=p JACKDAW_BOOTSTRAP_SERVER={other} topic list -b {other}"), 0, "");
+}
+
+#[test]
+fn a_confirmation_names_its_cluster_or_registry_and_the_profile() {
+    let host = format!("127.0.0.1:{}", jackdaw_test_support::ports::reserve());
+    let broker = Options::new().set("schema.registry.listener", format!("http://{host}")).start();
+    let (home, address) = (Home::new(), broker.address());
+    home.file("a.avsc", "\"int\"");
+    home.prints(&format!("profile create prod -b {address} --schema-registry http://{host}"), 0, "");
+    for line in [
+        "profile use prod",
+        "topic create t",
+        "quota set --user ann producer_byte_rate=1024",
+        "schema register a a.avsc",
+    ] {
+        home.prints(line, 0, "");
+    }
+    for arguments in ["topic delete t", "feature disable share.version", "quota remove --user ann"] {
+        home.prompts(arguments, &format!("Cluster {address} (profile prod): "));
+    }
+    home.prompts(&format!("topic delete t -b {address}"), &format!("Cluster {address}: Delete"));
+    home.prompts("schema delete a", &format!("Schema Registry http://{host} (profile prod): Delete"));
+    let with_password = format!("schema delete a --schema-registry http://ann:secret@{host}");
+    home.prompts(&with_password, &format!("Schema Registry http://{host}: Delete"));
+}
+
+#[test]
+fn the_list_warns_of_each_variable_that_overrides_the_selected_profile() {
+    let home = Home::new();
+    home.prints("profile create p -b one", 0, "");
+    home.prints("profile use p", 0, "");
+    assert!(!home.prints("profile list", 0, "yes").contains("warning"));
+    for variable in ["JACKDAW_PROFILE", "JACKDAW_BOOTSTRAP_SERVER", "JACKDAW_COMMAND_CONFIG", "SCHEMA_REGISTRY_URL"] {
+        home.prints(&format!("{variable}=other profile list"), 0, &format!("warning: {variable} overrides"));
+    }
 }
 
 #[test]

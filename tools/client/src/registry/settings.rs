@@ -68,6 +68,12 @@ impl Settings {
         Ok(Settings { endpoints: urls.split(',').map(endpoint).collect::<Result<_, _>>()?, headers: headers.collect() })
     }
 
+    /// The URLs without their credentials, separated by commas.
+    pub fn public_urls(&self) -> String {
+        let shown = |it: &Endpoint| it.url.to_string().trim_end_matches('/').to_owned();
+        Vec::from_iter(self.endpoints.iter().map(shown)).join(",")
+    }
+
     /// The same registry with only these credentials.
     pub fn with_login(mut self, login: Option<&Login>) -> Settings {
         self.endpoints.iter_mut().for_each(|endpoint| endpoint.login = login.cloned());
