@@ -4,7 +4,8 @@
 //! `request` has the routes, `parameters` their queries, and `body` the members. `ids` and `subjects` read, `candidate` finds and
 //! compares a submitted schema, and `register`, `delete` and `settings` change the state.
 //!
-//! A parameter or a member works, or is rejected by name. Clients and scripts match the first words of errors, so those are Confluent's.
+//! A member, or a parameter of a write, works or is rejected by name. Clients and scripts match the first words of errors, so
+//! those are Confluent's.
 
 mod body;
 mod candidate;

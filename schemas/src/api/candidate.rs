@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::body::SchemaBody;
 use super::request::Selector;
+use super::subjects::version_not_found;
 use super::{Call, Code, Operation, Result};
 use crate::error::{Error, excerpt};
 use crate::limits::MAX_SCHEMA_BYTES;
@@ -229,22 +230,34 @@ impl<'a> Call<'a> {
         let versions = match selector {
             None => live.clone(),
             Some(Selector::Latest) => Vec::from_iter(live.last().copied()),
-            Some(number) => vec![self.select(subject, number, false)?],
+            // Confluent's error names the version, also if the subject is missing.
+            Some(Selector::Number(number)) => {
+                vec![live.iter().copied().find(|it| it.number == number).ok_or_else(|| version_not_found(number))?]
+            }
         };
+        let is_verbose = self.request.flag("verbose");
+        let reasons = match self.compare(subject, &live, &versions) {
+            Err(error) if is_verbose && error.code == Code::InvalidSchema => vec![error.message],
+            reasons => reasons?,
+        };
+        let mut response = json!({ "is_compatible": reasons.is_empty() });
+        if is_verbose {
+            response["messages"] = reasons.into();
+        }
+        Ok(response.to_string())
+    }
+
+    /// Validates the request's schema, and returns its incompatibilities with `versions`.
+    fn compare(&mut self, subject: &Subject, live: &[&'a Version], versions: &[&Version]) -> Result<Vec<String>> {
         let submission = self.submission(subject, &SchemaBody::parse(self.request.json()?)?)?;
         let candidate = self.candidate(subject, &submission)?;
         if let Err(error) = candidate.validate()
             && self.registry.mode(subject) != Mode::Import
-            && self.find(&candidate, &live, Match::Strict)?.is_none()
+            && self.find(&candidate, live, Match::Strict)?.is_none()
         {
             return Err(error);
         }
-        let reasons = self.incompatibilities(&candidate, &versions)?;
-        let mut response = json!({ "is_compatible": reasons.is_empty() });
-        if self.request.flag("verbose") {
-            response["messages"] = reasons.into();
-        }
-        Ok(response.to_string())
+        self.incompatibilities(&candidate, versions)
     }
 
     /// The reasons for the latest of `versions` that the candidate conflicts with.

@@ -1,6 +1,7 @@
 //! Reads a schema by its id or GUID.
 
 use serde_json::json;
+use serde_json::value::RawValue;
 
 use super::request::View;
 use super::response::NamedBy;
@@ -24,7 +25,13 @@ impl<'a> Call<'a> {
         let listed = readable.filter(|it| !it.is_deleted || self.request.flag("deleted"));
         match view {
             View::Definition => {
-                let live = { listed }.find(|it| !it.is_deleted);
+                // Karapace's REST proxy compares the topic's subject with this list.
+                let (live, subjects) = if self.request.flag("includeSubjects") {
+                    let listed = Vec::from_iter(listed);
+                    (listed.iter().copied().find(|it| !it.is_deleted), Some(self.subjects_of(listed)?))
+                } else {
+                    ({ listed }.find(|it| !it.is_deleted), None)
+                };
                 let mut response = match id {
                     SchemaId::Number(_) => {
                         self.response(self.in_named_subject(first).or(live).unwrap_or(first), NamedBy::Id)?
@@ -33,17 +40,15 @@ impl<'a> Call<'a> {
                 };
                 response.max_id =
                     self.request.flag("fetchMaxId").then(|| registry.highest_id(&first.subject.context()));
+                let subjects = subjects.map(RawValue::from_string).transpose();
+                response.subjects = subjects.map_err(|error| Code::Store.because(error.to_string()))?;
                 Ok(to_json(&response))
             }
             View::Text => {
                 drop(listed);
                 Ok(self.formatted(first)?.into_owned().text)
             }
-            View::Subjects => {
-                let mut listed = Vec::from_iter(listed);
-                listed.dedup_by_key(|it| &it.subject);
-                self.page(&listed, |it| to_json(&it.subject))
-            }
+            View::Subjects => self.subjects_of(Vec::from_iter(listed)),
             View::Versions => self
                 .page(&Vec::from_iter(listed), |it| json!({ "subject": it.subject, "version": it.number }).to_string()),
             View::Ids => {
@@ -53,6 +58,12 @@ impl<'a> Call<'a> {
                 self.page(&ids, |(context, id)| json!({ "context": context, "id": id }).to_string())
             }
         }
+    }
+
+    /// The JSON list of the subjects of these versions, which are in order.
+    fn subjects_of(&self, mut versions: Vec<&Version>) -> Result<String> {
+        versions.dedup_by_key(|it| &it.subject);
+        self.page(&versions, |it| to_json(&it.subject))
     }
 
     /// The latest version with the id of `other` in the subject that the request names.

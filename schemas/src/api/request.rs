@@ -20,6 +20,8 @@ pub struct Request {
     pub(super) route: Route,
     /// From a path that begins with `/contexts/NAME`.
     pub(super) context: Subject,
+    /// Whether the path begins like that, also if it names the default context.
+    pub(super) has_context: bool,
     pub(super) query: Vec<(String, String)>,
     body: Vec<u8>,
     /// Whether it may come from Confluent's Java client 6.1 or older, which fails on an unknown member of a response.
@@ -99,9 +101,9 @@ impl Request {
         let decoded = decoded.take(MAX_SEGMENTS).collect::<Result<Vec<_>, _>>();
         let decoded = decoded.map_err(|_| Code::BadRequest.because("The path is not UTF-8."))?;
         let segments = Vec::from_iter(decoded.iter().map(|it| &**it));
-        let (context, segments) = match &segments[..] {
-            ["contexts", name, rest @ ..] if !rest.is_empty() => (Subject::of_context(name), rest),
-            all => (Subject::default(), all),
+        let (context, has_context, segments) = match &segments[..] {
+            ["contexts", name, rest @ ..] if !rest.is_empty() => (Subject::of_context(name), true, rest),
+            all => (Subject::default(), false, all),
         };
         let Some(found) = route(if method == "HEAD" { "GET" } else { method }, segments, &context)? else {
             let exists = METHODS.iter().any(|other| !matches!(route(other, segments, &context), Ok(None)));
@@ -117,7 +119,7 @@ impl Request {
         if query.len() > MAX_PARAMETERS {
             return Err(Code::BadRequest.because(format!("The query has more than {MAX_PARAMETERS} parameters.")));
         }
-        Ok(Request { route: found, context, query, body, has_strict_client: false })
+        Ok(Request { route: found, context, has_context, query, body, has_strict_client: false })
     }
 
     /// Recognizes old Java clients. They send the JDK's User-Agent, and no header, parameter or route of later releases.
@@ -138,7 +140,7 @@ impl Request {
         match self.route {
             Route::Root | Route::Types | Route::ClusterId | Route::ServerVersion => true,
             Route::Id(_, View::Definition | View::Text) => {
-                self.parameter("format").is_none() && !self.flag("fetchMaxId")
+                self.parameter("format").is_none() && !self.flag("fetchMaxId") && !self.flag("includeSubjects")
             }
             _ => false,
         }

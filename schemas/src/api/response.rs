@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
+use serde_json::value::RawValue;
 
 use super::{Call, Code, Operation, Request, Result};
 use crate::registry::Version;
@@ -30,6 +31,7 @@ pub(super) struct SchemaResponse<'a> {
     pub(super) definition: Cow<'a, Definition>,
     pub(super) max_id: Option<i32>,
     pub(super) aliases: Option<&'a Vec<&'a Subject>>,
+    pub(super) subjects: Option<Box<RawValue>>,
 }
 
 impl Serialize for SchemaResponse<'_> {
@@ -57,6 +59,7 @@ impl Serialize for SchemaResponse<'_> {
         }
         self.max_id.iter().try_for_each(|id| out.serialize_entry("maxId", id))?;
         self.aliases.iter().try_for_each(|it| out.serialize_entry("aliases", it))?;
+        self.subjects.iter().try_for_each(|it| out.serialize_entry("subjects", it))?;
         out.end()
     }
 }
@@ -93,7 +96,15 @@ impl Call<'_> {
 
     pub(super) fn response<'v>(&mut self, version: &'v Version, named_by: NamedBy) -> Result<SchemaResponse<'v>> {
         let (definition, has_strict_client) = (self.formatted(version)?, self.request.has_strict_client);
-        Ok(SchemaResponse { version, named_by, has_strict_client, definition, max_id: None, aliases: None })
+        Ok(SchemaResponse {
+            version,
+            named_by,
+            has_strict_client,
+            definition,
+            max_id: None,
+            aliases: None,
+            subjects: None,
+        })
     }
 
     pub(super) fn describe(&mut self, version: &Version) -> Result<String> {

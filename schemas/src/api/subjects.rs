@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::request::Selector;
+use super::request::{Action, Route, Selector};
 use super::response::{NamedBy, try_page};
 use super::{ApiError, Call, Code, Operation, Result};
 use crate::registry::Version;
@@ -14,6 +14,10 @@ const ALL_CONTEXTS: &str = ":*:";
 
 pub(super) fn subject_not_found(subject: &Subject) -> ApiError {
     Code::SubjectNotFound.because(format!("Subject '{subject}' not found."))
+}
+
+pub(super) fn version_not_found(number: i32) -> ApiError {
+    Code::VersionNotFound.because(format!("Version {number} not found."))
 }
 
 impl<'a> Call<'a> {
@@ -28,7 +32,7 @@ impl<'a> Call<'a> {
     }
 
     pub(super) fn list_subjects(&self) -> Result<String> {
-        let default = if self.request.context.is_empty() { ALL_CONTEXTS } else { "" };
+        let default = if self.request.has_context { "" } else { ALL_CONTEXTS };
         let mut versions = self.with_prefixes(self.prefixes(default), Operation::Describe);
         versions.dedup_by_key(|it| &it.subject);
         if self.request.flag("deletedOnly") {
@@ -93,7 +97,8 @@ impl<'a> Call<'a> {
     }
 
     fn deletion_filter(&self) -> impl Fn(&&Version) -> bool + use<> {
-        let also = self.request.flag("deleted") || self.request.flag("deletedAsNegative");
+        let lists_versions = matches!(self.request.route, Route::Subject(_, Action::ListVersions));
+        let also = self.request.flag("deleted") || (lists_versions && self.request.flag("deletedAsNegative"));
         let only = self.request.flag("deletedOnly");
         move |it| if it.is_deleted { also || only } else { !only }
     }
@@ -118,7 +123,7 @@ impl<'a> Call<'a> {
         let latest = latest.filter(is_visible).ok_or_else(|| subject_not_found(subject))?;
         let Selector::Number(number) = selector else { return Ok(latest) };
         let found = registry.version(subject, number).filter(is_visible);
-        found.ok_or_else(|| Code::VersionNotFound.because(format!("Version {number} not found.")))
+        found.ok_or_else(|| version_not_found(number))
     }
 
     pub(super) fn show_version(&mut self, subject: &Subject, selector: Selector) -> Result<String> {

@@ -94,6 +94,7 @@ fn a_schema_has_one_id_in_each_context_and_one_guid() {
     for (request, expected) in [
         ("/subjects", json!(["a", "b/c", ":.x:a"])),
         ("/subjects?subjectPrefix=:.:&offset=1&limit=5", json!(["b/c"])),
+        ("/contexts/:.:/subjects", json!(["a", "b/c"])),
         ("/contexts", json!([".", ".x"])),
         ("/subjects/a/versions", json!([1, 2])),
         ("/schemas/ids/2/subjects", json!(["a", "b/c"])),
@@ -134,6 +135,7 @@ fn each_mistake_has_its_error_code() {
         ("GET /config/a", Value::Null, 40408),
         ("GET /mode/a", Value::Null, 40409),
         ("POST /subjects/a", avro("long"), 40403),
+        ("POST /compatibility/subjects/b/versions/1", avro("int"), 40402),
         ("POST /subjects/a/versions", json!({ "schema": {} }), 400),
         ("POST /subjects/a/versions", json!({}), 42201),
         ("POST /subjects/a/versions", avro("string"), 409),

@@ -82,7 +82,8 @@ public class Verdicts {
     }
 
     static Verdict verdict(JsonNode response) {
-        if (!response.has("is_compatible")) return response.path("error_code").asInt() == 42201 ? Verdict.INVALID : null;
+        if (!response.has("is_compatible")) return null;
+        if (response.path("messages").path(0).asText().startsWith("Invalid schema")) return Verdict.INVALID;
         return response.get("is_compatible").asBoolean() ? Verdict.COMPATIBLE : Verdict.INCOMPATIBLE;
     }
 

@@ -112,8 +112,13 @@ impl Registry {
     /// Compares a schema with the selected version, or else with those that the subject's level names.
     pub async fn check(&self, old: &Selector, new: &Definition, normalize: bool) -> Result<Verdict, RegistryError> {
         let (subject, version) = (encoded(&old.subject), old.version.map(|it| format!("/{it}")).unwrap_or_default());
-        let path = format!("/compatibility/subjects/{subject}/versions{version}?verbose=true&normalize={normalize}");
-        self.call(Method::POST, path, Some(new.request())).await
+        let path = format!("/compatibility/subjects/{subject}/versions{version}?normalize={normalize}");
+        // A verbose check would report an invalid schema as incompatible, so it only adds the reasons.
+        let verdict: Verdict = self.call(Method::POST, path.clone(), Some(new.request())).await?;
+        if verdict.is_compatible {
+            return Ok(verdict);
+        }
+        self.call(Method::POST, format!("{path}&verbose=true"), Some(new.request())).await
     }
 
     /// Deletes a version or a subject. It succeeds if that is deleted already, as after a lost response. The version is a

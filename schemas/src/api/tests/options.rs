@@ -1,8 +1,8 @@
-//! Each parameter and member works, or is rejected by name.
+//! Each member, and each parameter of a write, works or is rejected by name.
 
 use serde_json::{Value, json};
 
-use super::{OnlyPrefix, Server, avro, record, referring, with};
+use super::{OnlyPrefix, Request, Server, avro, record, referring, with};
 
 #[test]
 fn what_would_be_ignored_is_rejected_by_name() {
@@ -13,11 +13,12 @@ fn what_would_be_ignored_is_rejected_by_name() {
         assert!(error.code.status() == 400 && error.message.contains(&format!("'{name}'")), "{request}: {error}");
     };
     for (request, name, value) in [
-        ("GET /schemas/ids/1", "findTags", "PII"),
-        ("GET /schemas/ids/1", "format", "logical"),
-        ("GET /schemas", "resourceType", "topic"),
-        ("GET /schemas", "subject", "a"),
-        ("GET /subjects", "latestOnly", "true"),
+        ("POST /subjects/a/versions", "dryRun", "true"),
+        ("POST /subjects/a/versions", "format", "logical"),
+        ("PUT /config", "subject", "a"),
+        ("PUT /mode", "subject", "a"),
+        ("DELETE /contexts/.x", "recursive", "true"),
+        ("DELETE /subjects/a/versions/1", "dryRun", "true"),
         ("GET /subjects/a/metadata", "key", "owner"),
         ("DELETE /subjects/a", "dryRun", "true"),
         ("DELETE /subjects/a", "permanent", "yes"),
@@ -43,6 +44,64 @@ fn what_would_be_ignored_is_rejected_by_name() {
     }
     let references = json!([{ "name": "a", "subject": "a", "version": 1, "context": ".x" }]);
     check("POST /subjects/b/versions", with(avro("int"), "references", references), "context");
+}
+
+#[test]
+fn reads_lookups_and_checks_ignore_unknown_parameters_and_values() {
+    let mut server = Server::default();
+    server.register("a", avro("int")).unwrap();
+    server.register("deleted", avro("int")).unwrap();
+    server.call("DELETE /subjects/deleted").unwrap();
+    for request in [
+        "GET /schemas/ids/1",
+        "GET /schemas",
+        "GET /subjects",
+        "GET /subjects/a/versions/1",
+        "GET /config",
+        "GET /mode",
+        "POST /subjects/a",
+        "POST /compatibility/subjects/a/versions/1",
+    ] {
+        let expected = server.send(request, avro("int")).unwrap();
+        for query in ["findTags=PII", "format=logical", "normalize=yes", "deletedAsNegative=true"] {
+            assert_eq!(
+                server.send(&format!("{request}?{query}"), avro("int")),
+                Ok(expected.clone()),
+                "{request}?{query}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_schema_by_id_includes_its_readable_subjects_on_request() {
+    let mut server = Server::default();
+    for subject in ["a", "b", "deleted"] {
+        server.register(subject, avro("int")).unwrap();
+    }
+    server.call("DELETE /subjects/deleted").unwrap();
+    let subjects =
+        |server: &mut Server| server.call("GET /schemas/ids/1?includeSubjects=True").unwrap()["subjects"].take();
+    assert_eq!(subjects(&mut server), json!(["a", "b"]));
+    assert_eq!(server.call("GET /schemas/ids/1").unwrap().get("subjects"), None);
+    server.permissions = Some(OnlyPrefix("b"));
+    assert_eq!(subjects(&mut server), json!(["b"]));
+    // An outdated node could lack a subject that was just registered.
+    assert!(
+        !Request::parse("GET", "/schemas/ids/1", "includeSubjects=True", Vec::new()).unwrap().reads_immutable_data()
+    );
+}
+
+#[test]
+fn a_verbose_check_reports_an_invalid_schema_as_incompatible() {
+    let mut server = Server::default();
+    server.register("a", avro("int")).unwrap();
+    for path in ["POST /compatibility/subjects/a/versions", "POST /compatibility/subjects/a/versions/1"] {
+        let response = server.send(&format!("{path}?verbose=true"), avro("unknown")).unwrap();
+        assert_eq!(response["is_compatible"], false);
+        assert!(response["messages"][0].as_str().unwrap().starts_with("Invalid schema"), "{response}");
+        assert_eq!(server.send(path, avro("unknown")), Err(42201));
+    }
 }
 
 #[test]
