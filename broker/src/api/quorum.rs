@@ -8,6 +8,7 @@ use jackdaw_security::acl::Operation;
 
 use super::{Context, Served};
 use crate::authentication::confirm;
+use crate::authorizer::shown;
 use crate::broker::Broker;
 use crate::cluster::preflight::Who;
 use crate::net::Outgoing;
@@ -48,9 +49,12 @@ fn who(broker: &Broker) -> Bytes {
 /// Answers one request.
 pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &mut Outgoing) -> Served {
     if ctx.check_cluster(Operation::ClusterAction).is_err() {
-        return Served::Close(
-            "authorization failed: no ACL allows the principal CLUSTER_ACTION; add it to super.users".to_owned(),
-        );
+        // A node of a new cluster is also rejected for a moment, until this node has loaded the ACLs.
+        return Served::Close(format!(
+            "only super users are served until the metadata is loaded, and then principals with CLUSTER_ACTION: if this \
+             continues and {} is a node, add it to super.users",
+            shown(&ctx.connection.principal().to_string())
+        ));
     }
     match QuorumRequest::of(ctx.api_version, body) {
         QuorumRequest::Who => {

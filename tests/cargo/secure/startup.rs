@@ -86,7 +86,8 @@ fn controller_without_metadata_does_not_allow_everyone() {
     // With a cluster id it opens the controller listener, and then waits for a quorum.
     let mut serve = Command::new(binary());
     serve.args(["serve", "--config"]).arg(cluster.config(1)).env("CLUSTER_ID", "MkU3OEVBNTcwNTJENDM2Qg");
-    let _node = Process(serve.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let _node = Process(serve.stdout(Stdio::null()).stderr(log.reopen().unwrap()).spawn().unwrap());
     // The early listener does not serve ApiVersions.
     cluster.wait_for("the end of the early listener", |cluster| {
         connect(cluster, 1).try_call(0, &ApiVersionsRequest::default(), PATIENCE)
@@ -96,6 +97,10 @@ fn controller_without_metadata_does_not_allow_everyone() {
         assert_eq!(log_in(&mut client, &password(Mechanism::Plain, name, secret)).error_code, 0);
         assert_eq!(is_identified_to(client), is_served, "{name}");
     }
+    cluster.wait_for("the reason for the rejection", |_| {
+        let is_reason = |line: &str| line.contains("until the metadata is loaded") && line.contains("User:alice");
+        std::fs::read_to_string(log.path()).unwrap().lines().any(is_reason).then_some(())
+    });
 }
 
 #[test]
