@@ -98,7 +98,7 @@ fn controller_without_metadata_does_not_allow_everyone() {
         assert_eq!(is_identified_to(client), is_served, "{name}");
     }
     cluster.wait_for("the reason for the rejection", |_| {
-        let is_reason = |line: &str| line.contains("until the metadata is loaded") && line.contains("User:alice");
+        let is_reason = |line: &str| line.contains("metadata is loaded") && line.contains("User:alice is a node");
         std::fs::read_to_string(log.path()).unwrap().lines().any(is_reason).then_some(())
     });
 }
