@@ -57,7 +57,7 @@ pub const ADVERTISED_MIN: i16 = 0;
 
 /// acks=all
 const ALL: i16 = -1;
-/// Kafka ignores the timeout of acks=1, so a client may send one that is too short for the upload of a diskless partition.
+/// Kafka ignores the timeout of acks=1, so a client may send one that is too short for a handover or a diskless upload.
 const MIN_DISKLESS_TIMEOUT: Duration = Duration::from_secs(30);
 const STORAGE_ERROR_SINCE: i16 = 4;
 const ZSTD_SINCE: i16 = 7;
@@ -232,8 +232,8 @@ impl ProduceRun {
         if ctx.broker.clients.rack.is_some() {
             self.count_transfers(outcomes);
         }
-        if is_large && (acks == ALL || self.items.iter().any(|item| item.partition.is_diskless())) {
-            // The answer waits for the disk, and a name that is a slice of the request would keep all of it in memory.
+        if is_large && acks != 0 {
+            // The response may wait for the ISR, and a name that is a slice of the request would keep all of it in memory.
             for topic in &mut self.request.topics {
                 topic.name = StrBytes::from_string(topic.name.to_string());
             }
@@ -512,12 +512,6 @@ fn admit(
     partition.check_leader(-1).map_err(|error| Failure::from(errors::not_served(&error)))?;
     if partition.mirror().is_read_only() {
         return Err(not_writable(ctx, partition));
-    }
-    if acks == 1 && partition.is_handing_over() {
-        return Err(Failure::with(
-            ResponseError::NotLeaderOrFollower,
-            "the leadership is moving to another broker: retry",
-        ));
     }
     let needs_isr = waits_for_isr(acks, partition);
     partition.set_commits_after_sync(needs_isr);

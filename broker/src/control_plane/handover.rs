@@ -1,8 +1,8 @@
 //! A planned change of leader loses no record, even with acks=1: the leader hands over at its log end.
 //!
 //! Before the controller commits a reassignment or an election that replaces a running leader, it sends PrepareHandover. The
-//! leader stops accepting acks=1 (`partition/handover.rs`), and responds when the ISR has its whole log. A broker in controlled
-//! shutdown does the same by itself.
+//! leader then lets acks=1 wait for the ISR (`partition/handover.rs`), and responds when the ISR has all earlier records. A broker
+//! in controlled shutdown does the same by itself.
 //!
 //! The change never depends on that. A leader that does not respond, or a follower that does not catch up in time, has failed, and
 //! acks=1 promises nothing in a failure.
@@ -29,7 +29,7 @@ use crate::spawn;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the controller waits for a leader.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// When acks=1 is accepted again if the leader has not changed.
+/// When acks=1 stops waiting for the ISR if the leader has not changed.
 const EXPIRY: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 

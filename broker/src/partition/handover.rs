@@ -1,5 +1,6 @@
-//! The leader's side of a planned change of leader: acks=1 is rejected with a retriable error, so the followers can reach the end
-//! of what it has acknowledged. A write that was admitted before waits for the ISR. acks=all is not affected.
+//! The leader's side of a planned change of leader: a write with acks=1 waits for the ISR, like one with acks=all. So the followers
+//! need only reach the log end offset at which the handover began. No write is rejected before the leader has changed, because
+//! a producer would use up its retries on a leader that all metadata still names.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -23,13 +24,6 @@ impl Partition {
     /// Whether every replica that could be elected has the log below `offset`, or another broker leads.
     pub(crate) fn has_isr_reached(&self, offset: i64) -> bool {
         self.with_leader(|leader| leader.has_isr_reached(offset)).unwrap_or(true)
-    }
-
-    /// Whether this broker is about to hand the leadership over.
-    #[inline]
-    pub(crate) fn is_handing_over(&self) -> bool {
-        let epoch = self.handover_epoch.load(Ordering::SeqCst);
-        epoch >= 0 && self.leads_in(epoch) && !self.has_handover_expired(epoch)
     }
 
     /// Whether a record that was just appended in `epoch` may be beyond the offset of a handover.

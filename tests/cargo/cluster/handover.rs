@@ -1,10 +1,11 @@
-//! A planned change of leader loses no record that was acknowledged with acks=1.
+//! A planned change of leader loses no record that was acknowledged with acks=1, and rejects none before the change.
 
 use std::thread;
+use std::time::Duration;
 
 use jackdaw_test_support::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use jackdaw_test_support::messages::{AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, TopicName};
-use jackdaw_test_support::{Cluster, ClusterOptions, requests};
+use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests};
 use rustix::process::Signal;
 
 use crate::lost_logs::snapshots::create_topic;
@@ -12,7 +13,8 @@ use crate::{expected, numbered, texts};
 
 const TOPIC: &str = "orders";
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
-const REQUEST_TIMED_OUT: i16 = 7;
+/// A write with acks=1 that takes longer waits for the ISR. It is shorter than a handover.
+const WAITS_AFTER: Duration = Duration::from_millis(300);
 
 /// Node 1 is the controller. Broker 2 leads, and broker 3 stays in the ISR while it is paused.
 fn start(options: impl FnOnce(ClusterOptions) -> ClusterOptions) -> Cluster {
@@ -25,31 +27,35 @@ fn start(options: impl FnOnce(ClusterOptions) -> ClusterOptions) -> Cluster {
     cluster
 }
 
-/// The error code of a write with acks=1 to broker 2.
-fn produce(cluster: &Cluster, number: usize, timeout_ms: i32) -> i16 {
-    let request = requests::produce_request(TOPIC, 0, 1, numbered(number, 1).bytes()).with_timeout_ms(timeout_ms);
-    let response = cluster.ask(2, requests::PRODUCE, &request);
-    response.map_or(NOT_LEADER_OR_FOLLOWER, |it| it.responses[0].partition_responses[0].error_code)
+/// The error code of a write with acks=1 to broker 2, if it responds within `limit`.
+fn produce(cluster: &Cluster, number: usize, limit: Duration) -> Option<i16> {
+    let request = requests::produce_request(TOPIC, 0, 1, numbered(number, 1).bytes());
+    let response = Client::try_connect(cluster.address(2))?.try_call(requests::PRODUCE, &request, limit)?;
+    Some(response.responses[0].partition_responses[0].error_code)
 }
 
-/// Returns the number of the first record that is not acknowledged. One that is in flight when the handover begins waits for the
-/// paused follower, so it must time out before the handover does.
+/// Pauses broker 3, and leaves it behind. Returns the number of records in the log.
+fn pause_follower(cluster: &Cluster) -> usize {
+    cluster.pause(3);
+    // The fetch that is in flight takes only the first one.
+    (1..4).for_each(|number| assert_eq!(produce(cluster, number, Duration::from_secs(30)), Some(0)));
+    4
+}
+
+/// Returns the number of the first record that is not acknowledged, because it waits for the paused follower.
 fn produce_until_handover(cluster: &Cluster, mut number: usize) -> usize {
     cluster.wait_for("the handover", |_| {
-        let code = produce(cluster, number, 300);
-        assert!(matches!(code, 0 | NOT_LEADER_OR_FOLLOWER | REQUEST_TIMED_OUT), "error {code}");
-        number += usize::from(code == 0);
-        (code != 0).then_some(number)
+        let code = produce(cluster, number, WAITS_AFTER);
+        assert!(matches!(code, None | Some(0 | NOT_LEADER_OR_FOLLOWER)), "error {code:?}");
+        number += usize::from(code == Some(0));
+        (code != Some(0)).then_some(number)
     })
 }
 
-/// Produces with acks=1 while broker 3 is paused and `change` runs, until broker 2 rejects a record. Then checks that broker 3
+/// Produces with acks=1 while broker 3 is paused and `change` runs, until a record waits for it. Then checks that broker 3
 /// leads with all others.
 fn assert_nothing_is_lost(cluster: &Cluster, change: impl FnOnce() + Send) {
-    cluster.pause(3);
-    // The fetch that is in flight takes only the first one.
-    let mut count = 4;
-    (1..count).for_each(|number| assert_eq!(produce(cluster, number, 30_000), 0));
+    let mut count = pause_follower(cluster);
     thread::scope(|scope| {
         scope.spawn(change);
         count = produce_until_handover(cluster, count);
@@ -57,7 +63,7 @@ fn assert_nothing_is_lost(cluster: &Cluster, change: impl FnOnce() + Send) {
     });
     cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
     let served = texts(&cluster.read_all(TOPIC, 0));
-    // The rejected record may have been appended.
+    // The record that waited may have been replicated.
     assert_eq!(served[..count.min(served.len())], expected(count), "[DATA_LOSS]");
 }
 
@@ -87,11 +93,10 @@ fn preferred_election_skips_a_partition_that_qualifies_only_during_the_handover(
     let cluster = start(|options| options);
     create_topic(&cluster, "late", &[2, 3]);
     reassign(&cluster, &[3, 2]);
-    cluster.pause(3);
-    (1..4).for_each(|number| assert_eq!(produce(&cluster, number, 30_000), 0));
+    let count = pause_follower(&cluster);
     thread::scope(|scope| {
         scope.spawn(|| cluster.client(1).call(2, &ElectLeadersRequest::default().with_topic_partitions(None)));
-        produce_until_handover(&cluster, 4);
+        produce_until_handover(&cluster, count);
         reassign_topic(&cluster, "late", &[3, 2]);
         cluster.resume(3);
     });
@@ -130,4 +135,32 @@ fn follower_that_does_not_catch_up_delays_the_change_only_briefly() {
     (1..4).for_each(|number| _ = cluster.produce_to(2, TOPIC, 0, 1, &numbered(number, 1)));
     reassign(&cluster, &[3]);
     cluster.wait_for("the warning", |cluster| cluster.said(2).contains("followers did not catch up").then_some(()));
+}
+
+#[test]
+fn leader_accepts_acks_1_until_it_can_name_its_successor() {
+    let cluster = start(|options| options);
+    create_topic(&cluster, "healthy", &[2, 1]);
+    cluster.produce("healthy", 0, &numbered(0, 1));
+    reassign_topic(&cluster, "healthy", &[1, 2]);
+    // The other partition of the election prolongs the handover.
+    reassign(&cluster, &[3, 2]);
+    pause_follower(&cluster);
+    let mut count = 1;
+    let rejection = thread::scope(|scope| {
+        scope.spawn(|| cluster.client(1).call(2, &ElectLeadersRequest::default().with_topic_partitions(None)));
+        let mut client = cluster.client(2);
+        cluster.wait_for("a rejection", |_| {
+            let request = requests::produce_request("healthy", 0, 1, numbered(count, 1).bytes());
+            let outcome = client.call(12, &request).responses.remove(0).partition_responses.remove(0);
+            count += usize::from(outcome.error_code == 0);
+            (outcome.error_code != 0).then_some(outcome)
+        })
+    });
+    assert_eq!((rejection.error_code, rejection.current_leader.leader_id.0), (NOT_LEADER_OR_FOLLOWER, 1));
+    cluster.resume(3);
+    cluster.wait_leader("healthy", 0, |leader| leader == 1);
+    // With acks=all, so that the high watermark is above all earlier records.
+    cluster.produce("healthy", 0, &numbered(count + 1, 1));
+    assert_eq!(texts(&cluster.read_all("healthy", 0))[..count], expected(count), "[DATA_LOSS]");
 }

@@ -136,7 +136,10 @@ impl Encoder<'_> {
                         }
                         if self.version >= LEADER_HINTS_SINCE && needs_leader(head.error_code) {
                             let hints = hints.get_or_insert_with(|| LeaderHints::new(self.broker, self.connection));
-                            body.current_leader = hints.leader(name, id, index);
+                            body.current_leader = match head.error_code == ResponseError::FencedLeaderEpoch.code() {
+                                true => hints.newer_epoch(name, id, index),
+                                false => hints.leader(name, id, index),
+                            };
                         }
                         writer.partition(&head, body);
                     }

@@ -14,6 +14,7 @@ use crate::topics::registry::{Registry, Topic};
 
 /// Collects who leads what one answer refuses, and where these leaders are reached.
 pub(crate) struct LeaderHints {
+    own_id: i32,
     registry: Arc<Registry>,
     brokers: Brokers,
     nodes: Vec<Node>,
@@ -24,14 +25,24 @@ impl LeaderHints {
     pub(crate) fn new(broker: &Broker, connection: &ConnectionInfo) -> LeaderHints {
         let registry = broker.topics.registry();
         let brokers = Brokers::for_client(broker, connection, &registry.image);
-        LeaderHints { registry, brokers, nodes: Vec::new() }
+        LeaderHints { own_id: broker.node_id(), registry, brokers, nodes: Vec::new() }
     }
 
-    /// The leader and its epoch, of a topic named as in the request, if there is one.
+    /// The leader and its epoch for NOT_LEADER_OR_FOLLOWER, of a topic named as in the request. It is never this broker, which
+    /// the metadata may still or already name: clients follow a hint without a backoff, and would use up their retries.
     pub(crate) fn leader(&mut self, name: &str, id: Uuid, index: i32) -> Option<(i32, i32)> {
+        self.leader_except(self.own_id, name, id, index)
+    }
+
+    /// The same for FENCED_LEADER_EPOCH. It may be this broker, which accepts a retry with that epoch.
+    pub(crate) fn newer_epoch(&mut self, name: &str, id: Uuid, index: i32) -> Option<(i32, i32)> {
+        self.leader_except(PartitionImage::NO_LEADER, name, id, index)
+    }
+
+    fn leader_except(&mut self, excluded: i32, name: &str, id: Uuid, index: i32) -> Option<(i32, i32)> {
         let topic = if id.is_nil() { self.registry.topic(name) } else { self.registry.topic_by_id(id) };
         let (leader, epoch) = newest(topic?, index)?;
-        if leader == PartitionImage::NO_LEADER {
+        if leader == PartitionImage::NO_LEADER || leader == excluded {
             return None;
         }
         if !self.nodes.iter().any(|node| node.id == leader) {

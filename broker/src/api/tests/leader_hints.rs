@@ -12,6 +12,7 @@ use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::*;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_storage::Operation;
 use uuid::Uuid;
 
 use crate::peer::{Peer, PeerConfig};
@@ -142,4 +143,23 @@ async fn a_producer_that_knows_no_code_for_a_failed_disk_is_sent_to_look_for_ano
         let told = if version == 3 { ResponseError::NotLeaderOrFollower } else { ResponseError::KafkaStorageError };
         assert_eq!(answer.responses[0].partition_responses[0].error_code, told.code(), "version {version}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_that_cannot_lead_yet_does_not_name_itself_as_the_leader() {
+    let (test, hang) = TestBroker::with_two_dirs(&[]).await;
+    hang.begin(Operation::Create, "here-0");
+    let assignments = vec![vec![test.broker().node_id()]];
+    let here = Record::TopicCreated { name: "here".to_owned(), id: HERE, assignments, configs: Configs::new() };
+    test.publish(vec![here]).await;
+    let peer = Peer::new("127.0.0.1", u16::try_from(test.port()).unwrap(), PeerConfig::new("test"));
+    let rejected = (ResponseError::NotLeaderOrFollower.code(), -1, 0);
+
+    let response = produce(&peer, 12).await;
+    let outcome = &response.responses[0].partition_responses[0];
+    assert_eq!((outcome.error_code, outcome.current_leader.leader_id.0, response.node_endpoints.len()), rejected);
+
+    let response = fetch(&peer, 16).await;
+    let data = &response.responses[1].partitions[0];
+    assert_eq!((data.error_code, data.current_leader.leader_id.0, response.node_endpoints.len()), rejected);
 }
