@@ -15,7 +15,6 @@ use jackdaw_broker_core::controller::registration::{
 use jackdaw_broker_core::controller::{election_defaults, features};
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::Catalog;
-use jackdaw_broker_core::metadata::codec;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
@@ -85,7 +84,6 @@ pub(crate) fn register_with_suspects(
                     return (records, None);
                 }
                 granted.records.extend(registration::first_settings(catalog.image(), wish, defaults));
-                granted.records.extend(codec::new_cluster_record(catalog.image()));
                 if is_own
                     && !granted.records.is_empty()
                     && !write_times::may_be_rolled_back(catalog.image(), wish.broker, wish.previous_epoch)

@@ -228,8 +228,9 @@ impl MetadataStore {
             }
         })?;
         let mut records = defer_unclean_elections(catalog, records);
-        if codec::new_cluster_record(catalog.image()).is_some_and(|first| records.contains(&first.into())) {
-            records.push(AnyRecord::SoftDeletionIsDefault);
+        // Whichever command is the first marks the cluster as new. Imports and restores do not pass here.
+        if let Some(marker) = codec::new_cluster_record(catalog.image()) {
+            records.extend([marker.into(), AnyRecord::SoftDeletionIsDefault]);
         }
         record_versions::check_any(catalog.image(), &records, self.node_id, || self.quorum.voters_read())?;
         Ok(records)

@@ -22,6 +22,7 @@ mod lost_logs;
 mod mirror;
 mod monitoring;
 mod moves;
+mod new_cluster;
 mod offline_leader;
 mod old_versions;
 mod placement;

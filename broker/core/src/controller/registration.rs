@@ -13,8 +13,9 @@ use uuid::Uuid;
 use super::disks::{Full, Offline, full_records, offline_records};
 use super::features;
 use super::size_rule::{self, SizeConflict};
+use crate::metadata::codec::is_new_cluster;
 use crate::metadata::election::least;
-use crate::metadata::image::Image;
+use crate::metadata::image::{Configs, Image};
 use crate::metadata::record::{ElectionDefaults, Endpoint, Record, Registration};
 use crate::metadata::record_versions;
 
@@ -198,10 +199,14 @@ pub fn register(
 /// What a new cluster sets for all its brokers when the first one registers, as Kafka does (KIP-966): leaders acknowledge by one
 /// `min.insync.replicas`, whatever is in their files. It is that of the first broker's file, else the default.
 pub fn first_settings(image: &Image, wish: &Application, defaults: ElectionDefaults) -> Option<Record> {
-    // In a cluster that exists the files hold until somebody sets it.
-    (image.version == 0).then(|| {
+    const MIN_ISR: &str = "min.insync.replicas";
+    // Other commands, such as that of the first SCRAM users, may precede the first registration.
+    let is_first = (image.version == 0 || is_new_cluster(image)) && image.brokers.is_empty();
+    // In a cluster that has data, the files apply until an operator sets it.
+    (is_first && image.topics().next().is_none() && !image.cluster_configs.contains_key(MIN_ISR)).then(|| {
         let min_isr = wish.extras.min_insync_replicas.unwrap_or(defaults.min_insync_replicas);
-        let configs = [("min.insync.replicas".to_owned(), min_isr.to_string())].into();
+        let mut configs = Configs::clone(&image.cluster_configs);
+        configs.insert(MIN_ISR.to_owned(), min_isr.to_string());
         Record::BrokerConfigsChanged { broker: None, configs }
     })
 }
