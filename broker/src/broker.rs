@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::fetch::session::Sessions;
@@ -35,7 +36,7 @@ use crate::schemas::state::Schemas;
 use crate::share::calls::ShareCalls;
 use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
-use crate::spawn;
+use crate::spawn::{self, OnFailure, Supervisor};
 use crate::tiering::gate::TieringGate;
 use crate::tiering::reader::BucketReader;
 use crate::topics::Topics;
@@ -50,6 +51,8 @@ pub(crate) type AnswerHere = Pin<Box<dyn Future<Output = Result<Bytes, String>> 
 pub struct Broker {
     /// The clock.
     pub clock: Arc<Clock>,
+    /// Runs the long-lived tasks.
+    pub(crate) supervisor: Arc<Supervisor>,
     /// Who may log in.
     pub authentication: Arc<Authentication>,
     /// Topics and their partitions.
@@ -131,6 +134,17 @@ impl Broker {
     pub fn is_alone(&self) -> bool {
         let node = self.node_id();
         self.cluster.is_alone() && self.topics.image().brokers.keys().all(|id| *id == node)
+    }
+
+    /// [`Supervisor::supervise`] for a task that needs only the broker.
+    pub(crate) fn supervise<F: Future<Output = ()> + Send + 'static>(
+        self: &Arc<Self>,
+        name: &'static str,
+        on_failure: OnFailure,
+        mut run: impl FnMut(Arc<Broker>) -> F + Send + 'static,
+    ) -> BoxFuture<'static, ()> {
+        let broker = self.clone();
+        self.supervisor.supervise(name, on_failure, move || run(broker.clone()))
     }
 
     /// Sleeps between two runs of a periodic task, for at most `period`. A period of whole seconds ends on a whole second of the

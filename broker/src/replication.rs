@@ -81,11 +81,11 @@ pub mod session;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::JoinSet;
+use futures_util::future::BoxFuture;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
-use crate::spawn;
+use crate::spawn::{self, OnFailure};
 use crate::tiering::tasks::steps;
 
 #[doc(hidden)]
@@ -93,17 +93,18 @@ pub use crate::compat::replication::*;
 
 const MISSING_LOGS_EVERY: Duration = Duration::from_secs(5);
 
-/// Runs until its task is dropped.
-pub(crate) async fn run(broker: Arc<Broker>) {
-    let mut tasks = JoinSet::new();
-    tasks.spawn(spawn::boxed(fetchers::run(broker.clone())));
-    tasks.spawn(spawn::boxed(isr::run(broker.clone())));
-    tasks.spawn(spawn::boxed(corruption::run(broker.clone())));
-    tasks.spawn(spawn::boxed(steps::run(broker.clone())));
-    tasks.spawn(spawn::boxed(watch_lags(broker.clone())));
-    tasks.spawn(spawn::boxed(look_after_waits(broker.clone())));
-    tasks.spawn(spawn::boxed(make_missing_logs(broker)));
-    while tasks.join_next().await.is_some() {}
+/// The long-lived tasks of replication, for the caller to spawn.
+pub(crate) fn tasks(broker: &Arc<Broker>) -> [BoxFuture<'static, ()>; 7] {
+    // The first three take their work from queues, so a restart would lose some of it.
+    [
+        broker.supervise("fetcher-assignment", OnFailure::ShutDown, fetchers::run),
+        broker.supervise("isr-changes", OnFailure::ShutDown, isr::run),
+        broker.supervise("tiered-replicas", OnFailure::StayStopped, steps::run),
+        broker.supervise("corruption-checks", OnFailure::Restart, corruption::run),
+        broker.supervise("replica-lag", OnFailure::Restart, watch_lags),
+        broker.supervise("stalled-followers", OnFailure::Restart, look_after_waits),
+        broker.supervise("missing-logs", OnFailure::Restart, make_missing_logs),
+    ]
 }
 
 /// Writers wait for the slowest replica in sync, but not for one that has stopped, nor at a broker that is cut off.

@@ -1,15 +1,21 @@
 //! Starts tasks with their types erased.
 //!
 //! Tokio's task machinery is compiled several times for each type of future or closure that is spawned. Boxing the task costs
-//! one allocation, and leaves one copy for each type of result.
+//! one allocation, and leaves one copy for each type of result. Every long-lived task runs under the node's [`Supervisor`].
+
+mod supervisor;
 
 use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
 
 use futures_util::future::BoxFuture;
 use jackdaw_storage::lower_thread_priority;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
+
+use supervisor::Task;
+pub(crate) use supervisor::{OnFailure, Supervisor};
 
 thread_local! {
     static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
@@ -22,8 +28,7 @@ pub(crate) fn task<T: Send + 'static>(future: impl Future<Output = T> + Send + '
 
 /// Like [`tokio::task::spawn_blocking`].
 pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
-    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
-    tokio::task::spawn_blocking(work)
+    in_pool(None, Box::new(work))
 }
 
 /// Like [`blocking`], on a thread of a lower priority. `work` must not start a thread or a blocking task, which would inherit it.
@@ -47,8 +52,12 @@ pub(crate) fn allocating<T: Send + 'static>(work: impl FnOnce() -> T + Send + 's
     in_pool(POOL.as_ref(), Box::new(work))
 }
 
-/// Uses the common pool if `pool` could not be built.
+/// Without `pool`, it uses the common one. A panic counts for the caller's long-lived task, if it has one.
 fn in_pool<T: Send + 'static>(pool: Option<&Runtime>, work: Box<dyn FnOnce() -> T + Send>) -> JoinHandle<T> {
+    let work: Box<dyn FnOnce() -> T + Send> = match Task::current() {
+        Some(task) => Box::new(move || catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|it| task.fail_job(it))),
+        None => work,
+    };
     match pool {
         Some(pool) => pool.spawn_blocking(work),
         None => tokio::task::spawn_blocking(work),
@@ -63,6 +72,14 @@ pub(crate) fn is_background() -> bool {
 /// A future for the `spawn` method of a runtime or of a set of tasks.
 pub(crate) fn boxed<T>(future: impl Future<Output = T> + Send + 'static) -> BoxFuture<'static, T> {
     Box::pin(future)
+}
+
+/// Like [`boxed`], for work that a long-lived task starts. A panic counts for that task.
+pub(crate) fn job<T: 'static>(future: impl Future<Output = T> + Send + 'static) -> BoxFuture<'static, T> {
+    match Task::current() {
+        Some(task) => task.job(boxed(future)),
+        None => boxed(future),
+    }
 }
 
 /// Like [`tokio::task::block_in_place`].

@@ -1,5 +1,6 @@
 //! The order in which the parts of a broker start and stop.
 
+mod background;
 mod shutdown;
 
 use std::sync::Arc;
@@ -31,9 +32,7 @@ use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{
-    copy_ids, growth, join, lifecycle, log_elections, log_reports, members, upgrade, write_times,
-};
+use crate::control_plane::{copy_ids, growth, join, lifecycle, log_elections, members, upgrade, write_times};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::health::Phase;
@@ -47,23 +46,19 @@ use crate::net::{NoTls, Registry, RequestBudget, Tls};
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
-use crate::replication;
 use crate::schemas::server::RegistryPort;
 use crate::server::listener::serve;
 use crate::server::startup_listener::{Early, serve_early};
 use crate::share::calls::ShareCalls;
 use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
-use crate::spawn;
-use crate::tasks::{
-    credential_upkeep, discarded, heap, hot_keys, housekeeping, key_refresh, leader_balance, producer_expiry,
-    retention, sketches, state_change_log,
-};
+use crate::spawn::OnFailure::{Restart, ShutDown};
+use crate::spawn::{self, Supervisor};
+use crate::tasks::{cleaner, credential_upkeep, key_refresh, retention};
 use crate::tiering::Tiering;
 use crate::tiering::gate::TieringGate;
 use crate::tiering::reader::BucketReader;
 use crate::tiering::reads::TieredReads;
-use crate::tiering::tasks::{bucket, upload};
 use crate::topics::Topics;
 use crate::topics::log_dirs;
 use crate::topics::log_dirs::{DirsError, Opened};
@@ -137,6 +132,7 @@ pub struct Running {
 #[derive(Clone)]
 struct EarlyParts {
     clock: Arc<Clock>,
+    supervisor: Arc<Supervisor>,
     authentication: Arc<Authentication>,
     tls: Arc<Tls>,
 }
@@ -185,7 +181,7 @@ impl Broker {
         // A node that has run before may have dynamic settings that replace those of its file.
         let is_new = log_dirs::known_cluster(&config.log_dirs).is_none();
         let tls = Arc::new(Tls::load_with(&config, |_| is_new)?);
-        let early = EarlyParts { clock, authentication, tls };
+        let early = EarlyParts { supervisor: Supervisor::new(clock.clone()), clock, authentication, tls };
         let threads = Threads::start()?;
         let liveness = DedicatedRuntime::start("liveness")?;
         // Bound before the data is touched, so that a port in use does not cost a recovery. Clients are refused until the broker
@@ -203,9 +199,9 @@ impl Broker {
         let mut metrics_listener = MetricsListener::new(&early.clock, progress);
         metrics_listener.monitor.hold_readiness(is_held);
         if let Some((host, port)) = config.metrics_listener() {
-            metrics_listener.listen(DedicatedRuntime::start("metrics")?, host, port).await?;
+            metrics_listener.listen(DedicatedRuntime::start("metrics")?, &early.supervisor, host, port).await?;
         }
-        let readers = key_refresh::begin(&early.authentication, &config).await;
+        let readers = key_refresh::begin_supervised(&early.authentication, &config, &early.supervisor).await;
         let (config, controllers) = Broker::settle_cluster(config, &early, controllers, &threads).await?;
         metrics_listener.monitor.enter(Phase::Starting("opening and recovering the log directories"));
         let (broker, earlier) = spawn::in_place(|| Broker::open(config, early, threads))?;
@@ -274,7 +270,7 @@ impl Broker {
 
     fn open_with(
         config: Config,
-        EarlyParts { clock, authentication, tls }: EarlyParts,
+        EarlyParts { clock, supervisor, authentication, tls }: EarlyParts,
         threads: Threads,
         opened: Opened,
     ) -> Result<(Arc<Broker>, Option<Store>), StartError> {
@@ -292,7 +288,14 @@ impl Broker {
         let cluster = Arc::new(Cluster::new(&config, quorum.clone()));
         let slots = config.max_incremental_fetch_session_cache_slots;
         let config = Arc::new(ArcSwap::from_pointee(config));
-        let topics = Topics::open(quorum, flushers.clone(), failed, config.clone(), clock.clone())?;
+        let topics = Topics::open_supervised(
+            quorum,
+            flushers.clone(),
+            failed,
+            config.clone(),
+            clock.clone(),
+            supervisor.clone(),
+        )?;
         let groups = Arc::new(Groups::new(config.clone(), clock.clone()));
         let transactions = Arc::new(Transactions::new(config.clone(), clock.clone()));
         let bucket_reader = tiering.as_ref().map(|tiering| BucketReader::new(tiering.remote.clone()));
@@ -333,6 +336,7 @@ impl Broker {
             tiering: TieringGate::new(tiering),
             ports: ArcSwap::default(),
             clock,
+            supervisor,
             authentication,
             topics,
             groups,
@@ -368,8 +372,8 @@ impl Broker {
         };
         let mut tasks: Vec<_> = controllers.into_iter().map(serve).collect();
         tasks.push(match self.topics.quorum().as_observer() {
-            Some(_) => handle.spawn(spawn::boxed(join::observe(self.clone()))),
-            None => handle.spawn(spawn::boxed(join::watch_leader(self.clone()))),
+            Some(_) => handle.spawn(self.supervise("metadata-fetcher", ShutDown, join::observe)),
+            None => handle.spawn(self.supervise("controller-watch", Restart, join::watch_leader)),
         });
         tasks
     }
@@ -416,6 +420,8 @@ impl Running {
     ) -> Result<(), StartError> {
         let (broker, tasks) = (self.broker.clone(), &mut self.tasks);
         let monitor = self.metrics_listener.monitor.clone();
+        let failing = broker.clone();
+        tasks.push(spawn::task(async move { failing.lifecycle.give_up(failing.supervisor.fatal_failure().await) }));
         monitor.enter(Phase::Starting("catching up with the active controller"));
         spawn::in_place(|| broker.secure_controller_listeners())?;
         tasks.extend(broker.join(controllers));
@@ -433,8 +439,12 @@ impl Running {
         }
         let levels = features::check_this_build(broker.topics.quorum().catalog().image());
         levels.map_err(|unsupported| Refused { reason: unsupported.to_string() })?;
-        let start_controller =
-            || [self.liveness.spawn(members::run(broker.clone())), spawn::task(log_elections::run(broker.clone()))];
+        let start_controller = || {
+            [
+                self.liveness.spawn(broker.supervise("fencing", Restart, members::run)),
+                spawn::task(broker.supervise("log-elections", Restart, log_elections::run)),
+            ]
+        };
         // Fencing and elections must not wait for this node's log directories. An only voter may still have to import its metadata.
         let is_alone = broker.cluster.is_alone();
         if !is_alone {
@@ -451,57 +461,14 @@ impl Running {
         authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
         broker.set_metadata_state(MetadataState::Current);
         spawn::in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
-        tasks.push(spawn::task(housekeeping::run(broker.clone())));
-        tasks.push(spawn::task(heap::run()));
-        tasks.push(spawn::task(discarded::run(broker.clone())));
-        tasks.push(spawn::task(state_change_log::run(broker.clone())));
-        tasks.push(spawn::task(broker.tls.clone().watch(broker.config.clone(), broker.clock.clone())));
-        tasks.push(spawn::task(broker.groups.clone().run_timers()));
-        tasks.push(spawn::task(broker.share_states.clone().run()));
-        tasks.push(spawn::task(broker.transactions.clone().run_timers()));
-        tasks.push(spawn::task(broker.transactions.clone().run_markers(broker.clone())));
-        for flusher in broker.flushers() {
-            let flusher = flusher.clone();
-            tasks.push(spawn::task(crate::tasks::writeback::run(flusher.dir().clone())));
-            tasks.push(spawn::blocking(move || log_dirs::finish_recovery(&flusher)));
-        }
-        let (groups, transactions) = (broker.groups.clone(), broker.transactions.clone());
-        tasks.push(spawn::blocking(move || {
-            groups.load();
-            transactions.load();
-        }));
-        if let Some(tiering) = broker.tiering.as_ref() {
-            tasks.push(spawn::task(upload::run(broker.clone(), tiering.clone())));
-            tasks.push(spawn::task(bucket::run(broker.clone(), tiering.clone())));
-            tasks.push(spawn::task(crate::schemas::backup::run(broker.clone(), tiering.clone())));
-            tasks.push(spawn::task(crate::diskless::uploader::run(broker.clone(), tiering.clone())));
-            tasks.push(spawn::task(crate::diskless::sweeper::run(broker.clone(), tiering.clone())));
-        } else if broker.bucket_reader.is_some() {
-            tracing::warn!("this cluster is a restore drill: it only reads the bucket, and backs up nothing");
-        } else if !broker.topics.image().tiered.owner.token.is_nil() {
-            tracing::warn!(
-                "the cluster has used an object store, but this node lacks remote.log.storage.url: it uploads nothing, deletes \
-                 no object, and ignores diskless.enable"
-            );
-        }
-        tasks.push(spawn::task(crate::schemas::follower::run(broker.clone())));
-        tasks.push(spawn::task(sketches::run(broker.clone())));
-        tasks.push(spawn::task(hot_keys::run(broker.clone())));
-        tasks.push(spawn::task(producer_expiry::run(broker.clone())));
-        tasks.push(spawn::task(replication::run(broker.clone())));
-        tasks.push(spawn::task(crate::mirror::leaders::run(broker.clone())));
-        tasks.push(spawn::task(leader_balance::run(broker.clone())));
-        tasks.push(spawn::task(crate::balancer::rounds::run(broker.clone())));
-        tasks.push(spawn::task(crate::balancer::reports::run(broker.clone())));
-        tasks.push(spawn::task(log_reports::run(broker.clone())));
-        tasks.push(spawn::task(write_times::commit(broker.clone())));
+        tasks.extend(background::start(&broker));
         monitor.attach(broker.clone());
         if is_alone {
             tasks.extend(start_controller());
         }
-        tasks.push(spawn::task(growth::run(broker.clone())));
-        tasks.push(spawn::task(credential_upkeep::run(broker.clone())));
-        tasks.push(spawn::task(crate::mirror::tasks::run(broker.clone())));
+        tasks.push(spawn::task(broker.supervise("internal-topics", Restart, growth::run)));
+        tasks.push(spawn::task(broker.supervise("credentials", Restart, credential_upkeep::run)));
+        tasks.push(spawn::task(broker.supervise("mirror-sources", Restart, crate::mirror::tasks::run)));
         if broker.cluster.roles().broker {
             monitor.enter(Phase::Starting("registering with the active controller"));
             // This opens the connection for heartbeats, whose task stays on the runtime that opened it.
@@ -510,11 +477,11 @@ impl Running {
                 .spawn(async move { lifecycle::join_at_startup(&joining).await })
                 .await
                 .map_err(std::io::Error::other)??;
-            tasks.push(spawn::task(copy_ids::run(broker.clone())));
+            tasks.push(spawn::task(broker.supervise("copy-ids", Restart, copy_ids::run)));
         }
         // After the registration: until then, the next startup would compare the logs with `log-ends.json`.
-        tasks.push(spawn::task(retention::run(broker.clone())));
-        tasks.push(spawn::task(crate::tasks::cleaner::run(broker.cleaner.clone())));
+        tasks.push(spawn::task(broker.supervise("retention", Restart, retention::run)));
+        tasks.push(spawn::task(broker.supervise("log-cleaner", Restart, |it| cleaner::run(it.cleaner.clone()))));
         // Before the first heartbeat, which unfences the broker.
         let bound = reserved.into_iter().map(Reserved::listen).collect::<Result<Vec<_>, _>>()?;
         tasks.extend(bound.into_iter().map(|bound| spawn::task(serve(bound, broker.clone()))));
@@ -527,10 +494,13 @@ impl Running {
                 monitor.enter(Phase::Starting("recording the copy ids of logs"));
                 copy_ids::wait_until_recorded(&broker).await;
             }
-            tasks.push(self.liveness.spawn(lifecycle::run(broker.clone())));
+            tasks.push(self.liveness.spawn(broker.supervise("heartbeats", Restart, lifecycle::run)));
             for flusher in broker.flushers() {
-                tasks.push(spawn::task(upgrade::suspensions::resume(broker.clone(), flusher.dir().clone())));
-                tasks.push(spawn::task(write_times::store(broker.clone(), flusher.clone())));
+                let (dir, flusher) = (flusher.dir().clone(), flusher.clone());
+                let resume = move |broker| upgrade::suspensions::resume(broker, dir.clone());
+                tasks.push(spawn::task(broker.supervise("suspended-replicas", Restart, resume)));
+                let store = move |broker| write_times::store(broker, flusher.clone());
+                tasks.push(spawn::task(broker.supervise("write-times", Restart, store)));
             }
             if replaces_logs {
                 spawn::in_place(|| broker.topics.wait_for_queued_logs());
@@ -567,7 +537,7 @@ impl Running {
         drop(self.readers);
         for task in self.tasks {
             task.abort();
-            // Ends with "cancelled", or with what the panic hook has told already.
+            // The supervisor has reported any failure.
             let _ = task.await;
         }
         drop(self.registry_runtime);

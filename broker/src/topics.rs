@@ -61,8 +61,8 @@ mod verdict;
 pub use crate::compat::topics::*;
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
@@ -73,6 +73,7 @@ use jackdaw_broker_core::stall::MetadataProgress;
 use uuid::Uuid;
 
 use crate::partition::{Flusher, Partition, View};
+use crate::spawn::Supervisor;
 use crate::topics::log_dirs::FailedDir;
 use changes::Changes;
 pub use commands::CreatedTopic;
@@ -97,6 +98,20 @@ pub(crate) use verdict::state::MissingLogs;
 /// How often [`Topics::call_while`] checks its condition.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Removes its listener when it is dropped.
+pub(crate) struct Subscription {
+    hosting: Weak<Hosting>,
+    listener: Arc<Listener>,
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        if let Some(hosting) = self.hosting.upgrade() {
+            hosting.listeners.lock().retain(|listener| !Arc::ptr_eq(listener, &self.listener));
+        }
+    }
+}
+
 /// All topics of this broker. Readers take an immutable [`Registry`]; commands run one at a time.
 pub struct Topics {
     store: MetadataStore,
@@ -116,8 +131,21 @@ impl Topics {
         config: Arc<ArcSwap<Config>>,
         clock: Arc<Clock>,
     ) -> Result<Arc<Topics>, OpenError> {
+        Topics::open_supervised(quorum, dirs, failed_dirs, config, clock.clone(), Supervisor::new(clock))
+    }
+
+    /// [`Topics::open`] with the node's supervisor for its threads.
+    pub(crate) fn open_supervised(
+        quorum: Arc<MetadataQuorum>,
+        dirs: Vec<Arc<Flusher>>,
+        failed_dirs: Vec<FailedDir>,
+        config: Arc<ArcSwap<Config>>,
+        clock: Arc<Clock>,
+        supervisor: Arc<Supervisor>,
+    ) -> Result<Arc<Topics>, OpenError> {
         let store = MetadataStore::new(quorum.clone(), config.clone(), clock.clone());
-        let hosting = Hosting::start(quorum, dirs, failed_dirs, config, clock).map_err(MetadataError::Thread)?;
+        let hosting =
+            Hosting::start(quorum, dirs, failed_dirs, config, clock, supervisor).map_err(MetadataError::Thread)?;
         Ok(Arc::new(Topics { store, hosting, is_stalled: AtomicBool::new(false) }))
     }
 
@@ -315,6 +343,13 @@ impl Topics {
     /// Calls `listener` with the current registry, and after every later publication.
     pub fn on_publish(&self, listener: Arc<Listener>) {
         self.hosting.on_publish(listener);
+    }
+
+    /// [`Topics::on_publish`] until the result is dropped, for a task that may restart.
+    #[must_use]
+    pub(crate) fn subscribe(&self, listener: Arc<Listener>) -> Subscription {
+        self.hosting.on_publish(listener.clone());
+        Subscription { hosting: Arc::downgrade(&self.hosting), listener }
     }
 
     /// Blocks until the metadata that this node has applied so far is published, and returns its version.

@@ -39,6 +39,23 @@ groups:
           summary: "{{ $labels.instance }} is not ready"
           description: The node is running but does not serve. Its /readyz gives the reason.
 
+      # The second condition covers a failure before the first scrape.
+      - alert: JackdawTaskFailed
+        expr: increase(jackdaw_task_failures_total[1h]) > 0 or (jackdaw_task_failures_total > 0 unless jackdaw_task_failures_total offset 1h)
+        labels:
+          severity: warning
+        annotations:
+          summary: "Background task {{ $labels.task }} has failed on {{ $labels.instance }}"
+          description: It has panicked within the last hour. The node's log has the cause, and shows whether the task has restarted.
+
+      - alert: JackdawTaskStopped
+        expr: jackdaw_task_stopped == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "Background task {{ $labels.task }} is stopped on {{ $labels.instance }}"
+          description: It has panicked, and cannot restart safely. Its work is not done until the node is restarted.
+
       - alert: JackdawNoActiveController
         expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount) != 1
         for: 30s

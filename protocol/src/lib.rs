@@ -45,6 +45,8 @@ pub mod records;
 pub mod splice;
 #[doc(hidden)]
 pub mod store_report;
+#[doc(hidden)]
+pub mod task_report;
 pub mod wire;
 
 /// A topic id and a partition index. Internal.

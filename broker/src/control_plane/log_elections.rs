@@ -58,7 +58,7 @@ pub(crate) fn overview(broker: &Broker, limit: usize, is_wanted: impl Fn(&str, i
 pub(crate) async fn run(broker: Arc<Broker>) {
     let due = broker.members.elections_due.clone();
     let listener = due.clone();
-    broker.topics.on_publish(Arc::new(move |_| listener.notify_one()));
+    let _subscription = broker.topics.subscribe(Arc::new(move |_| listener.notify_one()));
     let mut logged = None;
     loop {
         // Reports stay valid when another node becomes the active controller, so they are dropped only with their epochs.

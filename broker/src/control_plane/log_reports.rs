@@ -25,7 +25,7 @@ const REPORTS_PER_REQUEST: usize = 2_000;
 pub(crate) async fn run(broker: Arc<Broker>) {
     let published = Arc::new(Notify::new());
     let listener = published.clone();
-    broker.topics.on_publish(Arc::new(move |_| listener.notify_one()));
+    let _subscription = broker.topics.subscribe(Arc::new(move |_| listener.notify_one()));
     let mut reporter = Reporter { broker, sent: Leaderless::default(), session: None };
     loop {
         if reporter.round().await {

@@ -188,7 +188,7 @@ impl<M: Machine> Shards<M> {
                 expiry.try_join_next();
                 if expiry.is_empty() {
                     let shards = self.clone();
-                    expiry.spawn(spawn::boxed(async move { shards.expire().await }));
+                    expiry.spawn(spawn::job(async move { shards.expire().await }));
                 }
                 expire_at_ms = now_ms + expire_every_ms();
             }

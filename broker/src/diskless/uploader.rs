@@ -42,6 +42,8 @@ struct Uploader {
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
     let uploader = Uploader { broker, tiering, memory: Arc::new(Semaphore::new(MEMORY_BYTES)) };
+    // A previous task may have failed while the store was down. Its windows end at their deadlines.
+    uploader.queue().set_suspended(false);
     let mut hold = HOLD_BACKOFF;
     loop {
         let resumed_at = uploader.now();
@@ -73,7 +75,7 @@ impl Uploader {
             tokio::select! {
                 () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {
                     previous = self.now();
-                    uploads.spawn(spawn::boxed(self.clone().upload(self.queue().take().0)));
+                    uploads.spawn(spawn::job(self.clone().upload(self.queue().take().0)));
                 }
                 () = self.queue().changed.notified() => {}
                 Some(ended) = uploads.join_next() => if let Ok(Err(failed)) = ended {

@@ -25,7 +25,7 @@ use crate::http::health::Phase;
 use crate::http::monitor::Monitor;
 use crate::metrics::scrape::Format;
 use crate::net::bind::{Bound, ListenError, bind};
-use crate::spawn;
+use crate::spawn::{self, OnFailure, Supervisor};
 
 const OPEN_METRICS: HeaderValue =
     HeaderValue::from_static("application/openmetrics-text; version=1.0.0; charset=utf-8");
@@ -79,6 +79,7 @@ impl MetricsListener {
     pub(crate) async fn listen(
         &mut self,
         runtime: DedicatedRuntime,
+        supervisor: &Arc<Supervisor>,
         host: String,
         port: u16,
     ) -> Result<(), ListenError> {
@@ -86,7 +87,9 @@ impl MetricsListener {
         let binding = runtime.spawn(async move { bind(METRICS_LISTENER, &host, port).await });
         let bound = binding.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))?;
         tracing::info!(address = %bound.address, "serving Prometheus metrics at /metrics, and /livez and /readyz");
-        let task = runtime.spawn(accept(bound, self.monitor.clone()));
+        let (bound, monitor) = (Arc::new(bound), self.monitor.clone());
+        let start = move || accept(bound.clone(), monitor.clone());
+        let task = runtime.spawn(supervisor.supervise("metrics-listener", OnFailure::Restart, start));
         self.serving = Some((runtime, task));
         Ok(())
     }
@@ -106,10 +109,10 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
     let monitor = Monitor::new(&broker.clock);
     monitor.attach(broker);
     monitor.enter(Phase::Serving);
-    accept(bound, Arc::new(monitor)).await;
+    accept(Arc::new(bound), Arc::new(monitor)).await;
 }
 
-async fn accept(bound: Bound, monitor: Arc<Monitor>) {
+async fn accept(bound: Arc<Bound>, monitor: Arc<Monitor>) {
     let running = Arc::new(Semaphore::new(limits::METRICS_CONNECTIONS));
     let scrapes = Arc::new(Scrapes { running, waiting: Semaphore::new(MAX_WAITING_SCRAPES) });
     // Oldest first.

@@ -203,7 +203,7 @@ impl Copier {
     }
 
     /// Runs until the sender of `updates` is dropped.
-    pub(super) async fn run(mut self, mut updates: mpsc::UnboundedReceiver<Update>) {
+    pub(super) async fn run(mut self, updates: &mut mpsc::UnboundedReceiver<Update>) {
         loop {
             let now = self.now();
             let wake_at = self.advance(now);
@@ -222,7 +222,8 @@ impl Copier {
                     Ok(Done::Audit(led, next)) => self.finish_audit(&led, next),
                     Ok(Done::Recheck(led, result)) => self.finish_recheck(&led, result),
                     Ok(Done::Deletions) => self.deletions.finish(),
-                    // After a panic, the next change of the metadata starts a new copier.
+                    // The job's partitions would never continue, so the whole copier restarts.
+                    Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
                     Err(_) => return,
                 },
                 () = tokio::time::sleep(wake_at.saturating_sub(now)) => {}

@@ -18,7 +18,7 @@ use super::reports::Reports;
 use super::source::Source;
 use super::stop;
 use crate::broker::Broker;
-use crate::spawn;
+use crate::spawn::OnFailure;
 use crate::topics::{Registry, Topic};
 
 /// The task that copies the partitions of one mirror. It ends when this is dropped.
@@ -44,33 +44,38 @@ struct Leaders {
     /// The partitions in `stops`, with their leader epochs.
     stopping: HashSet<(Key, i32)>,
     stops: JoinSet<(Key, i32)>,
+    /// A copier that has restarted sends the name of its mirror, because it needs its partitions again.
+    restarted: mpsc::UnboundedSender<String>,
 }
 
 /// Runs until its task is dropped. Without a mirror it never wakes.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let (changed, had_mirrors) = (Arc::new(Notify::new()), AtomicBool::new(false));
     let notify = changed.clone();
-    broker.topics.on_publish(Arc::new(move |registry| {
+    let _subscription = broker.topics.subscribe(Arc::new(move |registry| {
         let has_mirrors = !registry.image.mirrors.is_empty();
         if had_mirrors.swap(has_mirrors, Ordering::Relaxed) || has_mirrors {
             notify.notify_one();
         }
     }));
     changed.notified().await;
-    let mut leaders = Leaders::start(broker.clone());
+    let (restarted, mut restarts) = mpsc::unbounded_channel();
+    let mut leaders = Leaders::start(broker.clone(), restarted);
     loop {
         leaders.update(&broker.topics.registry());
         tokio::select! {
             () = changed.notified() => {}
+            Some(name) = restarts.recv() => leaders.forget_visits(&name),
             () = tokio::time::sleep(DEFERRED_POLL), if !leaders.deferred.is_empty() => {}
         }
     }
 }
 
 impl Leaders {
-    fn start(broker: Arc<Broker>) -> Leaders {
+    fn start(broker: Arc<Broker>, restarted: mpsc::UnboundedSender<String>) -> Leaders {
         let (reports, mut tasks) = (Arc::new(Reports::default()), JoinSet::new());
-        tasks.spawn(spawn::boxed(reports.clone().run(broker.clone())));
+        let sent = reports.clone();
+        tasks.spawn(broker.supervise("mirror-reports", OnFailure::Restart, move |broker| sent.clone().run(broker)));
         Leaders {
             broker,
             reports,
@@ -81,7 +86,33 @@ impl Leaders {
             tasks,
             stopping: HashSet::new(),
             stops: JoinSet::new(),
+            restarted,
         }
+    }
+
+    /// Lets the next update send a mirror's whole state to its copier.
+    fn forget_visits(&mut self, name: &str) {
+        self.visited.retain(|_, (_, mirror)| mirror != name);
+        if let Some(copier) = self.copiers.get(name) {
+            copier.send(Update::Throttle(copier.mirror.throttle));
+        }
+    }
+
+    fn start_copier(&mut self, name: &str, mirror: &Mirror) {
+        let (updates, receiver) = mpsc::unbounded_channel();
+        self.copiers.insert(name.to_owned(), CopierTask { mirror: mirror.clone(), updates });
+        let (name, mirror, receiver) = (name.to_owned(), mirror.clone(), Arc::new(tokio::sync::Mutex::new(receiver)));
+        let (reports, budget, restarted) = (self.reports.clone(), self.budget.clone(), self.restarted.clone());
+        let mut is_restart = false;
+        self.tasks.spawn(self.broker.supervise("mirror-copier", OnFailure::Restart, move |broker| {
+            if std::mem::replace(&mut is_restart, true) {
+                // It fails only at shutdown.
+                let _ = restarted.send(name.clone());
+            }
+            let (copier, receiver) =
+                (Copier::new(broker, &name, &mirror, reports.clone(), budget.clone()), receiver.clone());
+            async move { copier.run(&mut *receiver.lock().await).await }
+        }));
     }
 
     fn update(&mut self, registry: &Registry) {
@@ -158,10 +189,7 @@ impl Leaders {
             MirrorState::Paused | MirrorState::Failed | MirrorState::Stopped => Vec::new(),
         };
         if !copied.is_empty() && !self.copiers.contains_key(&state.mirror) {
-            let (updates, receiver) = mpsc::unbounded_channel();
-            let (broker, reports, budget) = (self.broker.clone(), self.reports.clone(), self.budget.clone());
-            self.tasks.spawn(spawn::boxed(Copier::new(broker, &state.mirror, mirror, reports, budget).run(receiver)));
-            self.copiers.insert(state.mirror.clone(), CopierTask { mirror: mirror.clone(), updates });
+            self.start_copier(&state.mirror, mirror);
         }
         if let Some(copier) = self.copiers.get(&state.mirror) {
             copier.send(Update::Topic(topic.id(), copied));
@@ -171,9 +199,13 @@ impl Leaders {
     fn stop(&mut self, led: Led) {
         let id = (led.key(), led.epoch);
         if self.stopping.insert(id) {
-            let (broker, reports) = (self.broker.clone(), self.reports.clone());
+            let (reports, led) = (self.reports.clone(), Arc::new(led));
+            let stopped = self.broker.supervise("mirror-stop", OnFailure::Restart, move |broker| {
+                let (reports, led) = (reports.clone(), led.clone());
+                async move { stop::run(&broker, &reports, led).await }
+            });
             self.stops.spawn(async move {
-                stop::run(&broker, &reports, Arc::new(led)).await;
+                stopped.await;
                 id
             });
         }
@@ -182,7 +214,7 @@ impl Leaders {
 
 impl CopierTask {
     fn send(&self, update: Update) {
-        // It ends early only by a panic, which the panic hook has logged.
+        // It fails only at shutdown.
         let _ = self.updates.send(update);
     }
 
@@ -195,3 +227,6 @@ impl CopierTask {
         !self.updates.is_closed() && Source::is_same(&self.mirror, mirror)
     }
 }
+
+#[cfg(test)]
+mod tests;

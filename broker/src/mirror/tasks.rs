@@ -12,13 +12,13 @@ use super::source::Source;
 use super::{offsets, poller};
 use crate::broker::Broker;
 use crate::mirror::status::CopyRequest;
-use crate::spawn;
+use crate::spawn::OnFailure;
 
 /// Runs until its task is dropped. It wakes only when a mirror is created, altered or deleted.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let changed = Arc::new(Notify::new());
     let (notify, known) = (changed.clone(), Mutex::new(broker.topics.image().mirrors.by_name.clone()));
-    broker.topics.on_publish(Arc::new(move |registry| {
+    let _subscription = broker.topics.subscribe(Arc::new(move |registry| {
         let (mut known, current) = (known.lock(), &registry.image.mirrors.by_name);
         if !Arc::ptr_eq(&known, current) {
             *known = current.clone();
@@ -39,11 +39,12 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         });
         for (name, mirror) in mirrors.by_name.iter().filter(|(_, mirror)| mirror.state != MirrorState::Stopped) {
             running.entry(name.clone()).or_insert_with(|| {
-                let requests = broker.mirror_status.open(name);
-                (
-                    mirror.clone(),
-                    tasks.spawn(spawn::boxed(follow(broker.clone(), name.clone(), mirror.clone(), requests))),
-                )
+                let (name, followed) = (name.clone(), mirror.clone());
+                let start = move |broker: Arc<Broker>| {
+                    let requests = broker.mirror_status.open(&name);
+                    follow(broker, name.clone(), followed.clone(), requests)
+                };
+                (mirror.clone(), tasks.spawn(broker.supervise("mirror-poller", OnFailure::Restart, start)))
             });
         }
         changed.notified().await;

@@ -105,6 +105,15 @@ impl Assigned {
         self.note(&mut state, key, true);
     }
 
+    /// Passes all partitions to a fetcher that replaces a failed one. It waits for the jobs of its predecessor, as after a move.
+    pub(super) fn assign_again(&self) {
+        let State { partitions, changed, .. } = &mut *self.state.lock();
+        for (key, followed) in partitions {
+            followed.turn = followed.turn.next();
+            changed.insert(*key);
+        }
+    }
+
     /// Removes a partition that another fetcher waits for, and returns it.
     pub(super) fn take(&self, key: &Key) -> Option<Followed> {
         let mut state = self.state.lock();
@@ -163,6 +172,11 @@ impl Assigned {
     #[cfg(test)]
     pub(super) fn all(&self) -> Vec<Followed> {
         self.state.lock().partitions.values().cloned().collect()
+    }
+
+    #[cfg(test)]
+    pub(super) fn pending_changes(&self) -> usize {
+        self.state.lock().changed.len()
     }
 
     #[cfg(test)]

@@ -574,7 +574,7 @@ impl Fetcher {
             let job = async move {
                 if is_background { spawn::background(work) } else { spawn::blocking(work) }.await.unwrap_or(failed)
             };
-            awaited.push((dir, self.jobs.spawn(spawn::boxed(job))));
+            awaited.push((dir, self.jobs.spawn(spawn::job(job))));
         }
         let all_ended = async {
             while !awaited.is_empty()
@@ -643,7 +643,7 @@ impl Fetcher {
         self.replicas.busy.insert(key);
         let permits = self.truncation_permits.clone();
         let last_uncertain = losses::last_uncertain_election(&self.broker.topics.image(), key.0, key.1);
-        self.jobs.spawn(spawn::boxed(async move {
+        self.jobs.spawn(spawn::job(async move {
             let _permit = permits.acquire().await;
             let on_thread = followed.clone();
             let truncate = move || {

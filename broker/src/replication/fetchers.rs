@@ -16,7 +16,7 @@ use super::round::{Followed, Key, Told, Turn};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
 use crate::partition::{Partition, RoleTask};
-use crate::spawn;
+use crate::spawn::OnFailure;
 
 /// A leader, a log directory of this broker, and one of the fetchers that copy from the first to the second.
 type Place = (i32, DirId, usize, Traffic);
@@ -158,8 +158,11 @@ impl Fetchers {
     fn fetcher(&mut self, place: Place) -> &Arc<Assigned> {
         self.by_place.entry(place).or_insert_with(|| {
             let assigned = Arc::new(Assigned::for_dir(place.1, place.3, self.report_move.clone()));
-            let fetcher = Fetcher::new(self.broker.clone(), place.0, assigned.clone(), self.throttle.clone());
-            self.tasks.spawn(spawn::boxed(fetcher.run()));
+            let (own, throttle) = (assigned.clone(), self.throttle.clone());
+            self.tasks.spawn(self.broker.supervise("replica-fetcher", OnFailure::Restart, move |broker| {
+                own.assign_again();
+                Fetcher::new(broker, place.0, own.clone(), throttle.clone()).run()
+            }));
             assigned
         })
     }

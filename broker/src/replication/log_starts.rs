@@ -59,7 +59,7 @@ impl LogStarts {
         }
         let (keys, partitions): (Vec<_>, Vec<_>) = std::mem::take(&mut self.waiting).into_iter().unzip();
         self.started_at = now;
-        self.job.spawn(spawn::boxed(async move {
+        self.job.spawn(spawn::job(async move {
             // The panic hook logs a panic.
             let _ = spawn::blocking(move || sync(&partitions)).await;
             keys

@@ -22,7 +22,9 @@ const LOGGED_SKIPS: u64 = 100;
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let schemas = &broker.schemas;
-    schemas.round_wanted.notified().await;
+    if schemas.rounds_started.load(Ordering::SeqCst) == 0 {
+        schemas.round_wanted.notified().await;
+    }
     let mut follower = Follower { broker: &broker, read: Arc::default(), current_at: broker.clock.monotonic() };
     let (mut is_logged, mut failing_since) = (false, None);
     loop {

@@ -17,7 +17,7 @@ use super::requests::Requests;
 use crate::broker::Broker;
 use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::net::bind::{Bound, ListenError, Reserved, reserve};
-use crate::spawn;
+use crate::spawn::{self, OnFailure};
 use bodies::Bodies;
 use connection::Connection;
 
@@ -72,13 +72,17 @@ impl RegistryPort {
             broker,
             endpoint,
         });
-        Ok(runtime.spawn(async move {
-            tokio::join!(accept(bound, &server), server.requests.maintain_topic());
-        }))
+        let (bound, supervisor) = (Arc::new(bound), server.broker.supervisor.clone());
+        Ok(runtime.spawn(supervisor.supervise("schema-listener", OnFailure::Restart, move || {
+            let (bound, server) = (bound.clone(), server.clone());
+            async move {
+                tokio::join!(accept(&bound, &server), server.requests.maintain_topic());
+            }
+        })))
     }
 }
 
-async fn accept(bound: Bound, server: &Arc<Server>) {
+async fn accept(bound: &Bound, server: &Arc<Server>) {
     let mut open = Vec::new();
     loop {
         match bound.accept().await {

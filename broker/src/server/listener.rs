@@ -20,7 +20,7 @@ use crate::clients::racks;
 use crate::net::bind::{Bound, plain};
 use crate::net::connections::{Comers, Most, Origin, Refused};
 use crate::net::is_at;
-use crate::spawn;
+use crate::spawn::{self, OnFailure};
 
 /// A listener has one task that accepts connections for so many request workers.
 const WORKERS_PER_ACCEPTOR: usize = 8;
@@ -35,10 +35,14 @@ pub async fn serve(bound: Bound, broker: Arc<Broker>) {
     let turned_away = Arc::new(Semaphore::new(limits::CONNECTIONS_TURNED_AWAY));
     let workers = tokio::runtime::Handle::current().metrics().num_workers();
     let (bound, mut others) = (Arc::new(bound), JoinSet::new());
+    let acceptor = || {
+        let (bound, turned_away) = (bound.clone(), turned_away.clone());
+        broker.supervise("listener", OnFailure::Restart, move |it| accept(bound.clone(), it, turned_away.clone()))
+    };
     for _ in 1..workers.div_ceil(WORKERS_PER_ACCEPTOR) {
-        others.spawn(spawn::boxed(accept(bound.clone(), broker.clone(), turned_away.clone())));
+        others.spawn(acceptor());
     }
-    accept(bound, broker, turned_away).await;
+    acceptor().await;
 }
 
 async fn accept(bound: Arc<Bound>, broker: Arc<Broker>, turned_away: Arc<Semaphore>) {

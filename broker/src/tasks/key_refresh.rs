@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::sasl::{KeySource, redacted_url};
 use jackdaw_broker_core::config::{Config, read_named_file};
 use jackdaw_protocol::backoff::Backoff;
@@ -14,7 +15,7 @@ use tokio::task::JoinSet;
 use crate::authentication::Authentication;
 use crate::authentication::keys::KeySet;
 use crate::broker::Broker;
-use crate::spawn;
+use crate::spawn::{OnFailure, Supervisor};
 
 /// A client that makes up names of keys must not keep the broker, or the server of the keys, busy.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -75,11 +76,21 @@ impl Pace {
 /// Reads all sets, so that the first who come are not refused: other controllers come before there is a cluster. Then keeps the sets as
 /// their sources have them, until what it returns is dropped.
 pub async fn begin(authentication: &Authentication, config: &Config) -> JoinSet<()> {
+    begin_supervised(authentication, config, &Supervisor::new(Arc::new(Clock::new()))).await
+}
+
+/// [`begin`] under the node's supervisor.
+pub(crate) async fn begin_supervised(
+    authentication: &Authentication,
+    config: &Config,
+    supervisor: &Arc<Supervisor>,
+) -> JoinSet<()> {
     read_all(authentication).await;
     let pace = Pace::of(config);
     let mut readers = JoinSet::new();
     for set in &authentication.key_sets {
-        readers.spawn(spawn::boxed(keep(set.clone(), pace)));
+        let set = set.clone();
+        readers.spawn(supervisor.supervise("signing-keys", OnFailure::Restart, move || keep(set.clone(), pace)));
     }
     readers
 }
@@ -99,7 +110,7 @@ pub async fn read_first(broker: &Broker) {
 /// Keeps the sets of a running broker as their sources have them, as [`begin`] does.
 pub async fn follow(broker: Arc<Broker>) {
     let config = Arc::clone(&broker.config());
-    begin(&broker.authentication, &config).await.join_all().await;
+    begin_supervised(&broker.authentication, &config, &broker.supervisor).await.join_all().await;
 }
 
 async fn keep(set: Arc<KeySet>, pace: Pace) {

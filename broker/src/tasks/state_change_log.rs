@@ -14,7 +14,7 @@ type Brokers = BTreeMap<i32, BrokerImage>;
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let logged = Mutex::new(broker.topics.image().brokers.clone());
-    broker.topics.on_publish(Arc::new(move |registry| {
+    let _subscription = broker.topics.subscribe(Arc::new(move |registry| {
         let current = &registry.image.brokers;
         let previous = std::mem::replace(&mut *logged.lock(), current.clone());
         if !Arc::ptr_eq(&previous, current) && current.len() > 1 {

@@ -11,9 +11,8 @@ use crate::spawn;
 /// The time between two rounds while logs wait for their age or for a checkpoint.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until its task is dropped.
-pub(crate) async fn run(dir: Arc<LogDir>) {
-    let due = Arc::new(Notify::new());
+/// Runs until its task is dropped. `due` must be the same after a restart, because the directory keeps its first waker.
+pub(crate) async fn run(dir: Arc<LogDir>, due: Arc<Notify>) {
     let waker = due.clone();
     dir.on_writeback_due(move || waker.notify_one());
     while dir.is_online() {

@@ -25,6 +25,7 @@ use super::role_retries::RoleRetries;
 use super::verdict::state::Verdicts;
 use super::{log_worker, publish};
 use crate::partition::{Flusher, Partition, View};
+use crate::spawn::{OnFailure, Supervisor};
 
 /// `request.timeout.ms` may be lowered for requests to other nodes, but the logs of a large topic take seconds.
 const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,6 +38,7 @@ pub type Listener = dyn Fn(&Arc<Registry>) + Send + Sync;
 pub(super) struct Hosting {
     pub(super) node_id: i32,
     pub(super) clock: Arc<Clock>,
+    pub(super) supervisor: Arc<Supervisor>,
     pub(super) config: Arc<ArcSwap<Config>>,
     /// One for each log directory.
     pub(super) dirs: Vec<Arc<Flusher>>,
@@ -72,6 +74,7 @@ impl Hosting {
         failed_dirs: Vec<FailedDir>,
         config: Arc<ArcSwap<Config>>,
         clock: Arc<Clock>,
+        supervisor: Arc<Supervisor>,
     ) -> std::io::Result<Arc<Hosting>> {
         let (node_id, view) = (config.load().node_id, View::new(&config.load(), clock.clone()));
         let (senders, receivers): (Vec<_>, Vec<_>) = dirs.iter().map(|_| mpsc::channel()).unzip();
@@ -84,6 +87,7 @@ impl Hosting {
             failed_dirs,
             moves: Moves::default(),
             role_retries: RoleRetries::new(this.clone()),
+            supervisor,
             changes: Changes::default(),
             quorum,
             queues: Mutex::new(LogQueues::new(senders)),
@@ -100,11 +104,15 @@ impl Hosting {
         });
         for (dir, jobs) in receivers.into_iter().enumerate() {
             let (weak, worker) = (Arc::downgrade(&hosting), std::thread::Builder::new().name("log-worker".to_owned()));
-            hosting.log_workers.lock().push(worker.spawn(move || log_worker::run(&weak, dir, &jobs))?);
+            let run = move || log_worker::run(&weak, dir, &jobs);
+            let run = hosting.supervisor.supervise_thread("log-worker", OnFailure::StayStopped, run);
+            hosting.log_workers.lock().push(worker.spawn(run)?);
         }
         let (weak, news) = (Arc::downgrade(&hosting), hosting.quorum.news().clone());
         let publisher = std::thread::Builder::new().name("publisher".to_owned());
-        *hosting.publisher.lock() = Some(publisher.spawn(move || publish::run(&weak, &news))?);
+        let run = move || publish::run(&weak, &news);
+        let run = hosting.supervisor.supervise_thread("metadata-publisher", OnFailure::ShutDown, run);
+        *hosting.publisher.lock() = Some(publisher.spawn(run)?);
         Ok(hosting)
     }
 

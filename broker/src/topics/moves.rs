@@ -24,6 +24,7 @@ use uuid::Uuid;
 use super::hosting::Hosting;
 use super::registry::FindError;
 use crate::partition::{Flusher, Partition};
+use crate::spawn::OnFailure;
 
 /// The time between two checks of whether a move's source still hangs, or the controller has recorded its copy.
 const RECORD_PAUSE: Duration = Duration::from_millis(50);
@@ -277,7 +278,8 @@ impl Hosting {
             return;
         }
         let hosting = self.clone();
-        match std::thread::Builder::new().name("mover".into()).spawn(move || hosting.run_mover(dir)) {
+        let run = self.supervisor.supervise_thread("log-mover", OnFailure::StayStopped, move || hosting.run_mover(dir));
+        match std::thread::Builder::new().name("mover".into()).spawn(run) {
             Ok(thread) => {
                 state.busy.push(dir);
                 state.threads.retain(|thread| !thread.is_finished());

@@ -17,6 +17,7 @@ use super::hosting::Hosting;
 use super::registry::Topic;
 use super::update::Update;
 use crate::partition::Partition;
+use crate::spawn::OnFailure;
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(50));
 
@@ -43,6 +44,7 @@ impl RoleRetries {
     }
 
     fn add(&self, partition: &Partition) {
+        let Some(supervisor) = self.hosting.upgrade().map(|hosting| hosting.supervisor.clone()) else { return };
         let mut state = self.state.lock();
         state.partitions.insert((partition.topic_id(), partition.index()));
         state.attempts = 0;
@@ -52,6 +54,7 @@ impl RoleRetries {
         }
         let hosting = self.hosting.clone();
         let run = move || while hosting.upgrade().is_some_and(|hosting| hosting.retry_roles()) {};
+        let run = supervisor.supervise_thread("role-retries", OnFailure::StayStopped, run);
         match std::thread::Builder::new().name("role-retries".to_owned()).spawn(run) {
             Ok(thread) => state.thread = Some(thread),
             Err(error) => {

@@ -33,7 +33,7 @@ impl Transactions {
     pub async fn run_markers(self: Arc<Self>, broker: Arc<Broker>) {
         let Some(mut decided) = self.decided.lock().take() else { return };
         while let Some(decided) = decided.recv().await {
-            drop(spawn::task(end(self.shards.clone(), broker.clone(), decided)));
+            drop(tokio::spawn(spawn::job(end(self.shards.clone(), broker.clone(), decided))));
         }
     }
 }

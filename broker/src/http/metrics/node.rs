@@ -1,4 +1,4 @@
-//! The metrics of a node's cleaner, memory budgets, quotas, connections, fetch sessions and certificates.
+//! The metrics of a node's cleaner, memory budgets, quotas, connections, fetch sessions, certificates and background tasks.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -22,6 +22,17 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker) {
     collect_quotas(scrape, broker);
     collect_connections(scrape, broker);
     collect_fetch_sessions(scrape, broker);
+    collect_tasks(scrape, broker);
+}
+
+fn collect_tasks(scrape: &mut Scrape, broker: &Broker) {
+    let tasks =
+        Vec::from_iter(broker.supervisor.reports().into_iter().map(|it| (Labels::new(&[("task", &it.name)]), it)));
+    let mut failures = scrape.counters("jackdaw_task_failures_total", "Panics of a background task and of its jobs");
+    tasks.iter().for_each(|(labels, task)| failures.add(labels, task.failures));
+    let help = "Whether a background task has failed, and stays stopped until the node restarts";
+    let mut stopped = scrape.gauges("jackdaw_task_stopped", help);
+    tasks.iter().for_each(|(labels, task)| stopped.add(labels, task.is_stopped));
 }
 
 fn collect_fetch_sessions(scrape: &mut Scrape, broker: &Broker) {

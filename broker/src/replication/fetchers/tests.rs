@@ -110,3 +110,17 @@ async fn replica_that_lags_again_before_its_return_stays_with_its_fetcher() {
     fetchers.return_caught_up();
     assert_eq!(fetchers.places[&key].3, Traffic::CatchUp);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fetcher_that_panics_is_replaced_by_one_that_takes_over_its_partitions() {
+    let (broker, fetchers) = of_sixteen_partitions_with(&[("num.replica.fetchers", "1")]).await;
+    let assigned = fetchers.by_place.values().next().unwrap();
+    until("the fetcher has taken its partitions", || assigned.pending_changes() == 0).await;
+    // As the jobs of the first fetcher would, which may still append.
+    let in_jobs = assigned.all();
+    broker.broker().supervisor.inject_panic("replica-fetcher");
+    let waiting = || assigned.all().iter().filter(|followed| !followed.turn.has_come()).count();
+    until("the next fetcher waits for the jobs", || waiting() == 16 && assigned.pending_changes() == 0).await;
+    drop(in_jobs);
+    until("the next fetcher may continue", || waiting() == 0).await;
+}

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 
 use crate::broker::Broker;
 use crate::partition::Partition;
-use crate::spawn;
+use crate::spawn::{self, OnFailure};
 use crate::tiering::catch_up::{self, Downloaded};
 use crate::tiering::replica::TierStep;
 
@@ -40,7 +40,9 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         tokio::select! {
             queued = steps.broker.topics.view().tier_steps() => {
                 for partition in queued {
-                    tasks.spawn(spawn::boxed(steps.clone().run_all(partition)));
+                    let own = steps.clone();
+                    let start = move || own.clone().run_all(partition.clone());
+                    tasks.spawn(steps.broker.supervisor.supervise("tiered-replica-steps", OnFailure::Restart, start));
                 }
             }
             Some(_) = tasks.join_next() => {}

@@ -28,6 +28,7 @@ mod partition;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::controller::tiered::Advance;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -37,7 +38,7 @@ use uuid::Uuid;
 use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::throttle::Throttle;
-use crate::spawn;
+use crate::spawn::{self, OnFailure};
 use crate::tasks::disk_round;
 use crate::tiering::Tiering;
 use crate::tiering::heads::{self, MAX_PARTITIONS, NotCommitted};
@@ -50,8 +51,9 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
     let (slots, quota, log) = (Semaphore::new(0), Throttle::default(), LogThrottle::new());
     let shared = Arc::new(Shared { broker: broker.clone(), tiering, slots, quota, commits, log });
     let mut tasks = JoinSet::new();
-    tasks.spawn(spawn::boxed(commit_all(broker.clone(), proposed)));
-    tasks.spawn(spawn::boxed(backups::run(shared.clone())));
+    tasks.spawn(commit_all(&broker, proposed));
+    let for_backups = shared.clone();
+    tasks.spawn(broker.supervise("backups", OnFailure::Restart, move |_| backups::run(for_backups.clone())));
     let mut slots = 0;
     loop {
         let wanted = broker.config().remote.copier_threads.min(Semaphore::MAX_PERMITS);
@@ -63,7 +65,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
         let pending = disk_round::run(broker.flushers(), move || scan(&scanned)).await.unwrap_or_default();
         for (topic, index, lag_bytes) in pending {
             if shared.tiering.progress.add(topic, index, lag_bytes, broker.clock.now_ms()) {
-                tasks.spawn(spawn::boxed(PartitionUploader::new(shared.clone(), topic, index).run()));
+                tasks.spawn(spawn::job(PartitionUploader::new(shared.clone(), topic, index).run()));
             }
         }
         broker.pause(interval).await;
@@ -103,10 +105,17 @@ fn date_untiered(partition: &Partition) {
 }
 
 /// Sends the commits that have queued up during one request in the next.
-async fn commit_all(
-    broker: Arc<Broker>,
-    mut proposed: mpsc::Receiver<(Advance, oneshot::Sender<Result<(), NotCommitted>>)>,
-) {
+fn commit_all(broker: &Arc<Broker>, proposed: Proposed) -> BoxFuture<'static, ()> {
+    let proposed = Arc::new(tokio::sync::Mutex::new(proposed));
+    broker.supervise("head-commits", OnFailure::Restart, move |broker| {
+        let proposed = proposed.clone();
+        async move { commit_queued(broker, &mut *proposed.lock().await).await }
+    })
+}
+
+type Proposed = mpsc::Receiver<(Advance, oneshot::Sender<Result<(), NotCommitted>>)>;
+
+async fn commit_queued(broker: Arc<Broker>, proposed: &mut Proposed) {
     let mut queued = Vec::new();
     while proposed.recv_many(&mut queued, MAX_PARTITIONS).await > 0 {
         let (advances, waiters): (Vec<_>, Vec<_>) = queued.drain(..).unzip();

@@ -197,6 +197,22 @@ fn overdue_backups_and_lasting_faults_of_diskless_topics_fire_their_alerts() {
     assert_rules_yield(&series, r#"count by (alertname, job) (ALERTS{alertstate="firing"})"#, &expected);
 }
 
+#[test]
+fn a_failed_task_fires_an_alert_even_if_it_failed_before_the_first_scrape() {
+    let series = [
+        ("later", "failures_total", "0+0x10 1+0x4"),
+        ("at startup", "failures_total", "1+0x15"),
+        ("stopped", "stopped", "1+0x15"),
+        ("healthy", "failures_total", "0+0x15"),
+        ("healthy", "stopped", "0+0x15"),
+    ]
+    .map(|(job, name, values)| serde_json::json!({ "series": format!("jackdaw_task_{name}{{job={job:?}}}"), "values": values }));
+    let expected = [("later", "Failed"), ("at startup", "Failed"), ("stopped", "Stopped")]
+        .map(|(job, alert)| format!(r#"{{alertname="JackdawTask{alert}",job="{job}"}}"#))
+        .map(|labels| serde_json::json!({ "labels": labels, "value": 1 }));
+    assert_rules_yield(&series, r#"count by (alertname, job) (ALERTS{alertstate="firing"})"#, &expected);
+}
+
 /// Evaluates the alert rules over series with a value for every minute, and checks the query's result after 15 minutes.
 fn assert_rules_yield(series: &[Value], query: &str, expected: &[Value]) {
     let test = serde_json::json!({

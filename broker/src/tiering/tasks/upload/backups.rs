@@ -47,7 +47,7 @@ async fn schedule(shared: &Arc<Shared>) {
     // During an upgrade, a request with a backup fails as a whole, so tiered partitions do not share it.
     let (commits, proposed) = mpsc::channel(MAX_PARTITIONS);
     let (mut tasks, mut previous) = (JoinSet::new(), None);
-    tasks.spawn(spawn::boxed(commit_all(broker.clone(), proposed)));
+    tasks.spawn(commit_all(broker, proposed));
     loop {
         let (due, failure) = broker.blocking(|| {
             let mut hosted = coverage::sample(broker, tiering, &mut previous);
@@ -57,7 +57,7 @@ async fn schedule(shared: &Arc<Shared>) {
         });
         tiering.checkpoints.record(BACKUP_JOB, failure.map_or(Ok(()), Err));
         for partition in due {
-            tasks.spawn(spawn::boxed(Updater::new(shared.clone(), commits.clone(), partition).run()));
+            tasks.spawn(spawn::job(Updater::new(shared.clone(), commits.clone(), partition).run()));
         }
         let tick_ms = TICK_MS.max(TICK_MS_PER_PARTITION * tiering.timelines.len() as u64);
         broker.pause(Duration::from_millis(broker.config().remote.task_interval_ms.min(tick_ms))).await;
