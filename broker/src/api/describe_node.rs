@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::config::schemas::TOPIC;
+use jackdaw_broker_core::controller::{balancer, deleted_topics};
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
 use jackdaw_broker_core::metadata::features::is_drill;
 use jackdaw_broker_core::version;
@@ -100,7 +101,12 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let rolled_back_ms = broker.topics.rolled_back_to_ms().map_or(0, |time| time.max(1));
     let corrupt: usize = broker.flushers().iter().map(|flusher| flusher.dir().corrupt_partitions()).sum();
     let has_conditions = broker.tiering.as_ref().and_then(|it| it.checkpoints.has_conditional_writes.get().copied());
+    let (image, config) = (broker.topics.image(), broker.config());
+    let failed_tasks = Vec::from_iter(broker.supervisor.reports().into_iter().filter(|task| task.failures > 0));
     DescribeNodeResponse::default()
+        .with_field(fields::FAILED_TASKS, (!failed_tasks.is_empty()).then(|| Json::of(&failed_tasks)))
+        .with_field(fields::UNDELETION_OFF, deleted_topics::is_off_by_default(&image, &config).then_some(()))
+        .with_field(fields::HEALING_OFF, balancer::Settings::plans_by_default(&config, &image).then_some(()))
         .with_nondefault(fields::ROLLED_BACK, rolled_back_ms)
         .with_nondefault(fields::POSSIBLE_LOSSES, clamp(broker.topics.loss_report().partitions()).into())
         .with_nondefault(fields::CORRUPT_PARTITIONS, clamp(corrupt).into())

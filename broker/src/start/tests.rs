@@ -1,7 +1,11 @@
 use std::sync::atomic::Ordering;
 use std::sync::mpsc;
 
+use futures_util::FutureExt;
 use jackdaw_broker_core::config::testing::config;
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::messages::DescribeNodeRequest;
+use jackdaw_protocol::task_report::TaskReport;
 use jackdaw_storage::Operation;
 use parking_lot::Mutex;
 use tokio::runtime::Builder;
@@ -67,4 +71,45 @@ async fn a_shutdown_does_not_wait_forever_for_a_disk_that_hangs() {
     hang.begin(Operation::Rename, "b/.kafka_cleanshutdown");
     let stopped = tokio::time::timeout(Duration::from_secs(20), running.stop_within(Duration::ZERO)).await;
     assert!(matches!(stopped, Ok(Err(shutdown::Abandoned::HungDir(_)))), "{stopped:?}");
+}
+
+/// The tasks that DescribeNode reports as failed, each with its count and whether it is stopped.
+async fn failed_tasks(test: &TestBroker) -> Vec<(String, u64, bool)> {
+    let response = test.ask(0, DescribeNodeRequest::default()).await;
+    let tasks: Vec<TaskReport> = response.field(fields::FAILED_TASKS).map_or_else(Vec::new, |it| it.parse().unwrap());
+    tasks.into_iter().map(|task| (task.name, task.failures, task.is_stopped)).collect()
+}
+
+async fn fail(test: &TestBroker, name: &str) {
+    let supervisor = &test.broker().supervisor;
+    supervisor.inject_panic(name);
+    until("the task has failed", || supervisor.reports().iter().any(|it| it.name == name && it.failures > 0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retention_continues_after_a_panic_which_is_reported() {
+    let test = TestBroker::start(&[("log.retention.check.interval.ms", "10")]).await;
+    assert_eq!(failed_tasks(&test).await, []);
+    fail(&test, "retention").await;
+    fail(&test, "tiered-replicas").await;
+
+    test.create("t", 1, &[("retention.ms", "1")]);
+    test.append("t", &[1]);
+    let partition = test.broker().topics.find("t", 0).unwrap();
+    until("the record has expired", || partition.log().log_start_offset() == 1).await;
+
+    assert_eq!(failed_tasks(&test).await, [("retention".into(), 1, false), ("tiered-replicas".into(), 1, true)]);
+    let metrics = crate::http::metrics::text(test.broker()).unwrap();
+    for line in [r#"task_failures_total{task="retention"} 1"#, r#"task_stopped{task="tiered-replicas"} 1"#] {
+        assert!(metrics.contains(line), "{line}: {metrics}");
+    }
+    assert!(test.broker().lifecycle.refused().now_or_never().is_none());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_shuts_down_without_a_task_that_it_needs() {
+    let test = TestBroker::start(&[]).await;
+    fail(&test, "isr-changes").await;
+    let refused = tokio::time::timeout(Duration::from_secs(20), test.broker().lifecycle.refused()).await.unwrap();
+    assert!(refused.reason.contains("background task isr-changes has failed"), "{refused}");
 }

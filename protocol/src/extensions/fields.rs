@@ -133,6 +133,9 @@ tagged_fields! {
         DRILL: i64 = 9, "1 if the cluster is a restore drill.";
         IGNORED_CONDITIONS: i64 = 10, "1 if the object store ignores the condition of a write.";
         SCHEMA_AUDIT: Json = 11, "From a node with a copy of the Schema Registry: whether its schemas parse (`audit::Report`).";
+        FAILED_TASKS: Json = 12, "The background tasks that have failed since the node's startup (a list of `TaskReport`).";
+        UNDELETION_OFF: () = 13, "Deleted topics are erased only because the cluster is not marked as new.";
+        HEALING_OFF: () = 14, "This node has no `balancer.mode`, and the cluster is not marked as new.";
     }
     Tags in InitializeShareGroupState Request.topics.partitions, in ReadShareGroupState Request.topics.partitions,
         in ReadShareGroupState Response.results.partitions {

@@ -312,3 +312,25 @@ fn what_this_release_writes_is_all_there_after_a_stop_and_after_a_kill() {
         opens_whole(scratch.path(), &format!("current-{variant}"), &table);
     }
 }
+
+#[test]
+fn the_doctor_advises_an_upgraded_cluster_how_to_enable_undeletion_and_healing() {
+    let dir = tempfile::tempdir().unwrap();
+    tar(&["-xzf"], &folder().join("b781035a-stopped.tar.gz"), dir.path());
+    let broker = Options::new().data_dir(dir.path()).start();
+    let jackdaw = |line: &str| {
+        let mut command = Command::new(broker::binary());
+        command.args(line.split(' ')).args(["-b", &broker.address().to_string()]).output().unwrap()
+    };
+    let advised = || {
+        let diagnosis: serde_json::Value = serde_json::from_slice(&jackdaw("doctor --json").stdout).unwrap();
+        let advice = diagnosis["advice"].as_array().unwrap().iter();
+        let advice = advice.filter(|it| it["kind"].as_str().unwrap().ends_with("-off-by-default"));
+        Vec::from_iter(advice.map(|it| it["command"].as_str().unwrap().replace("jackdaw ", "")))
+    };
+    let commands =
+        ["delete.topic.undo.enable=true", "balancer.mode=heal"].map(|it| format!("config set --all-brokers {it}"));
+    broker.wait_for("the advice", || advised() == commands);
+    commands.iter().for_each(|command| assert!(jackdaw(command).status.success(), "{command}"));
+    broker.wait_for("the end of the advice", || advised().is_empty());
+}

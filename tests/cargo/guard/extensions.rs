@@ -18,6 +18,7 @@ use jackdaw_protocol::guard::{self, Fault, Kind};
 use jackdaw_protocol::log_facts::LogFacts;
 use jackdaw_protocol::messages::BrokerHeartbeatRequest;
 use jackdaw_protocol::store_report::{StoreReport, TopicReport};
+use jackdaw_protocol::task_report::TaskReport;
 use jackdaw_protocol::wire::Writer;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -78,6 +79,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
     let checked = compare_all! {
         SUSPECTS, SUSPEND, OFFLINE, FULL, HUNG, WANTS_COMMITTED_ENDS, SUSPENDED, MISSING_LOGS, WANTS_LOCAL_LOGS => vec![P, Q];
         WANTS_ELECTIONS, WANTS_BALANCER, START_OVER, WANTS_STORE_REPORT, WANTS_LOG_FACTS, WANTS_SCHEMA_AUDIT, COPIED => ();
+        UNDELETION_OFF, HEALING_OFF => ();
         METADATA_END, REPLICATED_OFFSET, REMOVAL_OFFSET, LOCAL_START, OLD_METADATA_VERSION, METADATA_VERSION, LOG_REPORTS_TERM,
             COPY_IDS_BASE, COPY_IDS_VERSION, REPLICA_COUNT, DELETION_HOLD, UNENFORCED_ACLS, ROLLED_BACK, POSSIBLE_LOSSES,
             CORRUPT_PARTITIONS => 4711;
@@ -109,6 +111,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         RECORDED_WRITE_TIMES => reencoded::<DirTimes, _>("RECORDED_WRITE_TIMES");
         LOAD_REPORT => reencoded::<loads::Report, _>("LOAD_REPORT");
         SCHEMA_AUDIT => reencoded::<Box<RawValue>, _>("SCHEMA_AUDIT");
+        FAILED_TASKS => reencoded::<Vec<TaskReport>, _>("FAILED_TASKS");
         ELECTIONS => reencoded::<Box<RawValue>, _>("ELECTIONS");
         BALANCER => reencoded::<Status, _>("BALANCER");
     };

@@ -15,6 +15,7 @@ mod replication;
 mod safeguards;
 mod savings;
 mod schemas;
+mod self_reports;
 mod storage;
 mod tiering;
 
@@ -47,6 +48,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("balancer", balancer::findings, &[Source::Controller, Source::Balancer]),
     (finding::MEMORY_CHECK, memory::budgets, &[Source::Stats, Source::Budgets]),
     ("stored schemas", |facts| schemas::findings(&facts.schemas), &[Source::Stats, Source::Schemas]),
+    ("background tasks", self_reports::failed_tasks, &[Source::Stats, Source::SelfReports]),
 ];
 
 fn object_store(facts: &Facts) -> Vec<Finding> {
@@ -79,6 +81,7 @@ fn examine(facts: &Facts) -> Diagnosis {
     }
     diagnosis.findings.sort_by_key(|finding| finding.severity);
     diagnosis.advice.extend([safeguards::drill(facts), safeguards::conditional_writes(facts)].into_iter().flatten());
+    diagnosis.advice.extend(self_reports::off_by_default(facts));
     diagnosis.advice.extend(savings::advice(facts));
     let topics = facts.topics.values().filter(|topic| !topic.internal || facts.tiering.has_backup_target(&topic.name));
     diagnosis.restore = topics.filter_map(|topic| Some((topic.name.clone(), facts.tiering.loss(topic)?))).collect();

@@ -47,11 +47,21 @@ pub fn retention_ms(image: &Image, config: &Config) -> i64 {
     longest.unwrap_or_else(|| config.discard_limits().retention_ms)
 }
 
+/// `delete.topic.undo.enable`, if any node sets it.
+fn configured(image: &Image, config: &Config) -> Option<bool> {
+    const ENABLE: &str = "delete.topic.undo.enable";
+    of_brokers(image, ENABLE).chain(config.get(ENABLE)).map(|it| it.trim().eq_ignore_ascii_case("true")).max()
+}
+
 /// Whether a topic that is deleted now is kept.
 pub fn is_enabled(image: &Image, config: &Config) -> bool {
-    const ENABLE: &str = "delete.topic.undo.enable";
-    let given = of_brokers(image, ENABLE).chain(config.get(ENABLE)).map(|it| it.trim().eq_ignore_ascii_case("true"));
-    given.max().unwrap_or_else(|| deleted_topics::is_default(image)) && retention_ms(image, config) > 0
+    configured(image, config).unwrap_or_else(|| deleted_topics::is_default(image)) && retention_ms(image, config) > 0
+}
+
+/// Whether deleted topics are erased only because the cluster is not marked as new.
+#[doc(hidden)]
+pub fn is_off_by_default(image: &Image, config: &Config) -> bool {
+    configured(image, config).is_none() && !deleted_topics::is_default(image) && retention_ms(image, config) > 0
 }
 
 /// The record that deletes a topic. Internal topics are not kept, because the brokers recreate them at once.

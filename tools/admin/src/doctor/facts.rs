@@ -9,6 +9,7 @@ use jackdaw_protocol::mirror_state::MirrorState;
 use jackdaw_schemas::registry::audit::Audit;
 
 use super::schemas;
+use super::self_reports::{self, SelfReport};
 use crate::clients::{self, Misused};
 use crate::groups::lag::GroupLag;
 use crate::mirrors::{self, Mirror};
@@ -81,6 +82,7 @@ pub(super) enum Source {
     Tiering,
     Balancer,
     Schemas,
+    SelfReports,
 }
 
 /// Everything that the checks know.
@@ -102,6 +104,8 @@ pub(super) struct Facts {
     pub(super) fallback_rate: u64,
     pub(super) balancer: Option<jackdaw_balancer::status::Status>,
     pub(super) schemas: Audit,
+    /// By broker.
+    pub(super) self_reports: BTreeMap<i32, SelfReport>,
     pub(super) unknown: Vec<(Source, Unknown)>,
 }
 
@@ -247,6 +251,9 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
             Err(error) => facts.add_unknown(Source::Balancer, vec![Unknown::new("the balancer", &error)]),
         }
     }
+
+    facts.self_reports = self_reports::gather(&survey, &with_stats).await;
+    facts.add_unknown(Source::SelfReports, survey.take_unknown());
 
     facts.schemas = schemas::gather(&survey, &with_stats).await;
     facts.add_unknown(Source::Schemas, survey.take_unknown());

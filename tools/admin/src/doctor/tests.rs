@@ -1,10 +1,14 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::{Partition, Topic, text};
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
+use jackdaw_protocol::messages::DescribeNodeResponse;
 use jackdaw_protocol::misuse::Misuse;
 use jackdaw_protocol::store_report::{LOSES_EVERYTHING, PartitionLoss, StoreReport, TopicReport};
+use jackdaw_protocol::task_report::TaskReport;
 
 use super::facts::sustained_rate;
+use super::self_reports::SelfReport;
 use super::*;
 use crate::clients::Misused;
 use crate::disks::Disk;
@@ -353,7 +357,8 @@ fn a_check_without_its_facts_is_unknown() {
             "deletion hold",
             "ACL enforcement",
             "memory budgets",
-            "stored schemas"
+            "stored schemas",
+            "background tasks"
         ]
     );
 }
@@ -387,4 +392,17 @@ fn replicas_that_could_be_in_more_racks_and_misspelled_racks_are_found() {
 fn paused_balancer_with_a_lost_broker_is_found() {
     let balancer = Some(jackdaw_balancer::status::Status { paused: true, blocked_replicas: 3, ..Default::default() });
     assert_eq!(kinds(&Facts { balancer, ..healthy() }), ["balancer-paused", "balancer-blocked"]);
+}
+
+#[test]
+fn a_task_that_has_restarted_is_found_for_a_day_and_a_stopped_one_until_the_restart() {
+    let found = |age_ms: i64, is_stopped| {
+        let failed_ms_ago = Some(age_ms.cast_unsigned());
+        let tasks = [TaskReport { name: "retention".to_owned(), failures: 1, failed_ms_ago, is_stopped }];
+        let response = DescribeNodeResponse::default().with_field(fields::FAILED_TASKS, Json::of(&tasks));
+        kinds(&Facts { self_reports: [(0, SelfReport::of(&response))].into(), ..healthy() })
+    };
+    assert_eq!(found(DAY - 1, false), ["task-failed"]);
+    assert!(found(DAY, false).is_empty());
+    assert_eq!(found(DAY, true), ["task-stopped"]);
 }

@@ -60,6 +60,12 @@ impl Settings {
         }
     }
 
+    /// Whether the balancer does not heal only because the cluster is not marked as new.
+    #[doc(hidden)]
+    pub fn plans_by_default(config: &Config, image: &Image) -> bool {
+        config.get("balancer.mode").is_none_or(|mode| mode.trim().is_empty()) && !is_new_cluster(image)
+    }
+
     /// Whether the balancer may change anything.
     pub fn may_move(&self) -> bool {
         self.mode >= Mode::Heal && !self.is_paused && !self.is_restored

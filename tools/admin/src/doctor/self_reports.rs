@@ -1,0 +1,97 @@
+//! What brokers report about themselves only for the doctor: failed background tasks, and features that are off by default.
+
+use std::collections::BTreeMap;
+
+use jackdaw_client::{ClientError, human};
+use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
+use jackdaw_protocol::task_report::TaskReport;
+
+use super::facts::Facts;
+use super::finding::{Finding, Severity};
+use crate::survey::Survey;
+
+/// For how long the failure of a task that has restarted is reported.
+const RECENT_MS: u64 = 24 * 3_600_000;
+
+/// The report of one broker. That of an earlier release is empty.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SelfReport {
+    pub(super) failed_tasks: Vec<TaskReport>,
+    pub(super) is_undeletion_off: bool,
+    pub(super) is_healing_off: bool,
+}
+
+impl SelfReport {
+    pub(super) fn of(response: &DescribeNodeResponse) -> SelfReport {
+        SelfReport {
+            failed_tasks: response.field(fields::FAILED_TASKS).and_then(|json| json.parse().ok()).unwrap_or_default(),
+            is_undeletion_off: response.has_field(fields::UNDELETION_OFF),
+            is_healing_off: response.has_field(fields::HEALING_OFF),
+        }
+    }
+}
+
+pub(super) async fn gather(survey: &Survey<'_>, brokers: &[i32]) -> BTreeMap<i32, SelfReport> {
+    let mut reports = BTreeMap::new();
+    for (broker, response) in survey.send_to_each(brokers, &DescribeNodeRequest::default().with_max_topics(0)).await {
+        let checked = response.and_then(|response| {
+            ClientError::check("background tasks", response.error_code, response.error_message.as_deref())?;
+            Ok(SelfReport::of(&response))
+        });
+        match checked {
+            Ok(report) => drop(reports.insert(broker, report)),
+            Err(error) => survey.failed(format!("the background tasks of broker {broker}"), &error),
+        }
+    }
+    reports
+}
+
+pub(super) fn failed_tasks(facts: &Facts) -> Vec<Finding> {
+    let tasks = facts.self_reports.iter().flat_map(|(id, report)| report.failed_tasks.iter().map(move |it| (*id, it)));
+    tasks.filter_map(|(id, task)| failed_task(facts, id, task)).collect()
+}
+
+fn failed_task(facts: &Facts, id: i32, task: &TaskReport) -> Option<Finding> {
+    let age_ms = task.failed_ms_ago.filter(|age_ms| task.is_stopped || *age_ms < RECENT_MS)?;
+    let subject = format!("background task {} on broker {id}", task.name);
+    let finding = if task.is_stopped {
+        Finding::new(Severity::Critical, "task-stopped", format!("{subject} is stopped"))
+            .with_consequence("It cannot restart safely, so its work is not done.")
+            .with_fix("Restart the broker. This is a bug: report it with the panic in the broker's log.")
+            .with_optional_command(facts.restart_command(id))
+    } else {
+        Finding::new(Severity::Warning, "task-failed", format!("{subject} has failed"))
+            .with_consequence("It continues, but its work is delayed or incomplete while the failure recurs.")
+            .with_fix("This is a bug: report it with the panic in the broker's log. A restart clears this finding.")
+    };
+    let age = human::duration(i64::try_from(age_ms).unwrap_or(i64::MAX));
+    Some(finding.with_evidence(format!("panics since the startup: {}; the last one {age} ago", task.failures)))
+}
+
+/// Only advice, because these defaults keep the behavior of the cluster's earlier release.
+pub(super) fn off_by_default(facts: &Facts) -> Vec<Finding> {
+    let all =
+        |is_off: fn(&SelfReport) -> bool| !facts.self_reports.is_empty() && facts.self_reports.values().all(is_off);
+    let advice = |kind: &str, summary: &str, setting: &str, (on, off): (&str, &str)| {
+        Finding::new(Severity::Advice, kind, summary)
+            .with_evidence(format!("{setting} is unset, and the cluster counts as upgraded or imported"))
+            .with_fix(format!("Enable it when all nodes are upgraded, or set {setting}={off} to keep it off."))
+            .with_command(format!("jackdaw config set --all-brokers {setting}={on}"))
+    };
+    let mut findings = Vec::new();
+    if all(|report| report.is_undeletion_off) {
+        let summary = "deleted topics cannot be undeleted";
+        let finding = advice("undeletion-off-by-default", summary, "delete.topic.undo.enable", ("true", "false"));
+        findings.push(finding.with_consequence("Deleting a topic erases its records at once."));
+    }
+    // The file of a dedicated controller may set the mode.
+    if all(|report| report.is_healing_off) && facts.balancer.as_ref().is_some_and(|status| status.mode == "plan") {
+        let finding = advice("healing-off-by-default", "the balancer does not heal", "balancer.mode", ("heal", "plan"));
+        findings.push(finding.with_consequence(
+            "The replicas of a lost broker are not rebuilt, and full disks are not relieved. Healing may also move \
+             replicas that you have placed, unless their topics are pinned.",
+        ));
+    }
+    findings
+}
