@@ -60,7 +60,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
-use jackdaw_storage::{Append, AppendError, Appended, Log, Origin, StorageError, Ticket, TxnCheck};
+use jackdaw_storage::{Append, AppendError, Appended, Buffering, Log, Origin, StorageError, Ticket, TxnCheck};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -529,10 +529,16 @@ impl Partition {
         results: &mut Vec<Result<Appended, AppendError>>,
     ) {
         if let [batch] = batches {
-            location.log.append_gated(&[Append { batch, leader_epoch, origin }], check, gate, now_ms, results);
+            location.log.append_gated(
+                &[Append { batch, leader_epoch, origin }],
+                (check, gate),
+                Buffering::Off,
+                now_ms,
+                results,
+            );
         } else {
             let appends: Vec<_> = batches.iter().map(|batch| Append { batch, leader_epoch, origin }).collect();
-            location.log.append_gated(&appends, check, gate, now_ms, results);
+            location.log.append_gated(&appends, (check, gate), Buffering::Off, now_ms, results);
         }
         if location.log.needs_tending() {
             tend(location);

@@ -1,5 +1,6 @@
 //! A log directory: the logs on one disk, loaded together, flushed together, closed together.
 
+mod buffers;
 mod cleaned;
 mod closed;
 mod compaction_batch;
@@ -134,6 +135,7 @@ impl LogDir {
             to_roll: Mutex::default(),
             to_upload: Mutex::default(),
             to_compact: Mutex::default(),
+            buffered: Mutex::default(),
             agenda: Agenda::default(),
             cleaned: Default::default(),
             found_damage: Default::default(),

@@ -32,8 +32,8 @@ use std::sync::{Arc, OnceLock};
 use crate::error::{StorageError, is_want_of_descriptors};
 
 pub(crate) use budget::{Budget, Slot};
-pub(crate) use file::DataFile;
 use file::write_all;
+pub(crate) use file::{DataFile, Overlay};
 use file_system::System;
 pub use file_system::{FileSystem, OpenMode};
 use in_flight::InFlight;
@@ -165,6 +165,10 @@ pub(crate) struct Disk {
     pub(crate) bulk_operations: InFlight,
     /// Cleared when the file system turns out not to know `fallocate`.
     can_allocate: AtomicBool,
+    /// A write to preallocated blocks needs no further space.
+    guarantees_reservations: bool,
+    /// Without one, no append is buffered.
+    pub(crate) buffer_budget: OnceLock<Arc<crate::segment::BufferBudget>>,
     space: Space,
     pub(crate) maps: Budget<crate::segment::Mapped>,
     /// Some map is due to be unmapped: see `segment::cache`.
@@ -194,6 +198,8 @@ impl Disk {
         Ok(Disk {
             root: root.to_path_buf(),
             syncs_together: system.sync_all_tells(&root_file),
+            guarantees_reservations: kernel::guarantees_reservations(&root_file),
+            buffer_budget: OnceLock::new(),
             syncs: SyncQueue::default(),
             operations: Arc::default(),
             bulk_operations: InFlight::default(),

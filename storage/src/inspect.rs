@@ -6,7 +6,7 @@
 //!
 //! - `name`: what a file is, by its name. - `batches`: a segment, batch by batch, past damage. - `legacy`: message
 //!   formats 0 and 1. - `entries`: the three indexes. - `small`: snapshots, checkpoints, and the other small files.
-//! - `journal`: whether the frames of a journal file are intact.
+//! - `journal`: the entries of a journal file, and whether its frames are intact.
 
 mod batches;
 mod entries;
@@ -18,6 +18,8 @@ mod small;
 use std::io;
 
 pub use crate::epochs::EpochStart;
+#[doc(hidden)]
+pub use crate::journal::JOURNAL_FILES;
 pub use crate::journal::JournalFlaw;
 #[doc(hidden)]
 pub use crate::segment_list::start_marker_base;
@@ -25,6 +27,8 @@ pub use batches::{BatchAt, Check, Damage, Item, SegmentReader};
 pub use entries::{
     INDEX_ENTRY_LEN, IndexEntry, TIME_ENTRY_LEN, TXN_ENTRY_LEN, TimeIndexEntry, index_entry, time_entry, txn_entry,
 };
+#[doc(hidden)]
+pub use journal::journal_entries;
 pub use journal::journal_flaw;
 pub use legacy::LegacyMessage;
 pub use name::{FileKind, abort_flag_base, abort_flag_name, loss_check_purpose, partition_dir, segment_file_name};

@@ -1,15 +1,15 @@
 //! The journal of a log directory: one sync makes small appends to many logs durable.
 //!
-//! An append goes to its segment. Who needs it on the disk copies those bytes, with their place, into a frame of the journal,
-//! and syncs that: blocks that were written before, in one file. The segments are synced later, many appends at once, and then
-//! the file is *emptied*. Two files take turns, so that frames go on meanwhile. After a crash, a start writes the bytes
-//! to their places (`replay`): then the segments are as if each had been synced.
+//! A frame has the new bytes of all waiting logs, each with its segment and position. Its sync overwrites existing blocks of one
+//! file. The segments are written and synced later, many appends at once, and then the file is *emptied*. Two files alternate,
+//! so that frames continue meanwhile. After a crash, startup writes the bytes to their segments (`replay`), which are then as if
+//! each had been synced.
 //!
-//! That is right only as long as the file of that name is the one that they were copied from. So a log *leaves* the journal
-//! before it is cut or compacted, and before another log takes its name: the files that speak of it are emptied.
+//! That is correct only as long as the segment of that name is the one that they belong to. So a log *leaves* the journal
+//! before it is truncated or compacted, and before another log takes its name: the files with its frames are emptied.
 //!
-//! The files are made when they are first missed, grow just ahead of their frames, and go with a clean stop. Where there is no
-//! room in them, logs are synced by themselves.
+//! The files are created at their first use, grow just ahead of their frames, and are removed by a clean shutdown. Without space
+//! in them, each log is synced by itself.
 
 mod file;
 mod frame;
@@ -17,6 +17,7 @@ pub mod fuzzing;
 mod orphans;
 mod policy;
 mod replay;
+mod restored;
 mod scan;
 
 use std::collections::HashMap;
@@ -41,7 +42,8 @@ pub use scan::JournalFlaw;
 pub(crate) use scan::{Scanned, scan};
 
 /// The names of the files.
-pub(crate) const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
+#[doc(hidden)]
+pub const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
 /// An empty file of such a name exists while that journal file may hold frames, so that startup can tell a deleted journal
 /// from one that was never created.
 pub(crate) const JOURNAL_MARKS: [&str; 2] = [".has-journal-a", ".has-journal-b"];

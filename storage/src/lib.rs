@@ -6,7 +6,7 @@
 //! - `dir`: [`LogDir`], a log directory: its lock, identity, group flush, checkpoints and clean shutdown. `dir/startup` loads
 //!   the logs, `dir/retention_schedule` selects those that retention must check, and `dir/corruption` reports corrupt data.
 //! - `log`: [`Log`], the only interface to a partition: append, read, lookup by time, flush, and `log/truncate`.
-//! - `segment`: one data file with its indexes and its memory map; also the scan that rebuilds indexes, producer state and
+//! - `segment`: one data file with its indexes, its memory map and its tail buffer; also the scan that rebuilds indexes, producer state and
 //!   epochs. `index`: the three sparse indexes. `names`: file names.
 //! - `discard`: the only way to truncate, restart or remove a log; it sets the records aside first.
 //! - `times`: pure. The largest timestamp of a batch, even if its header lacks it.
@@ -37,8 +37,10 @@
 //!   waits for either.
 //! - **Journal** (`storage/src/journal`). One sync of a preallocated file covers copies of the new bytes of all waiting
 //!   logs. When one of its two files is full, its logs are flushed at a steady pace, and it is reused. A log with much to sync
-//!   (`journal/policy.rs`), or with more than records, is flushed instead. `broker/src/partition/flusher.rs` has the
+//!   (`journal/policy.rs`), a new one and a truncated one are flushed instead. `broker/src/partition/flusher.rs` has the
 //!   threads.
+//! - **Buffering** (`storage/src/log/buffering.rs`). A small append that a sync will follow stays in memory, where the
+//!   journal and reads find it, and reaches its file with others. Every reader of a segment sees file and buffer as one.
 //! - **Preallocation** (`storage/src/log/reserve.rs`). In steps of about 30 s of writes, at most 128 MiB. A full disk
 //!   frees these blocks, and so does an idle log with more than 1 MiB of them.
 //! - **Flush** (`storage/src/log/flush.rs`). Data, indexes, snapshots, epochs and directory entries; then the recovery
@@ -80,7 +82,10 @@
 //!   (`storage/src/segment/readers.rs`), and truncation shortens a file in place only above all live slices, after the
 //!   reads in flight; otherwise it copies the part that stays. Committed records that `sendfile` may have left in a
 //!   socket count as held. Uncommitted ones go only to followers, which check each batch's CRC and leader epoch.
-//! - Nothing is written through a map, and nothing at or beyond a segment's published end is read through it.
+//! - Nothing is written through a map, and nothing is read through it that is unpublished or only in the buffer.
+//! - A buffer is written before its file is synced, shortened, sealed, renamed or loses its preallocated blocks. An append
+//!   is deferred only into blocks that the file system guarantees, so a full disk fails neither that write nor a replay
+//!   after a kill.
 //! - A page that cannot be read (a disk error, or a truncation by another program) fails its map: the SIGBUS handler
 //!   replaces the map with zeros, and the directory goes offline. Other faults end the process. So whatever is read
 //!   through a map counts only after a check (`storage/src/disk/map/faults.rs`), code that decodes or stores records
@@ -190,13 +195,15 @@ pub use index::AbortedTxn;
 #[doc(hidden)]
 pub use journal::fuzzing;
 #[doc(hidden)]
-pub use log::PausedLog;
-#[doc(hidden)]
 pub use log::excerpt::Excerpt;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};
+#[doc(hidden)]
+pub use log::{Buffering, PausedLog};
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
 pub use retention::total::{History, Span};
 pub use retention::{Hold, Reason};
+#[doc(hidden)]
+pub use segment::BufferBudget;
 pub use segment::SENDFILE_MIN;
 #[doc(hidden)]
 pub use segment::order::confirmed_batches;

@@ -5,6 +5,7 @@
 //! index entries, the segment's end, the log end offset.
 
 mod append;
+mod buffering;
 mod close;
 mod compact;
 mod compaction_pass;
@@ -57,7 +58,6 @@ use crate::config::LogConfig;
 use crate::disk::Disk;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
-use crate::journal::TailSize;
 use crate::producers::{ProducerState, Producers};
 use crate::segment::{End, Segment};
 use crate::tiering::Tiering;
@@ -65,6 +65,7 @@ use crate::tiering::Tiering;
 pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
 pub(crate) use flush::{EpochFile, FlushJob};
+use journaled::JournalState;
 pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;
 use recent::Recent;
@@ -74,7 +75,7 @@ pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
 use segments::Segments;
-pub use types::{Append, Appended, Slice, TimestampOffset};
+pub use types::{Append, Appended, Buffering, Slice, TimestampOffset};
 
 /// The log of one partition. All methods may be called from any thread.
 pub struct Log {
@@ -104,17 +105,12 @@ pub struct Log {
     has_unreplicated: AtomicBool,
     /// Everything below is on the disk: data, snapshots, epochs and names. The recovery point.
     flushed: AtomicI64,
-    /// What lies between the recovery point and this offset is on the disk too: in the journal, or in segments whose
-    /// indexes or epochs a full disk has left unwritten.
-    durable: AtomicI64,
+    journal: JournalState,
     writer: Mutex<Writer>,
     /// Appends in a leader epoch below this one are rejected.
     fence: AtomicI32,
     /// Held while syncing, never together with waiting for an append.
     flush_lock: Mutex<()>,
-    /// Held while bytes of the log are on their way into the journal, and by whoever wants none to be. Taken before the
-    /// flush lock.
-    journal_lock: Mutex<()>,
     /// [`Log::tend`] has something to do.
     untended: AtomicBool,
     /// The stored segment list is missing or incomplete.
@@ -172,13 +168,7 @@ pub(crate) struct Writer {
     pub(crate) active: Arc<Segment>,
     /// The end including what is staged, and not published yet.
     pub(crate) end: End,
-    /// Up to here the active segment is on the disk, in its file or in the journal; `None` until a flush has told.
-    durable_size: Option<u32>,
-    /// Blocks are reserved up to here.
-    reserved: u64,
-    last_reservation: Reservation,
-    /// What waited for the last sync.
-    last_tail: TailSize,
+    reservation: Reservation,
     /// Bytes appended since the last index entry.
     pub(crate) since_index: u64,
     /// Max timestamp of the active segment's first batch, once known.
@@ -213,10 +203,7 @@ impl Writer {
             names_dirty: false,
             active,
             end,
-            durable_size: None,
-            reserved: u64::from(end.size),
-            last_reservation: Reservation::default(),
-            last_tail: TailSize::default(),
+            reservation: Reservation::default(),
             since_index,
             first_timestamp: None,
             first_append_ms: None,
@@ -258,6 +245,7 @@ impl Log {
         let local_start = parts.local_start.clamp(start, end);
         let high_watermark = parts.high_watermark.clamp(local_start, end);
         writer.producers.on_high_watermark(high_watermark);
+        let is_synced = writer.closed_at == Some(end) && !writer.has_more_than_records();
         let is_known = !parts.topic_id.is_nil();
         Log {
             topic: parts.topic,
@@ -283,11 +271,10 @@ impl Log {
             first_unstable: AtomicI64::new(writer.producers.first_unstable_offset().unwrap_or(i64::MAX)),
             has_unreplicated: AtomicBool::new(writer.producers.has_unreplicated()),
             flushed: AtomicI64::new(parts.flushed),
-            durable: AtomicI64::new(-1),
+            journal: JournalState::new(is_synced.then_some(&writer.active)),
             writer: Mutex::new(writer),
             fence: AtomicI32::new(i32::MIN),
             flush_lock: Mutex::new(()),
-            journal_lock: Mutex::new(()),
             checkpointed: AtomicI64::new(-1),
             checkpointed_high_watermark: AtomicI64::new(-1),
             checkpointed_floor: AtomicI64::new(-1),
@@ -330,8 +317,14 @@ impl Log {
             let path = self.path.display();
             tracing::warn!(%path, %error, "cannot write the topic id; retrying at the next startup");
         }
-        self.writer.lock().fresh = true;
+        self.mark_fresh(&mut self.writer.lock());
         true
+    }
+
+    /// The next flush syncs the directory's name, its topic id and its copy id, and no record is durable before that.
+    fn mark_fresh(&self, writer: &mut Writer) {
+        (writer.fresh, writer.names_dirty) = (true, true);
+        self.journal.require_flush();
     }
 
     /// Number of the partition.
@@ -383,7 +376,7 @@ impl Log {
 
     /// Everything below it outlasts a crash: it is synced in its segments, or in the journal.
     pub fn durable_offset(&self) -> i64 {
-        self.flushed_offset().max(self.durable.load(Ordering::Acquire))
+        self.flushed_offset().max(self.journal.durable_offset())
     }
 
     /// Bytes of batches in all segments.
@@ -423,7 +416,7 @@ impl Log {
             if writer.producers.is_empty() {
                 return Ok(());
             }
-            self.disk.modified_ms(&writer.active.path("log"))?
+            writer.active.modified_ms()?
         };
         if now_ms.saturating_sub(written_ms) >= self.config.load().producer_id_expiration_ms {
             self.expire_producers(now_ms);
@@ -556,6 +549,9 @@ impl Log {
     pub(crate) fn mark_deleted(&self) {
         let _syncs_end = self.hold_flushes();
         let writer = self.writer.lock();
+        if let Err(error) = writer.active.release_buffer() {
+            tracing::warn!(path = %self.path.display(), %error, "cannot write the last records of a log before its removal");
+        }
         self.deleted.store(true, Ordering::Release);
         drop(writer);
         self.segments.load().iter().for_each(|s| s.retire());

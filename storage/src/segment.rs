@@ -1,7 +1,7 @@
 //! One segment: a data file and its indexes. Knows no other segment.
 //!
 //! A segment's end is one atomic word (relative end offset and size), stored after the bytes below it were written:
-//! a thread that loads it may read everything below, without a lock, through the map.
+//! a thread that loads it may read everything below, without the append lock: through the map, or from the tail buffer.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -20,6 +20,7 @@ use crate::index::{
 use crate::names::{ABORT_FLAG, SEGMENT_FILES, deleted_path, file_name};
 
 mod age;
+mod buffered;
 mod cache;
 mod end;
 mod headers;
@@ -31,6 +32,7 @@ pub(crate) mod recovery_snapshot;
 pub(crate) mod scan;
 mod shorten;
 pub(crate) mod snapshots;
+pub(crate) mod tail_buffer;
 mod txns;
 mod unmapped;
 
@@ -42,6 +44,8 @@ use headers::Headers;
 pub(crate) use readers::ExclusiveTail;
 use readers::Readers;
 pub use readers::SENDFILE_MIN;
+pub use tail_buffer::BufferBudget;
+use tail_buffer::TailBuffer;
 use txns::Txns;
 
 /// The map of a segment, and of its offset index once it is sealed.
@@ -66,6 +70,8 @@ pub(crate) struct Found {
     pub(crate) first_offset: i64,
     /// Where the bytes begin in the file.
     position: u32,
+    /// The bytes are a slice of the map, and no copy.
+    is_mapped: bool,
 }
 
 /// One segment.
@@ -77,9 +83,10 @@ pub(crate) struct Segment {
     capacity: AtomicU32,
     end: Published,
     readers: Readers,
-    /// These two come with the first use: most partitions are idle.
+    /// These three come with the first use: most partitions are idle.
     mapped: OnceLock<Arc<Slot<Mapped>>>,
     file: OnceLock<Arc<Slot<DataFile>>>,
+    buffer: OnceLock<Arc<TailBuffer>>,
     /// While the segment is active. Sealed segments have theirs in the file.
     index: ArcSwapOption<OffsetIndex>,
     /// Loaded when asked for, where the segment is sealed.
@@ -129,6 +136,7 @@ impl Segment {
             readers: Readers::default(),
             mapped: OnceLock::new(),
             file: OnceLock::new(),
+            buffer: OnceLock::new(),
             index: ArcSwapOption::from_pointee(index),
             times: Mutex::new(Some(times)),
             knows_times: AtomicBool::new(end.size == 0),
@@ -214,6 +222,11 @@ impl Segment {
         Ok(self.disk.files.admit(self.file.get_or_init(Slot::empty), Arc::new(file)))
     }
 
+    /// The open data file, or else a descriptor that the segment does not keep: it may have rolled.
+    pub(crate) fn borrow_file(&self) -> Result<Arc<DataFile>, StorageError> {
+        self.file.get().and_then(|slot| slot.get()).map_or_else(|| self.open_file().map(Arc::new), Ok)
+    }
+
     /// Takes in the data file just created.
     pub(crate) fn adopt_file(&self, file: DataFile) {
         self.disk.files.admit(self.file.get_or_init(Slot::empty), Arc::new(file));
@@ -228,8 +241,14 @@ impl Segment {
         clear(&self.file);
     }
 
-    /// A descriptor of its own for reading with `pread`.
+    /// A descriptor of its own for reading with `pread`. Its reads include the buffered batches.
     pub(crate) fn open_read(&self) -> Result<DataFile, StorageError> {
+        let file = self.open_file()?;
+        let may_be_buffered = !self.is_sealed() && self.disk.buffer_budget.get().is_some();
+        Ok(if may_be_buffered { file.with_overlay(Arc::<TailBuffer>::clone(self.buffer())) } else { file })
+    }
+
+    fn open_file(&self) -> Result<DataFile, StorageError> {
         let file = self.disk.open_read(&self.path("log"))?;
         // Opened before the names changed hands if this is still false: the order that `retire` keeps.
         if self.gone.load(Ordering::SeqCst) {
@@ -282,7 +301,7 @@ impl Segment {
             return Ok(mapped);
         }
         let sealed = self.sealed.load(Ordering::Acquire);
-        let file = self.open_read()?;
+        let file = self.open_file()?;
         let len = if sealed { self.end().size } else { self.capacity() };
         let path = file.path();
         let map = Map::new(&file, len.max(1) as usize, Arc::downgrade(&self.disk))
@@ -292,26 +311,7 @@ impl Segment {
         Ok(self.disk.maps.admit(self.mapped.get_or_init(Slot::empty), Arc::new(mapped)))
     }
 
-    /// Whole batches from the one that holds `offset` (or the first after it) on: at most `max_bytes`, all below
-    /// `upper_bound`. With `at_least_one`, the first comes whole even if it is larger. `None` when the segment has no
-    /// record at or after `offset`; empty when it has, and the bounds exclude it.
-    fn read(
-        &self,
-        offset: i64,
-        max_bytes: usize,
-        at_least_one: bool,
-        upper_bound: i64,
-    ) -> Result<Option<Found>, StorageError> {
-        if self.disk.failure().is_some() {
-            return self.read_unmapped(offset, max_bytes, at_least_one, upper_bound);
-        }
-        let _running = self.disk.operations.begin(); // a page fault may wait for the disk
-        let found = self.read_mapped(offset, max_bytes, at_least_one, upper_bound);
-        // The zeros of a failed map are neither corruption nor the end of the segment.
-        self.disk.check_maps()?;
-        found
-    }
-
+    /// [`Segment::read`] of the part below `end`, which the file has.
     #[inline]
     fn read_mapped(
         &self,
@@ -319,14 +319,14 @@ impl Segment {
         max_bytes: usize,
         at_least_one: bool,
         upper_bound: i64,
+        end: End,
     ) -> Result<Option<Found>, StorageError> {
-        let end = self.end();
         if offset >= end.offset || end.size == 0 {
             return Ok(None);
         }
         let (target, headers) = (relative(self.base, offset), &mut Headers::new(max_bytes));
         let (mapped, mut start) =
-            self.lookup(headers, |i| i.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))?;
+            self.lookup(headers, end, |i| i.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))?;
         let mut next = self.base;
         let (first_offset, first_last, first_size) = loop {
             if start >= end.size {
@@ -340,7 +340,7 @@ impl Segment {
                 Ok(header) => header,
                 Err(error) => {
                     // Behind damage, the batch that holds the offset may be the first that is sound again.
-                    start = self.place_behind(&mapped, start, target).ok_or(error)?;
+                    start = self.place_behind(&mapped, start, target, end).ok_or(error)?;
                     continue;
                 }
             };
@@ -358,7 +358,7 @@ impl Segment {
         }
         if first_last >= upper_bound || (first_size > max_bytes && !at_least_one) {
             self.note_read(&mapped, start, start);
-            return Ok(Some(Found { bytes: Bytes::new(), first_offset: offset, position: start }));
+            return Ok(Some(Found { bytes: Bytes::new(), first_offset: offset, position: start, is_mapped: true }));
         }
         let limit = u64::from(start) + max_bytes.max(first_size) as u64;
         let stop = if upper_bound >= end.offset && limit >= u64::from(end.size) {
@@ -368,7 +368,7 @@ impl Segment {
         };
         let bytes = mapped.data.slice(start as usize..stop as usize);
         self.note_read(&mapped, start, stop);
-        Ok(Some(Found { bytes, first_offset, position: start }))
+        Ok(Some(Found { bytes, first_offset, position: start, is_mapped: true }))
     }
 
     /// End of the last whole batch that ends at or below `limit` and lies below `upper_bound`.
@@ -381,12 +381,14 @@ impl Segment {
         upper_bound: i64,
         end: End,
     ) -> Result<u32, StorageError> {
+        // The index may already have an entry for the batch that begins at the end.
+        let last = limit.min(end.size - 1);
         let (_, mut stop) =
-            self.lookup(headers, |i| i.floor_by_position(limit), |bytes| floor_by_position_in(bytes, limit))?;
+            self.lookup(headers, end, |i| i.floor_by_position(last), |bytes| floor_by_position_in(bytes, last))?;
         if upper_bound < end.offset {
             let last = relative(self.base, upper_bound - 1);
             let (_, below) =
-                self.lookup(headers, |i| i.floor_by_offset(last), |bytes| floor_by_offset_in(bytes, last))?;
+                self.lookup(headers, end, |i| i.floor_by_offset(last), |bytes| floor_by_offset_in(bytes, last))?;
             stop = stop.min(below);
         }
         stop = stop.max(start);

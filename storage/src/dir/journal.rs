@@ -16,7 +16,7 @@ use crate::log::{Log, Tail};
 pub struct Journaled {
     /// The offset below which that log is on the disk.
     pub done: Vec<(usize, Result<i64, StorageError>)>,
-    /// These need a flush: they have much to sync, or more than records, or the journal has no room.
+    /// These need a flush: they have much to sync, or are new or truncated, or the journal has no room.
     pub left: Vec<usize>,
 }
 
@@ -36,8 +36,8 @@ impl LogDir {
             let tail = log.tail().inspect(|tail| waiting += u64::from(tail.len()));
             match tail.filter(|tail| is_worth_journaling(tail.size(), is_busy)) {
                 Some(tail) if tail.len() == 0 => journaled.done.push((at, tail.finish())),
-                Some(tail) if len + tail.entry_len() <= room.bytes && tails.len() < room.logs => {
-                    len += tail.entry_len();
+                Some(tail) if len + tail.entries_len() <= room.bytes && tails.len() < room.logs => {
+                    len += tail.entries_len();
                     tails.push((at, tail));
                 }
                 _ => journaled.left.push(at),

@@ -50,6 +50,8 @@ pub(crate) struct Shared {
     pub(super) to_roll: Mutex<BTreeSet<(Arc<str>, i32)>>,
     /// Tiered logs that may have records to upload, now or later.
     pub(super) to_upload: Mutex<BTreeSet<(Arc<str>, i32)>>,
+    /// Logs that may have a tail buffer.
+    pub(super) buffered: Mutex<BTreeSet<(Arc<str>, i32)>>,
     pub(super) cleaned: Cleaned,
     pub(crate) agenda: Agenda,
     pub(super) found_damage: FoundDamage,
@@ -323,6 +325,10 @@ impl Directory for Shared {
 
     fn queue_for_writeback(&self, log: &Log, bytes: u32) {
         self.writeback.add(log.key(), bytes, self.disk.period.load(Ordering::Relaxed));
+    }
+
+    fn watch_buffer(&self, log: &Log) {
+        self.buffered.lock().insert(log.key());
     }
 
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError) {

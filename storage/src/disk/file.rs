@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -13,6 +14,12 @@ use rustix::io::Errno;
 use super::{Disk, FileSystem, InFlight, Operation};
 use crate::error::StorageError;
 
+/// The last bytes of a file, in memory. The file has all before them, and may lack these.
+pub(crate) trait Overlay: Send + Sync {
+    /// Copies what it has of the bytes at `position`, and returns the part of `target` that it filled.
+    fn copy_to(&self, target: &mut [u8], position: u64) -> Option<Range<usize>>;
+}
+
 /// An open file and its name. Closed when dropped.
 pub(crate) struct DataFile {
     file: File,
@@ -20,11 +27,17 @@ pub(crate) struct DataFile {
     system: Arc<dyn FileSystem>,
     /// Those of its directory, among which its reads count.
     operations: Arc<InFlight>,
+    overlay: Option<Arc<dyn Overlay>>,
 }
 
 impl DataFile {
     pub(super) fn new(file: File, path: &Path, system: Arc<dyn FileSystem>, operations: Arc<InFlight>) -> DataFile {
-        DataFile { file, path: Arc::from(path), system, operations }
+        DataFile { file, path: Arc::from(path), system, operations, overlay: None }
+    }
+
+    /// The same file, whose [`DataFile::read_at`] includes the bytes of `overlay`.
+    pub(crate) fn with_overlay(self, overlay: Arc<dyn Overlay>) -> DataFile {
+        DataFile { overlay: Some(overlay), ..self }
     }
 
     pub(crate) fn path(&self) -> &Arc<Path> {
@@ -50,15 +63,15 @@ impl DataFile {
         disk.change(Operation::Write, &self.path, || write_all(&*self.system, &self.file, &self.path, parts, position))
     }
 
-    /// Reserves blocks for `len` bytes at `position`, the end of the file, whose length stays. Whether that worked
-    /// matters to speed only: the write allocates blocks that were not reserved, and reports a full disk by itself.
-    pub(crate) fn reserve(&self, disk: &Disk, position: u64, len: u64) {
+    /// Reserves blocks for `len` bytes at `position`, the end of the file, whose length stays. Returns whether that space is
+    /// guaranteed. If not, the write allocates its blocks, and reports a full disk by itself.
+    pub(crate) fn reserve(&self, disk: &Disk, position: u64, len: u64) -> bool {
         if !disk.can_allocate.load(Ordering::Relaxed) {
-            return;
+            return false;
         }
         let result =
             disk.change(Operation::Allocate, &self.path, || self.system.reserve(&self.file, &self.path, position, len));
-        match result {
+        match &result {
             Err(e) if e.io_kind() == Some(io::ErrorKind::Unsupported) => {
                 disk.can_allocate.store(false, Ordering::Relaxed);
             }
@@ -68,10 +81,20 @@ impl DataFile {
             }
             _ => {}
         }
+        result.is_ok() && disk.guarantees_reservations
     }
 
     /// Fills as much of `buffer` as the file has bytes at `position`; returns how much.
     pub(crate) fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize, StorageError> {
+        // The overlay first: what it lacks by then is in the file.
+        let Some(copied) = self.overlay.as_ref().and_then(|overlay| overlay.copy_to(buffer, position)) else {
+            return self.read_file_at(buffer, position);
+        };
+        let read = self.read_file_at(&mut buffer[..copied.start], position)?;
+        Ok(if read == copied.start { copied.end } else { read })
+    }
+
+    fn read_file_at(&self, buffer: &mut [u8], position: u64) -> Result<usize, StorageError> {
         let _running = self.operations.begin();
         let mut filled = 0;
         while filled < buffer.len() {

@@ -4,13 +4,16 @@ use std::fs::File;
 
 /// File systems of which `syncfs` answers with the errors of writes that failed since it was last asked. Others pass them
 /// on to `fdatasync` only (overlayfs, under which the disk is another file system's), or do not sync their server (FUSE).
-const TELLING: [u64; 5] = [
-    0xef53,      // ext2 to ext4
-    0x5846_5342, // XFS
-    0x9123_683e, // btrfs
-    0xf2f5_2010, // F2FS
-    0x0102_1994, // tmpfs
-];
+const TELLING: [u64; 5] = [EXT4, XFS, BTRFS, F2FS, TMPFS];
+/// File systems that write preallocated blocks in place. Those that copy on write may accept `fallocate` and still reject the write.
+const WRITING_IN_PLACE: [u64; 3] = [EXT4, XFS, TMPFS];
+
+/// Also ext2 and ext3.
+const EXT4: u64 = 0xef53;
+const XFS: u64 = 0x5846_5342;
+const BTRFS: u64 = 0x9123_683e;
+const F2FS: u64 = 0xf2f5_2010;
+const TMPFS: u64 = 0x0102_1994;
 const OVERLAYFS: u64 = 0x794c_7630;
 
 /// Each segment that is read has two maps: its data, and its index.
@@ -25,6 +28,11 @@ const MAPPED_SEGMENTS_MAX: usize = 16 * 1024;
 pub(super) fn sync_all_tells(root: &File) -> bool {
     let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     tells(&release, magic_of(root))
+}
+
+/// Whether a successful `fallocate` there guarantees the space for a later write.
+pub(super) fn guarantees_reservations(root: &File) -> bool {
+    WRITING_IN_PLACE.contains(&magic_of(root))
 }
 
 /// Whether what lies there may be part of a container's image: see `image`.

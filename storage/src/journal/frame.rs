@@ -83,6 +83,15 @@ impl Frame {
         read(&mut self.0[from..]).inspect_err(|_| self.0.truncate(before))
     }
 
+    /// [`Frame::push`] of all of these entries, or of none.
+    pub(crate) fn push_all<'a, E>(
+        &mut self,
+        mut entries: impl Iterator<Item = (Place<'a>, u32, impl FnOnce(&mut [u8]) -> Result<(), E>)>,
+    ) -> Result<(), E> {
+        let before = self.0.len();
+        entries.try_for_each(|(place, len, read)| self.push(place, len, read)).inspect_err(|_| self.0.truncate(before))
+    }
+
     /// Whole but for its salt, which is that of the file that takes it.
     pub(super) fn finish(self) -> Finished {
         let Frame(mut bytes) = self;

@@ -1,7 +1,7 @@
-//! The journal entries whose segment does not exist. Unless the broker has deleted it, they may be the only copy of acknowledged
-//! records, so they are [set aside](crate::discard).
+//! The journal entries whose segment does not exist. If a power failure has undone its roll, it is recreated. Otherwise, unless
+//! the broker has deleted it, they may be the only copy of acknowledged records, so they are [set aside](crate::discard).
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::IoSlice;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -15,8 +15,8 @@ use crate::checkpoint::{LOG_START, Offsets, PARTITION_METADATA, decode_offsets, 
 use crate::discard::{Part, Reason, Records, Request, discard};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
-use crate::names::{base_of, deleted_stem, partition_of, temporary_name};
-use crate::segment_list::start_marker_base;
+use crate::names::{base_of, deleted_stem, file_name, partition_of, temporary_name};
+use crate::segment_list::{SEGMENT_LIST, decode_segment_list, start_marker_base};
 
 /// Why a segment does not exist.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,6 +43,8 @@ struct Orphan {
     extents: Vec<Extent>,
     /// The disk was too full for an entry.
     is_incomplete: bool,
+    /// The journal has its first byte.
+    has_start: bool,
 }
 
 #[derive(Default)]
@@ -63,10 +65,28 @@ impl Orphans {
         if !self.segments.contains_key(&key) {
             let (absence, name) = (self.absence(disk, place)?, self.segments.len().to_string());
             let copy = self.temporary.get_or_insert_with(|| disk.root().join(temporary_name())).join(name);
-            self.segments.insert(key.clone(), Orphan { absence, copy, extents: Vec::new(), is_incomplete: false });
+            let orphan = Orphan { absence, copy, extents: Vec::new(), is_incomplete: false, has_start: false };
+            self.segments.insert(key.clone(), orphan);
         }
-        self.deleted_entries += u64::from(self.segments[&key].absence == Absence::Deleted);
+        if let Some(orphan) = self.segments.get_mut(&key) {
+            orphan.has_start |= place.position == 0;
+            self.deleted_entries += u64::from(orphan.absence == Absence::Deleted);
+        }
         Ok(())
+    }
+
+    /// Creates the empty files of the segments whose names never reached the disk, and returns those. They are orphans no longer.
+    pub(super) fn recreate_rolled(&mut self, disk: &Disk) -> Result<BTreeSet<(String, i64)>, StorageError> {
+        let mut recreated = BTreeSet::new();
+        for ((directory, base), orphan) in &self.segments {
+            let partition = disk.root().join(directory);
+            if orphan.has_start && orphan.absence != Absence::Deleted && is_undone_roll(disk, &partition, *base)? {
+                disk.open_data(&partition.join(file_name(*base, "log")), true)?;
+                recreated.insert((directory.clone(), *base));
+            }
+        }
+        self.segments.retain(|key, _| !recreated.contains(key));
+        Ok(recreated)
     }
 
     /// Whether any segment is lost.
@@ -170,6 +190,17 @@ impl Orphan {
         }
         disk.remove_file(&self.copy)
     }
+}
+
+/// Whether a missing segment follows one that exists, and is not in the segment list. A crash keeps the changes of a directory in
+/// order, so one that the list names was lost later.
+fn is_undone_roll(disk: &Disk, partition: &Path, base: i64) -> Result<bool, StorageError> {
+    if !disk.exists(partition)? {
+        return Ok(false);
+    }
+    let listed = disk.read_file(&partition.join(SEGMENT_LIST))?.and_then(|bytes| decode_segment_list(&bytes));
+    let is_listed = listed.is_some_and(|segments| segments.iter().any(|segment| segment.base >= base));
+    Ok(!is_listed && disk.list(partition)?.iter().filter_map(|file| base_of(&file.name, "log")).any(|it| it < base))
 }
 
 /// Entries may overlap, and either journal file may have the earlier ones. A flush between two entries leaves a gap.

@@ -24,6 +24,10 @@ pub(crate) struct TailSize {
 }
 
 impl TailSize {
+    pub(crate) fn len(self) -> u32 {
+        self.len
+    }
+
     /// The size at the next sync.
     pub(crate) fn followed_by(self, len: u32) -> TailSize {
         let average = if len == 0 { self.average } else { self.average - self.average / 4 + len / 4 };

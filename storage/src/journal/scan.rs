@@ -116,8 +116,9 @@ pub(crate) fn scan<E>(
         if let Some(end) = &mut end {
             is_flawed = true;
             end.frames_after += 1;
-            for (place, _) in &entries {
-                end.is_corrupt |= !logs_after.insert(place.directory.to_owned());
+            // A log that has rolled has two entries in one frame.
+            for of_log in entries.chunk_by(|(a, _), (b, _)| a.directory == b.directory) {
+                end.is_corrupt |= !logs_after.insert(of_log[0].0.directory.to_owned());
             }
         }
         entries.into_iter().try_for_each(|(place, bytes)| take(place, bytes))?;

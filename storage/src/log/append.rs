@@ -1,4 +1,4 @@
-//! Append: admit, give offsets, write everything of a call with one `pwritev`, publish.
+//! Append: admit, assign offsets, write everything of a call with one `pwritev` or into the buffer, publish.
 
 use std::io::IoSlice;
 use std::ops::{Deref, DerefMut};
@@ -8,11 +8,12 @@ use std::sync::atomic::Ordering;
 use jackdaw_protocol::records::{Batch, HEADER_LEN, Header, PATCHED_LEN, patched_head, stamp_log_append_time};
 
 use super::undo::Undo;
-use super::{Append, Appended, Log, Writer};
+use super::{Append, Appended, Buffering, Log, Writer};
 use crate::config::{LogConfig, TimestampType};
 use crate::error::{AppendError, StorageError};
 use crate::index::{AbortedTxn, Place};
 use crate::producers::{Admission, Marker, Origin, Ticket, TxnCheck, is_producer_reset, transaction_marker};
+use crate::segment::tail_buffer::BufferedBatch;
 use crate::times::newest_of;
 
 /// More sealed segments than this that nobody has synced, and the appender syncs them itself, after the lock.
@@ -73,6 +74,13 @@ pub(super) struct Staged {
     pub(super) max_timestamp: i64,
 }
 
+impl Staged {
+    fn parts<'a>(&'a self, batches: &'a [Append<'_>]) -> BufferedBatch<'a> {
+        let rest = &batches[self.index].batch.bytes()[self.head_len..];
+        BufferedBatch { head: &self.head[..self.head_len], rest, last_offset: self.last_offset }
+    }
+}
+
 impl Writer {
     pub(super) fn has_many_unsynced(&self) -> bool {
         self.sealed.len() > UNSYNCED_MAX
@@ -120,7 +128,7 @@ impl Log {
         now_ms: i64,
         out: &mut Vec<Result<Appended, AppendError>>,
     ) {
-        self.append_gated(batches, check, None, now_ms, out);
+        self.append_gated(batches, (check, None), Buffering::Off, now_ms, out);
     }
 
     /// Internal: [`Log::append_checked`], where `gate` can reject a client's batch whose producer the log does not know.
@@ -131,14 +139,14 @@ impl Log {
     pub fn append_gated(
         &self,
         batches: &[Append<'_>],
-        check: TxnCheck,
-        gate: Option<Gate<'_>>,
+        (check, gate): (TxnCheck, Option<Gate<'_>>),
+        buffering: Buffering,
         now_ms: i64,
         out: &mut Vec<Result<Appended, AppendError>>,
     ) {
         let first = out.len();
         let mut writer = self.writer.lock();
-        let result = self.append_locked(&mut writer, batches, check, gate, now_ms, out);
+        let result = self.append_locked(&mut writer, batches, (check, gate), buffering, now_ms, &mut |it| out.push(it));
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         if let Err((written, error)) = result {
@@ -157,10 +165,10 @@ impl Log {
         &self,
         writer: &mut Writer,
         batches: &[Append<'_>],
-        check: TxnCheck,
-        gate: Option<Gate<'_>>,
+        (check, gate): (TxnCheck, Option<Gate<'_>>),
+        buffering: Buffering,
         now_ms: i64,
-        out: &mut Vec<Result<Appended, AppendError>>,
+        report: &mut dyn FnMut(Result<Appended, AppendError>),
     ) -> Result<(), (usize, StorageError)> {
         self.check_writable().map_err(|e| (0, e))?;
         if batches.iter().any(|append| append.origin != Origin::Coordinator) {
@@ -178,32 +186,32 @@ impl Log {
                 Ok(admitted) => admitted,
                 Err(refused) => {
                     has_rejected |= matches!(refused, AppendError::TooLarge { .. });
-                    out.push(Err(refused));
+                    report(Err(refused));
                     continue;
                 }
             };
             let (marker, admission) = admitted;
             if let Admission::Duplicate(batch) = admission {
                 let appended = self.appended(batch.first_offset(), batch.last_offset, &config, batch.timestamp, true);
-                out.push(Ok(appended));
+                report(Ok(appended));
                 continue;
             }
             if let (Admission::First, Some(gate)) = (admission, gate)
                 && let Err(rejected) = gate(&append.batch.header(), writer.producers.len(), has_rejected)
             {
                 has_rejected = true;
-                out.push(Err(rejected));
+                report(Err(rejected));
                 continue;
             }
             let must_roll = self.must_roll(writer, &config, append, now_ms);
             if must_roll.inspect_err(|_| self.undo_staged(writer)).map_err(|e| (written, e))? {
-                self.write_staged(writer, &config, batches).map_err(|e| (written, e))?;
+                self.write_staged(writer, &config, batches, Buffering::Off, now_ms).map_err(|e| (written, e))?;
                 written = index;
                 self.roll(writer, &config).map_err(|e| (written, e))?;
             }
-            out.push(Ok(self.stage(writer, &config, index, append, marker, now_ms)));
+            report(Ok(self.stage(writer, &config, index, append, marker, now_ms)));
         }
-        self.write_staged(writer, &config, batches).map_err(|e| (written, e))
+        self.write_staged(writer, &config, batches, buffering, now_ms).map_err(|e| (written, e))
     }
 
     fn admit(
@@ -292,18 +300,20 @@ impl Log {
         self.appended(base_offset, last_offset, config, max_timestamp, false)
     }
 
-    /// Writes what is staged, then lets the indexes and the readers know of it.
+    /// Writes or buffers what is staged, then lets the indexes and the readers know of it.
     pub(super) fn write_staged(
         &self,
         writer: &mut Writer,
         config: &LogConfig,
         batches: &[Append<'_>],
+        buffering: Buffering,
+        now_ms: i64,
     ) -> Result<(), StorageError> {
         if writer.scratch.staged.is_empty() {
             return Ok(());
         }
         // The writer believes in batches that are nowhere.
-        self.write_and_publish(writer, config, batches).inspect_err(|_| self.undo_staged(writer))
+        self.write_and_publish(writer, config, batches, buffering, now_ms).inspect_err(|_| self.undo_staged(writer))
     }
 
     fn write_and_publish(
@@ -311,23 +321,51 @@ impl Log {
         writer: &mut Writer,
         config: &LogConfig,
         batches: &[Append<'_>],
+        buffering: Buffering,
+        now_ms: i64,
     ) -> Result<(), StorageError> {
-        let active = &writer.active;
-        let mut position = u64::from(active.end().size);
-        if position == 0 {
+        let (before, period) = (writer.active.end(), self.disk.period.load(Ordering::Relaxed));
+        if before.size == 0 {
             // A leader's batch may be larger than a segment is here.
-            active.set_capacity(config.segment_bytes.max(writer.end.size));
+            writer.active.set_capacity(config.segment_bytes.max(writer.end.size));
         }
-        let (file, bytes) = (active.data_file()?, writer.end.size - position as u32);
-        active.pin_file(true);
-        if u64::from(writer.end.size) > writer.reserved {
-            self.reserve(writer, config, &file, position);
+        writer.active.pin_file(true);
+        let bytes = writer.end.size - before.size;
+        let is_buffered = self.prepare_buffer(writer, buffering, bytes)?;
+        if u64::from(writer.end.size) > writer.reservation.blocks.end {
+            self.reserve(writer, config, before.size.into())?;
         }
+        let is_deferred = is_buffered && buffering == Buffering::Deferred && writer.reservation.blocks.are_guaranteed;
+        if !is_deferred {
+            self.write_to_file(writer, batches, before.size.into())?;
+        }
+        self.index_staged(writer, config, batches)?;
+        if is_buffered {
+            let staged = writer.scratch.staged.iter().map(|staged| staged.parts(batches));
+            writer.active.buffer().push(before, staged, is_deferred.then_some((period, now_ms)));
+        }
+        writer.active.publish(writer.end);
+        if !writer.scratch.aborted.is_empty() {
+            writer.active.add_txns(&mut writer.scratch.aborted);
+        }
+        if writer.producers.first_unstable_offset().is_some() || self.first_unstable.load(Ordering::Relaxed) != i64::MAX
+        {
+            self.publish_stability(&writer.producers);
+        }
+        self.recent.note_append(self.end.load(Ordering::Relaxed), period);
+        self.end.store(writer.end.offset, Ordering::Release);
+        self.ask_for_next(writer, config);
+        self.count_for_writeback(writer, bytes, is_buffered);
+        writer.scratch.clear();
+        Ok(())
+    }
+
+    fn write_to_file(&self, writer: &Writer, batches: &[Append<'_>], mut position: u64) -> Result<(), StorageError> {
+        writer.active.write_buffer()?;
+        let file = writer.active.data_file()?;
         for chunk in writer.scratch.staged.chunks(PARTS_MAX / 2) {
-            let parts = chunk.iter().flat_map(|staged| {
-                let bytes = batches[staged.index].batch.bytes();
-                [IoSlice::new(&staged.head[..staged.head_len]), IoSlice::new(&bytes[staged.head_len..])]
-            });
+            let parts = chunk.iter().map(|staged| staged.parts(batches));
+            let parts = parts.flat_map(|batch| [IoSlice::new(batch.head), IoSlice::new(batch.rest)]);
             if chunk.len() * 2 <= STACK_PARTS {
                 let mut on_stack = [IoSlice::new(&[]); STACK_PARTS];
                 on_stack.iter_mut().zip(parts).for_each(|(slot, part)| *slot = part);
@@ -337,20 +375,6 @@ impl Log {
             }
             position += chunk.iter().map(|s| batches[s.index].batch.size_in_bytes() as u64).sum::<u64>();
         }
-        self.index_staged(writer, config, batches)?;
-        writer.active.publish(writer.end);
-        if !writer.scratch.aborted.is_empty() {
-            writer.active.add_txns(&mut writer.scratch.aborted);
-        }
-        if writer.producers.first_unstable_offset().is_some() || self.first_unstable.load(Ordering::Relaxed) != i64::MAX
-        {
-            self.publish_stability(&writer.producers);
-        }
-        self.recent.note_append(self.end.load(Ordering::Relaxed), self.disk.period.load(Ordering::Relaxed));
-        self.end.store(writer.end.offset, Ordering::Release);
-        self.ask_for_next(writer, config);
-        self.count_for_writeback(writer, bytes);
-        writer.scratch.clear();
         Ok(())
     }
 

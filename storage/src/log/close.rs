@@ -21,6 +21,7 @@ impl Log {
         // Who drops segments, or tends the log, may be writing the same snapshot.
         let _no_other = self.flush_lock.lock();
         let mut writer = self.writer.lock();
+        writer.active.release_buffer()?;
         self.forget_next(&mut writer)?;
         self.extend_segment_list();
         self.update_start_file()?;

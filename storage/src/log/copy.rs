@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use jackdaw_protocol::records::{Batch, HEADER_LEN};
 
 use super::append::Staged;
-use super::{Append, Log, Writer};
+use super::{Append, Buffering, Log, Writer};
 use crate::config::LogConfig;
 use crate::disk::copy_records;
 use crate::error::StorageError;
@@ -119,7 +119,7 @@ impl Log {
         }
         let appends: Vec<_> =
             batches.iter().map(|batch| Append { batch, leader_epoch: -1, origin: Origin::Coordinator }).collect();
-        self.write_staged(writer, config, &appends)?;
+        self.write_staged(writer, config, &appends, Buffering::Off, 0)?;
         Ok(batches.iter().map(Batch::size_in_bytes).sum())
     }
 

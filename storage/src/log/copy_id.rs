@@ -39,8 +39,7 @@ impl Log {
             return Err(self.deleted_error());
         }
         self.disk.write_expendable(&self.path.join(COPY_ID), &self.encode_copy_id(id))?;
-        let mut writer = self.writer.lock();
-        (writer.fresh, writer.names_dirty) = (true, true);
+        self.mark_fresh(&mut self.writer.lock());
         Ok(())
     }
 }

@@ -23,6 +23,8 @@ pub(crate) trait Directory: Send + Sync {
     fn synced_logs(&self) -> &SyncedLogs;
     /// So many more bytes were appended.
     fn queue_for_writeback(&self, log: &Log, bytes: u32);
+    /// Its tail buffer has been allocated.
+    fn watch_buffer(&self, log: &Log);
     /// A read met damage at `offset`.
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError);
     /// Below it, the log has been compacted; `None` if it never was.

@@ -15,8 +15,8 @@ use crate::disk::{DataFile, unless_full};
 use crate::error::StorageError;
 use crate::names::file_name;
 use crate::producers::{decode_snapshot, encode_snapshot};
-use crate::segment::Segment;
 use crate::segment::snapshots::load_producers;
+use crate::segment::{End, Segment};
 use crate::suspects::COPY_ID;
 
 /// From so many sealed segments on, each of four or five files, syncing the file system is cheaper.
@@ -43,13 +43,6 @@ impl Writer {
     /// Whether something waits for a sync beside bytes of the active segment.
     pub(super) fn has_more_than_records(&self) -> bool {
         self.fresh || self.names_dirty || self.epochs_dirty || !self.sealed.is_empty()
-    }
-
-    /// So many bytes of `segment` are on the disk, and all that comes before them.
-    pub(super) fn note_durable(&mut self, segment: &Arc<Segment>, size: u32) {
-        if Arc::ptr_eq(segment, &self.active) {
-            self.durable_size = self.durable_size.max(Some(size));
-        }
     }
 }
 
@@ -145,13 +138,10 @@ impl Log {
     }
 
     fn take_job<'a>(&'a self, writer: &mut Writer, flushing: MutexGuard<'a, ()>) -> Result<FlushJob<'a>, StorageError> {
+        writer.active.release_buffer()?;
         let end = writer.end.offset;
         let is_dirty = end > self.flushed_offset() && end > writer.active.base();
         let file = if is_dirty { Some(writer.active.data_file()?) } else { None };
-        if writer.has_more_than_records() {
-            // From here on only the job knows of that.
-            writer.durable_size = None;
-        }
         let epochs = std::mem::take(&mut writer.epochs_dirty).then(|| encode_epochs(&writer.epochs));
         // Also where a flush on a full disk has synced the names of before: the files that it left unwritten are new ones.
         let makes_files = epochs.is_some() || !writer.sealed.is_empty();
@@ -280,12 +270,10 @@ impl<'a> FlushJob<'a> {
         if is_complete && log.flushed.swap(self.end, Ordering::SeqCst) != self.end {
             log.checkpoint_is_due();
         }
-        log.durable.fetch_max(self.end, Ordering::SeqCst);
         let mut writer = log.writer.lock();
         writer.sealed.extend(unwritten);
-        if is_complete {
-            writer.note_durable(&self.active, self.size);
-        }
+        let is_current = !writer.fresh && Arc::ptr_eq(&self.active, &writer.active);
+        log.journal.note_flush(&self.active, End { offset: self.end, size: self.size }, is_current);
         if epochs == EpochFile::Behind {
             writer.epochs_dirty = true;
         } else if writer.end.offset == self.end {

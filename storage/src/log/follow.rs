@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use jackdaw_protocol::records::{Batch, filler};
 
-use super::{Append, Log, Writer};
+use super::{Append, Buffering, Log, Writer};
 use crate::discard::Reason;
 use crate::error::{AppendError, StorageError};
 use crate::producers::{Origin, TxnCheck};
@@ -41,15 +41,27 @@ impl Log {
     /// The batches do not go on where this log ends, or in an epoch older than its last: nothing is appended of them and
     /// what follows. `epoch` is below the fence. Or the disk failed.
     pub fn append_as_follower(&self, epoch: i32, batches: &[Batch], now_ms: i64) -> Result<i64, AppendError> {
+        self.append_fetched(epoch, batches, Buffering::Off, now_ms)
+    }
+
+    /// [`Log::append_as_follower`] with a choice of buffering. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn append_fetched(
+        &self,
+        epoch: i32,
+        batches: &[Batch],
+        buffering: Buffering,
+        now_ms: i64,
+    ) -> Result<i64, AppendError> {
         let (Some(first), true) = (batches.first(), self.log_end_offset() == self.log_start_offset()) else {
-            return self.append_leaders(epoch, batches, now_ms);
+            return self.append_leaders(epoch, batches, buffering, now_ms);
         };
         let header = first.header();
         let start = self.log_start_offset();
         if header.base_offset() < start && header.last_offset() >= start {
             self.begin_below(epoch, header.base_offset(), start)?;
         }
-        self.append_leaders(epoch, batches, now_ms)
+        self.append_leaders(epoch, batches, buffering, now_ms)
     }
 
     /// Lets an empty log go on at `offset`, and be read from `start` on, which lies above. The epoch is looked at under
@@ -65,7 +77,13 @@ impl Log {
         Ok(())
     }
 
-    fn append_leaders(&self, epoch: i32, batches: &[Batch], now_ms: i64) -> Result<i64, AppendError> {
+    fn append_leaders(
+        &self,
+        epoch: i32,
+        batches: &[Batch],
+        buffering: Buffering,
+        now_ms: i64,
+    ) -> Result<i64, AppendError> {
         let mut writer = self.writer.lock();
         self.check_fence(&writer, epoch)?;
         let fitting = fitting(&writer, batches);
@@ -74,16 +92,19 @@ impl Log {
             Ok(Some(filled)) => filled,
             Err(refused) => return Err(refused.clone()),
         };
-        let appends: Vec<_> = batches
-            .iter()
-            .map(|batch| Append { batch, leader_epoch: batch.header().leader_epoch(), origin: Origin::Leader })
-            .collect();
-        let mut results = Vec::with_capacity(appends.len());
-        let written = self.append_locked(&mut writer, &appends, TxnCheck::None, None, now_ms, &mut results);
+        let as_append = |batch| Append { batch, leader_epoch: batch.header().leader_epoch(), origin: Origin::Leader };
+        // Most responses have one batch for a partition, which needs no list.
+        let appends = match batches {
+            [batch] => &[as_append(batch)][..],
+            _ => &Vec::from_iter(batches.iter().map(as_append)),
+        };
+        let mut rejection = None;
+        let report = &mut |result: Result<_, _>| rejection = rejection.take().or(result.err());
+        let written = self.append_locked(&mut writer, appends, (TxnCheck::None, None), buffering, now_ms, report);
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         written.map_err(|(_, error)| AppendError::Storage(error))?;
-        results.into_iter().try_for_each(|result| result.map(|_| ()))?;
+        rejection.map_or(Ok(()), Err)?;
         if unsynced {
             // A failed sync reaches everybody through the latch.
             let _ = self.flush();

@@ -1,9 +1,13 @@
-//! A log's part in the journal of its directory: which of its bytes a frame may stand for, and when none may.
+//! A log's part in the journal of its directory: which of its bytes the next frame takes, and when only a flush will do.
+//!
+//! The journal never takes the append lock, so a blocked append delays no other log. A frame can stand for whatever recovery
+//! rebuilds from batches: a new leader epoch, and one new segment, whose file replay recreates. It cannot stand for a new
+//! directory or a truncation.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicI64, Ordering};
 
-use parking_lot::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::Log;
 use crate::disk::DataFile;
@@ -11,16 +15,120 @@ use crate::error::StorageError;
 use crate::journal::{Frame, Key, Place, TailSize};
 use crate::segment::{End, Segment};
 
-/// The bytes of the active segment that are not on the disk, where nothing else of the log waits for a sync.
-pub(crate) struct Tail<'a> {
-    log: &'a Log,
-    _journaling: MutexGuard<'a, ()>,
-    directory: &'a str,
-    active: Arc<Segment>,
-    file: Arc<DataFile>,
+/// How far a log is durable without its recovery point.
+pub(super) struct JournalState {
+    /// Held while a frame with bytes of the log is in flight, and to keep the log out of the next one. Taken before the flush lock.
+    in_flight: Mutex<()>,
+    /// `None` until a flush has synced what no frame can stand for. Never held during IO.
+    cursor: Mutex<Option<Cursor>>,
+    /// The records below it are on the disk: in the journal, or in segments whose indexes or epochs a full disk has left unwritten.
+    durable: AtomicI64,
+}
+
+/// The first byte of a log that is not durable.
+struct Cursor {
+    segment: Arc<Segment>,
+    position: u32,
+    /// The active segment, if `segment` has rolled.
+    next: Option<Arc<Segment>>,
+    /// What waited for the last sync.
+    last_tail: TailSize,
+    /// The period in which the segment's file was last checked for a removal by hand.
+    checked_period: Option<u32>,
+}
+
+impl Cursor {
+    fn at(segment: &Arc<Segment>, position: u32) -> Cursor {
+        let segment = Arc::clone(segment);
+        Cursor { segment, position, next: None, last_tail: TailSize::default(), checked_period: None }
+    }
+
+    fn advance(&mut self, segment: &Arc<Segment>, position: u32) {
+        if Arc::ptr_eq(segment, &self.segment) {
+            self.position = self.position.max(position);
+        } else if let Some(next) = self.next.take_if(|next| Arc::ptr_eq(next, segment)) {
+            (self.segment, self.position) = (next, position);
+        }
+    }
+}
+
+impl JournalState {
+    /// `synced` is the active segment of a log whose files are all on the disk.
+    pub(super) fn new(synced: Option<&Arc<Segment>>) -> JournalState {
+        JournalState {
+            in_flight: Mutex::new(()),
+            cursor: Mutex::new(synced.map(|active| Cursor::at(active, active.end().size))),
+            durable: AtomicI64::new(-1),
+        }
+    }
+
+    pub(super) fn durable_offset(&self) -> i64 {
+        self.durable.load(Ordering::Acquire)
+    }
+
+    /// Waits for the frame in flight, and keeps the log out of further ones.
+    pub(super) fn pause(&self) -> MutexGuard<'_, ()> {
+        self.in_flight.lock()
+    }
+
+    /// No frame takes the log before its next flush. Needs the append lock, as the next three do.
+    pub(super) fn require_flush(&self) {
+        *self.cursor.lock() = None;
+    }
+
+    pub(super) fn note_truncation(&self, offset: i64) {
+        self.durable.fetch_min(offset, Ordering::AcqRel);
+        self.require_flush();
+    }
+
+    /// The log continues in `next`.
+    pub(super) fn note_roll(&self, next: &Arc<Segment>) {
+        self.cursor.lock().take_if(|cursor| cursor.next.replace(Arc::clone(next)).is_some());
+    }
+
+    /// A flush has synced the log up to `end` of `segment`. If `is_current`, nothing but records has been added since it began.
+    pub(super) fn note_flush(&self, segment: &Arc<Segment>, end: End, is_current: bool) {
+        self.advance(segment, end);
+        if is_current {
+            self.cursor.lock().get_or_insert_with(|| Cursor::at(segment, end.size));
+        }
+    }
+
+    fn advance(&self, segment: &Arc<Segment>, end: End) {
+        if let Some(cursor) = &mut *self.cursor.lock() {
+            cursor.advance(segment, end.size);
+        }
+        self.durable.fetch_max(end.offset, Ordering::SeqCst);
+    }
+}
+
+/// The bytes of one segment that are not durable.
+struct Extent {
+    segment: Arc<Segment>,
     from: u32,
     end: End,
+}
+
+impl Extent {
+    fn of(segment: &Arc<Segment>, from: u32) -> Extent {
+        Extent { segment: Arc::clone(segment), from, end: segment.end() }
+    }
+
+    fn len(&self) -> u32 {
+        self.end.size - self.from
+    }
+}
+
+/// The bytes of a log that a frame must have to make all of it durable.
+pub(crate) struct Tail<'a> {
+    log: &'a Log,
+    _in_flight: MutexGuard<'a, ()>,
+    directory: &'a str,
+    rolled: Option<Extent>,
+    active: Extent,
     size: TailSize,
+    /// The active segment's file, if its check is due.
+    unchecked: Option<Arc<DataFile>>,
 }
 
 impl Log {
@@ -28,36 +136,44 @@ impl Log {
         (Arc::clone(&self.topic), self.partition)
     }
 
-    /// `None` where only a flush will do, or can tell what is wrong. Never waits for one.
+    /// `None` where only a flush will do, or can report what is wrong. Waits neither for a flush nor for an append.
     pub(crate) fn tail(&self) -> Option<Tail<'_>> {
-        let _journaling = self.journal_lock.try_lock()?;
-        let mut writer = self.writer.lock();
+        let _in_flight = self.journal.in_flight.try_lock()?;
         self.check_syncable().ok()?;
-        let from = writer.durable_size.filter(|_| !writer.has_more_than_records())?;
-        let directory = self.path.file_name()?.to_str()?;
-        let (active, end) = (Arc::clone(&writer.active), writer.end);
-        let size = writer.last_tail.followed_by(end.size - from);
-        writer.last_tail = size;
-        Some(Tail { log: self, _journaling, directory, file: active.data_file().ok()?, active, from, end, size })
+        let (directory, period) = (self.path.file_name()?.to_str()?, self.disk.period.load(Ordering::Relaxed));
+        let mut locked = self.journal.cursor.lock();
+        let cursor = locked.as_mut()?;
+        let first = Extent::of(&cursor.segment, cursor.position);
+        let (rolled, active) = match &cursor.next {
+            Some(next) => (Some(first), Extent::of(next, 0)),
+            None => (None, first),
+        };
+        cursor.last_tail =
+            cursor.last_tail.followed_by(rolled.as_ref().map_or(0, Extent::len).saturating_add(active.len()));
+        let (size, is_check_due) = (cursor.last_tail, cursor.checked_period.replace(period) != Some(period));
+        drop(locked);
+        let unchecked = if is_check_due { Some(active.segment.borrow_file().ok()?) } else { None };
+        Some(Tail { log: self, _in_flight, directory, rolled, active, size, unchecked })
     }
 
     /// To be called before files of the log are replaced by others of their names, with neither flush nor append lock. Until the
-    /// answer is dropped, the journal holds nothing of this log.
+    /// guard is dropped, the journal holds nothing of this log.
     pub(super) fn leave_journal(&self) -> Result<MutexGuard<'_, ()>, StorageError> {
-        let journaling = self.journal_lock.lock();
+        let paused = self.journal.pause();
         if let Some(shared) = self.shared.upgrade() {
             shared.leave_journal(&self.key())?;
         }
-        Ok(journaling)
+        Ok(paused)
     }
 
     /// [`Log::leave_journal`] for the segments that are sealed now, which get no further frame. Yields to producers until
     /// `is_awaited`.
     pub(super) fn leave_journal_with_sealed(&self, is_awaited: &dyn Fn() -> bool) -> Result<(), StorageError> {
-        // A frame that is being written may be of a segment that has rolled since.
-        let journaling = self.journal_lock.lock();
-        let active = self.writer.lock().active.base();
-        drop(journaling);
+        let active = {
+            let (_paused, writer) = (self.journal.pause(), self.writer.lock());
+            self.journal.cursor.lock().take_if(|cursor| cursor.next.is_some());
+            writer.active.base()
+        };
         self.shared.upgrade().map_or(Ok(()), |shared| shared.leave_journal_below(&self.key(), active, is_awaited))
     }
 }
@@ -65,46 +181,45 @@ impl Log {
 impl Tail<'_> {
     /// Bytes of batches.
     pub(crate) fn len(&self) -> u32 {
-        self.end.size - self.from
+        self.size.len()
     }
 
     pub(crate) fn size(&self) -> TailSize {
         self.size
     }
 
-    /// The base offset of its segment.
+    /// The base offset of its first segment.
     pub(crate) fn base(&self) -> i64 {
-        self.active.base()
+        self.rolled.as_ref().unwrap_or(&self.active).segment.base()
     }
 
-    /// What it takes in a frame.
-    pub(crate) fn entry_len(&self) -> usize {
-        self.place().entry_len(self.len() as usize)
-    }
-
-    fn place(&self) -> Place<'_> {
-        Place { directory: self.directory, base: self.base(), position: self.from, end_offset: self.end.offset }
-    }
-
-    pub(crate) fn copy_into(&self, frame: &mut Frame) -> Result<(), StorageError> {
-        frame.push(self.place(), self.len(), |bytes| {
-            if self.file.read_at(bytes, u64::from(self.from))? < bytes.len() {
-                return Err(StorageError::io("read", self.file.path(), std::io::ErrorKind::UnexpectedEof.into()));
-            }
-            Ok(())
+    fn entries(&self) -> impl Iterator<Item = (Place<'_>, &Extent)> {
+        self.rolled.iter().chain([&self.active]).filter(|extent| extent.len() > 0).map(|extent| {
+            let (base, end_offset) = (extent.segment.base(), extent.end.offset);
+            (Place { directory: self.directory, base, position: extent.from, end_offset }, extent)
         })
     }
 
-    /// Its frame is on the disk; answers the offset below which the log is.
+    /// What it takes in a frame.
+    pub(crate) fn entries_len(&self) -> usize {
+        self.entries().map(|(place, extent)| place.entry_len(extent.len() as usize)).sum()
+    }
+
+    /// After an error, the frame is as it was.
+    pub(crate) fn copy_into(&self, frame: &mut Frame) -> Result<(), StorageError> {
+        frame.push_all(self.entries().map(|(place, extent)| {
+            (place, extent.len(), |bytes: &mut [u8]| extent.segment.read_exact_at(bytes, extent.from))
+        }))
+    }
+
+    /// Its frame is on the disk. Returns the offset below which the log is.
     pub(crate) fn finish(self) -> Result<i64, StorageError> {
-        // Retention and DeleteRecords do not wait for the journal: they may have removed the segment meanwhile.
-        self.file.check_place_unless(&self.log.disk, || self.active.is_gone())?;
-        let mut writer = self.log.writer.lock();
-        // A flush may have begun meanwhile that has more to sync than records.
-        if writer.durable_size.is_some() {
-            writer.note_durable(&self.active, self.end.size);
+        let Extent { segment, end, .. } = &self.active;
+        if let Some(file) = &self.unchecked {
+            // Retention and DeleteRecords do not wait for the journal: they may have removed the segment meanwhile.
+            file.check_place_unless(&self.log.disk, || segment.is_gone())?;
         }
-        self.log.durable.fetch_max(self.end.offset, Ordering::SeqCst);
-        Ok(self.end.offset)
+        self.log.journal.advance(segment, *end);
+        Ok(end.offset)
     }
 }

@@ -55,7 +55,7 @@ impl Log {
     pub fn last_segment_modified_by(&self, time_ms: i64) -> Result<Option<i64>, StorageError> {
         self.with_segments(|segments| {
             for segment in segments.iter().rev() {
-                if self.disk.modified_ms(&segment.path("log"))? <= time_ms {
+                if segment.modified_ms()? <= time_ms {
                     return Ok(Some(segment.base().max(self.local_start_offset())));
                 }
             }

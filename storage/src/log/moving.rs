@@ -33,7 +33,7 @@ impl Log {
     /// Keeps syncs of this log waiting: the offset that it has promised to be on the disk stays the same. Appends go
     /// on.
     pub(crate) fn hold_flushes(&self) -> [MutexGuard<'_, ()>; 2] {
-        [self.journal_lock.lock(), self.flush_lock.lock()]
+        [self.journal.pause(), self.flush_lock.lock()]
     }
 
     /// The same log, its directory having been renamed to `path`. Nobody but the caller may have used it so far.
@@ -110,8 +110,7 @@ impl Log {
             new.producers = writer.producers.clone();
             new.epochs = writer.epochs.clone();
             new.epochs_dirty = true;
-            new.names_dirty = true;
-            new.fresh = true;
+            to.mark_fresh(&mut new);
             to.raise_fence(self.fence.load(Ordering::Acquire));
             new.first_append_ms = writer.first_append_ms;
             let snapshot = to.path.join(file_name(new.end.offset, "snapshot"));

@@ -6,19 +6,20 @@ use std::sync::atomic::Ordering;
 use super::reservation::{Reservation, SLOW_STEP, STEP_PERIODS};
 use super::{Log, Writer};
 use crate::config::LogConfig;
-use crate::disk::DataFile;
 use crate::error::StorageError;
 
 impl Log {
-    /// Preallocates from `position`, the end of `file`, at least up to the end of what is staged.
-    pub(super) fn reserve(&self, writer: &mut Writer, config: &LogConfig, file: &DataFile, position: u64) {
+    /// Preallocates from `position`, the published end, at least up to the end of what is staged.
+    pub(super) fn reserve(&self, writer: &mut Writer, config: &LogConfig, position: u64) -> Result<(), StorageError> {
+        // A step that fails frees the blocks after the end of the file.
+        writer.active.write_buffer()?;
         let now = self.disk.period.load(Ordering::Relaxed);
         let left = u64::from(config.segment_bytes).saturating_sub(position);
-        let step = if config.preallocate { left } else { writer.last_reservation.next_step(position, now).min(left) };
+        let step = if config.preallocate { left } else { writer.reservation.next_step(position, now).min(left) };
         let step = step.max(u64::from(writer.end.size) - position);
-        file.reserve(&self.disk, position, step);
-        writer.reserved = position + step;
-        writer.last_reservation = Reservation { len: u32::try_from(step).unwrap_or(u32::MAX), period: now };
+        let is_guaranteed = writer.active.data_file()?.reserve(&self.disk, position, step);
+        writer.reservation = Reservation::after_step(position, step, now, is_guaranteed);
+        Ok(())
     }
 
     /// Frees the blocks of an idle log, if they are more than a slow log would get again with its next append.
@@ -36,12 +37,15 @@ impl Log {
     fn release_blocks_above(&self, tolerated: u64) -> Result<(), StorageError> {
         let Some(mut writer) = self.writer.try_lock() else { return Ok(()) };
         let size = u64::from(writer.end.size);
-        if writer.reserved <= size + tolerated || self.config.load().preallocate || self.check_writable().is_err() {
+        if writer.reservation.blocks.end <= size + tolerated
+            || self.config.load().preallocate
+            || self.check_writable().is_err()
+        {
             return Ok(());
         }
+        writer.active.release_buffer()?;
+        writer.reservation = Reservation::default();
         writer.active.data_file()?.trim(&self.disk)?;
-        writer.reserved = size;
-        writer.last_reservation = Reservation::default();
         Ok(())
     }
 }

@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering;
 use jackdaw_protocol::records::{HEADER_LEN, Header};
 
 use super::append::base_offset;
+use super::reservation::Blocks;
 use super::{Append, Log, Writer};
 use crate::config::{LogConfig, TimestampType};
 use crate::disk::{DataFile, Disk};
@@ -36,8 +37,7 @@ const RESERVED_MAX: u32 = 16 << 20;
 /// The file of the next segment, made beforehand.
 pub(crate) struct Prepared {
     path: PathBuf,
-    /// Blocks are reserved up to here.
-    reserved: u64,
+    blocks: Blocks,
 }
 
 /// A segment that ended and is not synced yet.
@@ -126,9 +126,8 @@ impl Log {
         self.disk.remove_file(&path)?;
         let file = self.disk.open_data(&path, true)?;
         let share = (config.segment_bytes / RESERVED_SHARE).min(RESERVED_MAX);
-        let reserved = u64::from(if config.preallocate { config.segment_bytes } else { share });
-        file.reserve(&self.disk, 0, reserved);
-        Ok(Prepared { path, reserved })
+        let end = u64::from(if config.preallocate { config.segment_bytes } else { share });
+        Ok(Prepared { path, blocks: Blocks { end, are_guaranteed: file.reserve(&self.disk, 0, end) } })
     }
 
     /// Asks for the next segment when this one comes near its end: once.
@@ -146,7 +145,7 @@ impl Log {
     }
 
     /// The data file of the next segment, with the blocks that are reserved for it.
-    fn next_file(&self, writer: &mut Writer, next: &Segment) -> Result<(DataFile, u64), StorageError> {
+    fn next_file(&self, writer: &mut Writer, next: &Segment) -> Result<(DataFile, Blocks), StorageError> {
         let path = next.path("log");
         if let Some(prepared) = writer.prepared.take()
             && !self.disk.exists(&path)?
@@ -156,9 +155,9 @@ impl Log {
                 // The next try makes a new one. If it cannot be removed, that fails, and no record is harmed.
                 let _ = self.disk.remove_file(&path);
             });
-            return Ok((opened?, prepared.reserved));
+            return Ok((opened?, prepared.blocks));
         }
-        Ok((self.disk.open_data(&path, true)?, 0))
+        Ok((self.disk.open_data(&path, true)?, Blocks::default()))
     }
 
     /// Gives up the file made for the next segment: the log is being closed.
@@ -195,8 +194,9 @@ impl Log {
         );
         // The steps that can fail without harm (too few descriptors, no space) come first.
         let old = Arc::clone(&writer.active);
+        old.release_buffer()?;
         let file = old.data_file()?;
-        let (next_file, reserved) = self.next_file(writer, &next)?;
+        let (next_file, blocks) = self.next_file(writer, &next)?;
         next.adopt_file(next_file);
         old.close_file();
         writer.sealed.push(Arc::new(SealedFiles {
@@ -211,9 +211,10 @@ impl Log {
         segments.push(Arc::clone(&next));
         self.segments.store(Arc::new(segments.into()));
         self.is_list_due.store(true, Ordering::Release);
+        self.journal.note_roll(&next);
         writer.active = next;
         writer.end = End { offset: base, size: 0 };
-        writer.reserved = reserved;
+        writer.reservation.blocks = blocks;
         writer.since_index = 0;
         writer.first_timestamp = None;
         (writer.first_append_ms, writer.has_earlier_appends) = (None, false);
@@ -297,7 +298,7 @@ impl Writer {
             return Ok(first);
         }
         let mut head = [0; HEADER_LEN];
-        self.active.data_file()?.read_at(&mut head, 0)?;
+        self.active.open_read()?.read_at(&mut head, 0)?;
         let header = Header::parse(&head).map_err(|e| self.active.corrupt(0, &e.to_string()))?;
         Ok(*self.first_timestamp.insert(newest_known(&header)))
     }

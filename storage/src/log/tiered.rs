@@ -94,7 +94,7 @@ impl Log {
     /// The time from which `local.retention.ms` counts. Timestamps in the future do not keep a segment on the disk
     /// (KAFKA-20609).
     fn local_age_from(&self, segment: &Segment) -> Result<i64, StorageError> {
-        Ok(segment.newest_ms()?.min(self.disk.modified_ms(&segment.path("log"))?))
+        Ok(segment.newest_ms()?.min(segment.modified_ms()?))
     }
 
     /// [`Log::retention_outlook`] of a tiered log. No record is near its end, because the deleted ones stay readable.

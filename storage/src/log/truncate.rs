@@ -13,6 +13,7 @@ use std::sync::atomic::Ordering;
 use jackdaw_protocol::records::filler;
 
 use super::discard::tail_part;
+use super::reservation::Blocks;
 use super::rollback::producers_at;
 use super::{Log, Writer};
 use crate::discard::{Part, Permit, Reason, Records};
@@ -162,6 +163,7 @@ impl Log {
         start_over: Option<i64>,
         reason: Reason,
     ) -> Result<(), StorageError> {
+        writer.active.release_buffer()?;
         // The next start would put the leftovers of a failed compaction in the place of the new records.
         remove_leftovers(&self.disk, &self.path)?;
         let (remains, (reason, from), parts) = if let Some(start) = start_over {
@@ -250,7 +252,7 @@ impl Log {
         writer.producers.on_high_watermark(self.high_watermark());
         self.publish_stability(&writer.producers);
         writer.end = active.end();
-        writer.reserved = u64::from(writer.end.size);
+        writer.reservation.blocks = Blocks::default();
         writer.since_index = u64::from(writer.end.size - active.walk_start(offset)?);
         writer.first_timestamp = None;
         writer.first_append_ms = None;
@@ -288,7 +290,7 @@ impl Log {
             self.set_starts(start, start.max(offset));
         }
         self.flushed.fetch_min(offset, Ordering::AcqRel);
-        self.durable.fetch_min(offset, Ordering::AcqRel);
+        self.journal.note_truncation(offset);
         let Some(shared) = self.shared.upgrade() else { return Ok(()) };
         let stored = if self.log_end_offset() == 0 && start_over == Some(offset) {
             // A new replica has nothing that a crash could bring back, and the name of its segment will show its start. A checkpoint

@@ -20,6 +20,19 @@ pub struct Append<'a> {
     pub origin: Origin,
 }
 
+/// How a small append reaches its segment file. Internal to Jackdaw.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Buffering {
+    /// It is written at once.
+    Off,
+    /// It is written at once, and a copy stays in memory for the sync that follows.
+    Copied,
+    /// It may be written later, with others. Until it is [durable](super::Log::durable_offset), it does not survive the process,
+    /// so it must be neither acknowledged nor committed before that.
+    Deferred,
+}
+
 /// What became of one appended batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
@@ -46,7 +59,7 @@ pub struct TimestampOffset {
     pub leader_epoch: i32,
 }
 
-/// Whole batches of one segment, not copied: the bytes are the segment's memory map, and keep it alive.
+/// Whole batches of one segment, not copied unless they are buffered: the bytes are the segment's memory map, and keep it alive.
 ///
 /// If a page of the map cannot be read, the log directory goes offline and the bytes become zeros. So they are valid only if
 /// [`LogDir::is_online`](crate::LogDir::is_online) still holds after they were used. An offline directory returns copies.

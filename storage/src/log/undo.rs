@@ -4,6 +4,7 @@
 use std::sync::atomic::Ordering;
 
 use super::producer_limit::count_added_producer;
+use super::reservation::Blocks;
 use super::{Log, Writer};
 use crate::epochs::Epochs;
 use crate::error::StorageError;
@@ -44,7 +45,7 @@ impl Log {
     pub(super) fn undo_staged(&self, writer: &mut Writer) {
         let end = writer.active.end();
         writer.end = end;
-        writer.reserved = u64::from(end.size);
+        writer.reservation.blocks = Blocks::default();
         if end.size == 0 {
             writer.first_timestamp = None;
             writer.first_append_ms = None;
@@ -68,6 +69,10 @@ impl Log {
     }
 
     fn cut_to_published(&self, writer: &Writer) -> Result<(), StorageError> {
+        // Staged bytes reach the file only after the buffered ones, which still need their preallocated blocks.
+        if writer.active.unwritten().is_some() {
+            return Ok(());
+        }
         let file = writer.active.data_file()?;
         file.set_len(&self.disk, u64::from(writer.end.size))
     }

@@ -75,7 +75,7 @@ impl Log {
                     .collect(),
                 producers: encode_snapshot(&state.producers),
             },
-            written_ms: self.disk.modified_ms(&segment.path("log"))?,
+            written_ms: segment.modified_ms()?,
             file,
             position,
             end_position,
@@ -112,7 +112,7 @@ impl Log {
             let Some(segment) = first_from(segments, offset) else { return Ok(None) };
             let writer = self.writer.try_lock().filter(|writer| Arc::ptr_eq(&writer.active, segment));
             let first_append_ms = writer.and_then(|writer| writer.first_append_ms);
-            first_append_ms.map_or_else(|| self.disk.modified_ms(&segment.path("log")), Ok).map(Some)
+            first_append_ms.map_or_else(|| segment.modified_ms(), Ok).map(Some)
         })
     }
 

@@ -65,10 +65,12 @@ impl PendingSnapshots {
 }
 
 impl Log {
+    /// An append that `is_buffered` is about to be synced, and emptying the journal flushes its log. The writeback then only keeps
+    /// the recovery snapshot current.
     #[inline]
-    pub(super) fn count_for_writeback(&self, writer: &mut Writer, bytes: u32) {
+    pub(super) fn count_for_writeback(&self, writer: &mut Writer, bytes: u32, is_buffered: bool) {
         writer.unreported_bytes = writer.unreported_bytes.saturating_add(bytes);
-        if writer.unreported_bytes >= REPORTED_BYTES {
+        if writer.unreported_bytes >= if is_buffered { SNAPSHOT_INTERVAL as u32 } else { REPORTED_BYTES } {
             self.report_for_writeback(writer);
         }
     }

@@ -48,7 +48,7 @@ impl Segment {
 
     /// Whether something was written to it so late that a record may have this timestamp.
     pub(super) fn may_reach(&self, timestamp: i64) -> Result<bool, StorageError> {
-        let written = self.disk.modified_ms(&self.path("log"))?;
+        let written = self.modified_ms()?;
         Ok(written.saturating_add(CLOCKS_AHEAD_MS) >= timestamp)
     }
 
@@ -66,7 +66,7 @@ impl Segment {
         }
         let newest = match self.stored_largest()? {
             Some(timestamp) => timestamp,
-            None => self.disk.modified_ms(&self.path("log"))?,
+            None => self.modified_ms()?,
         };
         let mut age = self.age.lock();
         // A time index that was completed meanwhile says something else by now.

@@ -78,6 +78,9 @@ impl Segment {
         if self.is_sealed() && !self.indexes_checked.load(Ordering::Acquire) {
             return true; // the first read validates the index files, and may rebuild them
         }
+        if offset >= self.file_end().offset {
+            return false;
+        }
         // The read reports the error.
         let Ok(mapped) = self.map() else { return false };
         if let MappedIndex::File(index) = &mapped.index
@@ -129,7 +132,7 @@ impl Segment {
             (None, MappedIndex::Empty) => Default::default(),
             (None, MappedIndex::InMemory) => return 0..0, // sealed just now
         };
-        let size = (self.end().size as usize).min(mapped.data.len());
+        let size = (self.file_end().size as usize).min(mapped.data.len());
         let from = (floor.position as usize).min(size);
         let first = ceiling.map_or(size, |place| place.position as usize).clamp(from, from + INDEX_GAP_MAX);
         from..first.saturating_add(max_bytes.max(1)).min(size)

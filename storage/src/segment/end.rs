@@ -2,8 +2,8 @@
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-/// Where a segment ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Where a segment ends. Of two ends of one segment, the earlier one is less.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct End {
     /// Offset after the last record, or where the next segment begins.
     pub(crate) offset: i64,

@@ -7,7 +7,7 @@ use jackdaw_protocol::records::{HEADER_LEN, Header};
 
 use super::rebuild::{check_indexes, fits, lacks_batch, leads_to_batch, rebuild_indexes};
 use super::scan::scan_headers;
-use super::{Headers, Mapped, MappedIndex, Segment, clear, relative};
+use super::{End, Headers, Mapped, MappedIndex, Segment, clear, relative};
 use crate::disk::{DataFile, Map};
 use crate::error::StorageError;
 use crate::index::{OffsetIndex, Place, TimeEntry, TimeIndex, floor_by_offset_in};
@@ -33,6 +33,7 @@ impl Segment {
     pub(super) fn lookup(
         &self,
         headers: &mut Headers,
+        End { size, .. }: End,
         in_memory: impl Fn(&OffsetIndex) -> Place,
         in_file: impl Fn(&[u8]) -> Place,
     ) -> Result<(Arc<Mapped>, u32), StorageError> {
@@ -40,7 +41,6 @@ impl Segment {
         loop {
             let memory = self.index.load();
             let mapped = self.map()?;
-            let size = self.end().size;
             let place = match (&*memory, &mapped.index) {
                 (Some(index), _) => in_memory(index),
                 (None, MappedIndex::File(map)) => in_file(map.as_ref()),
@@ -69,10 +69,10 @@ impl Segment {
 
     /// Where the batch that holds `target`, relative to the base, begins by its own entry in an index in memory, above
     /// `position`.
-    pub(super) fn place_behind(&self, mapped: &Mapped, position: u32, target: u32) -> Option<u32> {
+    pub(super) fn place_behind(&self, mapped: &Mapped, position: u32, target: u32, end: End) -> Option<u32> {
         let index = self.index.load();
         let place = index.as_ref()?.ceiling_by_offset(target).filter(|place| place.position > position)?;
-        let found = mapped.data.get(place.position as usize..self.end().size as usize)?;
+        let found = mapped.data.get(place.position as usize..end.size as usize)?;
         let holds_it = Header::parse(found).is_ok_and(|h| h.base_offset() <= self.base + i64::from(target));
         (holds_it && leads_to_batch(self.base, place, found, found.len())).then_some(place.position)
     }
@@ -154,7 +154,7 @@ impl Segment {
             Ok(false) => {}
             // A segment that cannot be looked at is as old as its last write.
             Err(StorageError::Corrupt { .. }) => {
-                let written = self.disk.modified_ms(&self.path("log"))?;
+                let written = self.modified_ms()?;
                 self.age.lock().hidden_ms = Some(written);
             }
             Err(error) => return Err(error),

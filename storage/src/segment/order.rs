@@ -28,7 +28,7 @@ impl Segment {
         let headers = &mut Headers::new(0);
         let mut floor = |offset| {
             let target = relative(self.base, offset);
-            self.lookup(headers, |index| index.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))
+            self.lookup(headers, end, |index| index.floor_by_offset(target), |bytes| floor_by_offset_in(bytes, target))
         };
         let ((_, entry), (mapped, mut position)) = (floor(offset)?, floor(offset - 1)?);
         let mut next = self.base;

@@ -106,7 +106,7 @@ impl Segment {
     ) -> Result<Option<Found>, StorageError> {
         let _active = self.begin_read().ok_or_else(|| self.gone_error())?;
         let Some(mut found) = self.read(offset, max_bytes, at_least_one, upper_bound)? else { return Ok(None) };
-        if found.bytes.is_empty() {
+        if found.bytes.is_empty() || !found.is_mapped {
             return Ok(Some(found));
         }
         let (start, mut end) = (found.position, found.position + found.bytes.len() as u32);

@@ -47,6 +47,7 @@ impl Segment {
             bytes: batches.into(),
             first_offset,
             position: position as u32,
+            is_mapped: false,
         }))
     }
 }

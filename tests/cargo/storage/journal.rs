@@ -106,7 +106,7 @@ fn appends_to_a_hundred_logs_take_one_sync_and_outlast_a_power_cut() {
 }
 
 #[test]
-fn a_log_is_left_for_a_flush_where_it_has_much_to_sync_or_more_than_records() {
+fn a_log_is_left_for_a_flush_where_it_has_much_to_sync_or_what_no_frame_can_stand_for() {
     let machine =
         Machine::with(LogConfig { segment_bytes: 300_000, ..LogConfig::default() }, |o| o.journal_bytes = 4 << 20);
     let log = machine.log(0);
@@ -117,9 +117,13 @@ fn a_log_is_left_for_a_flush_where_it_has_much_to_sync_or_more_than_records() {
         assert!(journal(&machine.dir, &log, "small"));
     };
     is_left_until_flushed(&"large".repeat(50_000));
-    is_left_until_flushed(&"next segment".repeat(5_000));
-    log.begin_epoch(1);
-    assert_eq!(machine.dir.journal(std::slice::from_ref(&log)).left, [0]);
+    log.truncate_to(2).unwrap();
+    is_left_until_flushed("after a truncation");
+    log.write_copy_id(1).unwrap();
+    is_left_until_flushed("of a new copy");
+    log.update_config(tiny());
+    append(&log, &keyed(&"x".repeat(900))).unwrap();
+    is_left_until_flushed(&"after two rolls".repeat(30));
 }
 
 #[test]
@@ -420,7 +424,7 @@ fn nothing_is_durable_whose_sync_has_failed_or_whose_file_somebody_has_removed()
 
 #[test]
 fn it_goes_on_beside_a_flush_of_records_and_not_beside_one_that_has_more_to_sync() {
-    for rolls in [false, true] {
+    for is_new_copy in [false, true] {
         let temp = fast_temp();
         let ((arrived, has_arrived), (go_on, may_go_on)) = (mpsc::channel(), mpsc::channel::<()>());
         let gate = Arc::new(Mutex::new(None));
@@ -437,7 +441,10 @@ fn it_goes_on_beside_a_flush_of_records_and_not_beside_one_that_has_more_to_sync
         let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(Arc::new(disk)));
         dir.tend_journal().unwrap();
         let log = flushed_log(&dir, 0, &tiny());
-        append(&log, &keyed(&"x".repeat(if rolls { 850 } else { 1 }))).unwrap();
+        append(&log, &keyed("second")).unwrap();
+        if is_new_copy {
+            log.write_copy_id(1).unwrap();
+        }
         *gate.lock().unwrap() = Some(may_go_on);
         let was_taken = std::thread::scope(|scope| {
             let _go_on = go_on;
@@ -445,7 +452,7 @@ fn it_goes_on_beside_a_flush_of_records_and_not_beside_one_that_has_more_to_sync
             has_arrived.recv().unwrap();
             journal(&dir, &log, "")
         });
-        assert_eq!((was_taken, log.segment_count()), (!rolls, 1 + usize::from(rolls)));
+        assert_eq!(was_taken, !is_new_copy);
     }
 }
 

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 #![allow(clippy::disallowed_methods, reason = "tests read the clock, and inspect and corrupt files")]
 
+mod buffers;
 mod cache;
 mod committed;
 mod compaction;

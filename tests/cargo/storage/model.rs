@@ -1,4 +1,4 @@
-//! A log against plain vectors: random histories of appends (idempotent, transactional, of several leader epochs),
+//! A log against plain vectors: random histories of appends (idempotent, transactional, of several leader epochs, buffered),
 //! rolls, flushes, syncs by the journal, cuts at both ends, retention, deletion of tiered segments, compaction, full disks, clean and unclean restarts, and power cuts at
 //! any moment, which lose what was not synced and tear pages of 512 and 4096 bytes. After the steps the log must hold what
 //! the vectors hold; after a power cut, what was flushed, and of the rest a beginning. Slices that readers hold across the
@@ -32,7 +32,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use history::History;
-use jackdaw_storage::{Log, LogConfig, LogDir};
+use jackdaw_storage::{BufferBudget, Log, LogConfig, LogDir};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
@@ -64,6 +64,10 @@ struct Model {
     end: i64,
     /// Below it, nothing may be lost.
     durable_end: i64,
+    /// Whether appends may be buffered.
+    has_buffers: bool,
+    /// From it on, the records may be only in the log's buffer.
+    deferred_from: Option<i64>,
     /// A crash may bring the start back to here.
     durable_start: i64,
     leader_epoch: i32,
@@ -98,7 +102,8 @@ impl Model {
         let temp = fast_temp();
         let root = temp.path().join("0");
         std::fs::create_dir(&root).unwrap();
-        let disk = Arc::new(Faulty::new(&root));
+        let has_buffers = !seed.is_multiple_of(4);
+        let disk = disk_at(&root, has_buffers);
         let dir = open_on(&disk, &root, &config);
         let log = create(&dir, &config);
         Model {
@@ -116,6 +121,8 @@ impl Model {
             is_tiered: !compact && seed.is_multiple_of(3),
             end: 0,
             durable_end: 0,
+            has_buffers,
+            deferred_from: None,
             durable_start: 0,
             leader_epoch: 0,
             was_compacting: false,
@@ -149,13 +156,20 @@ impl Model {
     }
 }
 
+/// Only a disk that honors reservations gets deferred appends.
+fn disk_at(root: &std::path::Path, has_buffers: bool) -> Arc<Faulty> {
+    Arc::new(if has_buffers { Faulty::new(root).with_reservations() } else { Faulty::new(root) })
+}
+
 fn open_on(disk: &Arc<Faulty>, root: &std::path::Path, config: &LogConfig) -> LogDir {
     let disk = Arc::clone(disk);
-    open_with(root, config, |o| {
+    let dir = open_with(root, config, |o| {
         o.recovery_threads = 1;
         o.journal_bytes = JOURNAL_BYTES;
         o.faults = Some(disk);
-    })
+    });
+    dir.set_buffer_budget(BufferBudget::new(1 << 20));
+    dir
 }
 
 /// Runs one history; `Err` with the panic, and what is known of the model, if it failed.

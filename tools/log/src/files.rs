@@ -51,11 +51,38 @@ impl ReadAt for OnDisk {
     }
 }
 
-/// Reads the batches of a segment file, or of a snapshot of metadata.
-pub fn segment(path: &Path, base: i64) -> Result<SegmentReader<OnDisk>, FileError> {
-    let file = OnDisk::open(path)?;
-    let len = file.len;
-    Ok(SegmentReader::new(file, len, base))
+/// A segment file, continued by what only the journal has of it.
+pub struct Segment {
+    file: OnDisk,
+    journaled: Vec<u8>,
+}
+
+impl ReadAt for Segment {
+    fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        let in_file = self.file.len.saturating_sub(position).min(buffer.len() as u64) as usize;
+        let (first, rest) = buffer.split_at_mut(in_file);
+        let read = if first.is_empty() { 0 } else { self.file.read_at(first, position)? };
+        if read < in_file {
+            return Ok(read);
+        }
+        Ok(read + self.journaled.as_slice().read_at(rest, position.saturating_sub(self.file.len))?)
+    }
+}
+
+/// Reads the batches of a segment, or of a snapshot of metadata.
+pub fn segment(path: &Path, base: i64) -> Result<SegmentReader<Segment>, FileError> {
+    let (file, journaled) = crate::journal::continue_segment(path, base, || OnDisk::open(path))?;
+    let len = file.len + journaled.len() as u64;
+    Ok(SegmentReader::new(Segment { file, journaled }, len, base))
+}
+
+/// The whole of a segment.
+pub fn segment_bytes(path: &Path, base: i64) -> Result<Vec<u8>, FileError> {
+    let (file, mut journaled) = crate::journal::continue_segment(path, base, || OnDisk::open(path))?;
+    let mut bytes = vec![0; file.len as usize];
+    file.file.read_exact_at(&mut bytes, 0).map_err(FileError::new("read", path))?;
+    bytes.append(&mut journaled);
+    Ok(bytes)
 }
 
 /// The whole of a small file; `None` if there is none.

@@ -2,7 +2,7 @@
 //!
 //! Reading order:
 //!
-//! 1. `files` reads files, `copy` copies them, `schema` decodes the records of internal topics, and `quorum` reads the files of
+//! 1. `files` reads files, `journal` adds the records that they lack yet, `copy` copies them, `schema` decodes the records of internal topics, and `quorum` reads the files of
 //!    the metadata quorum.
 //! 2. `dump`, `verify` and `discarded` only read. They lock nothing, so the broker may be running. `bucket` has the results of
 //!    `verify --remote`.
@@ -22,6 +22,7 @@ pub mod dump;
 pub mod export;
 pub mod files;
 mod image;
+mod journal;
 pub mod plan;
 mod quorum;
 pub mod retention;

@@ -58,6 +58,7 @@ impl Log {
         reason: Reason,
     ) -> Result<(), StorageError> {
         let Some(start) = restart else { return self.cut_end(writer, end, None, reason) };
+        writer.active.release_buffer()?;
         remove_leftovers(&self.disk, &self.path)?;
         let (reason, from) = self.kept_by_restart(reason, start);
         let mut prefix = Box::new(self.prepare_prefix(writer, end)?);

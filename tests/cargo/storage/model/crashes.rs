@@ -1,12 +1,9 @@
 //! What crashes do to the log, and what a start has to find.
 
-use std::sync::Arc;
-
 use jackdaw_storage::{Hold, LogDir, LogDirOptions};
 use rand::Rng;
 
-use crate::model::{Model, open_on};
-use crate::support::faulty::Faulty;
+use crate::model::{Model, disk_at, open_on};
 use crate::support::*;
 
 impl Model {
@@ -21,8 +18,9 @@ impl Model {
         }
         drop(dir);
         let (end, durable_end, durable_start) = (self.end, self.durable_end, self.durable_start);
+        let written_end = self.deferred_from.filter(|_| !clean).map_or(end, |from| from.min(end));
         self.opened(open_on(&self.disk, &self.root(), &self.config));
-        assert_eq!(self.end, end);
+        assert!(self.end >= written_end, "lost what the system was given: ends at {}", self.end);
         // The records that the start found are no safer than they were.
         self.durable_end = durable_end.max(self.log.flushed_offset());
         self.durable_start = durable_start.min(self.start);
@@ -32,7 +30,7 @@ impl Model {
     fn opened(&mut self, dir: LogDir) {
         self.log = only_log(&dir);
         self.dir = Some(dir);
-        self.is_restarted = true;
+        (self.is_restarted, self.deferred_from) = (true, None);
         assert!(self.log.quarantine().is_none(), "{:?}", self.log.quarantine());
         let (start, end) = (self.log.log_start_offset(), self.log.log_end_offset());
         tell!(
@@ -171,7 +169,7 @@ impl Model {
             let root = self.root();
             std::fs::create_dir(&root).unwrap();
             self.disk.materialize(&root, &mut self.rng);
-            self.disk = Arc::new(Faulty::new(&root));
+            self.disk = disk_at(&root, self.has_buffers);
             std::fs::remove_dir_all(left).unwrap();
             if !self.rng.random_bool(0.2) {
                 break;

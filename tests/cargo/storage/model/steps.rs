@@ -2,7 +2,8 @@
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
-    Append, AppendError, CleanerMemory, CompactError, Compacted, CompactionHooks, Hold, Log, Origin, Pace,
+    Append, AppendError, Buffering, CleanerMemory, CompactError, Compacted, CompactionHooks, Hold, Log, Origin, Pace,
+    TxnCheck,
 };
 use rand::Rng;
 
@@ -136,7 +137,19 @@ impl Model {
         let appends: Vec<_> =
             made.iter().map(|m| Append { batch: &m.batch, leader_epoch: m.leader_epoch, origin: m.origin }).collect();
         let mut out = Vec::new();
-        self.log.append(&appends, self.made, &mut out);
+        let buffering = match self.rng.random_range(0..6) {
+            0 => Buffering::Off,
+            1 => Buffering::Copied,
+            _ if self.has_buffers => Buffering::Deferred,
+            _ => Buffering::Off,
+        };
+        tell!(self, "  buffering {buffering:?}");
+        self.log.append_gated(&appends, (TxnCheck::None, None), buffering, self.made, &mut out);
+        if buffering == Buffering::Deferred {
+            self.deferred_from = Some(self.deferred_from.map_or(self.end, |from| from.min(self.end)));
+        } else if out.iter().any(Result::is_ok) {
+            self.deferred_from = None;
+        }
         out
     }
 

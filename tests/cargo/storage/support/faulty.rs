@@ -41,6 +41,8 @@ struct Node {
     durable_bytes: Vec<u8>,
     /// Ranges written or cut since the last sync.
     dirty: Vec<(u64, u64)>,
+    /// A write below it needs no space.
+    reserved: u64,
 }
 
 impl Node {
@@ -118,6 +120,7 @@ struct State {
     power_left: Option<u64>,
     /// Bytes that fit.
     room: Option<u64>,
+    honors_reservations: bool,
 }
 
 /// See the module.
@@ -126,9 +129,16 @@ pub(crate) struct Faulty(Mutex<State>);
 impl Faulty {
     /// A disk on which all of `root` is durable.
     pub(crate) fn new(root: &Path) -> Faulty {
-        let mut state = State { nodes: HashMap::new(), root: 0, power_left: None, room: None };
+        let mut state =
+            State { nodes: HashMap::new(), root: 0, power_left: None, room: None, honors_reservations: false };
         state.root = state.learn(root);
         Faulty(Mutex::new(state))
+    }
+
+    /// A disk like ext4, on which preallocation takes space, and a write to those blocks takes none.
+    pub(crate) fn with_reservations(self) -> Faulty {
+        self.0.lock().unwrap().honors_reservations = true;
+        self
     }
 
     /// After so many more changing operations, nothing works any more.
@@ -166,7 +176,7 @@ impl State {
         }
         let durable_bytes = if meta.is_dir() { Vec::new() } else { read_whole(&file) };
         let (changes, dirty) = (Vec::new(), Vec::new());
-        let node = Node { file, is_dir: meta.is_dir(), durable_names, changes, durable_bytes, dirty };
+        let node = Node { file, is_dir: meta.is_dir(), durable_names, changes, durable_bytes, dirty, reserved: 0 };
         self.nodes.insert(meta.ino(), node);
         meta.ino()
     }
@@ -250,28 +260,37 @@ impl FileSystem for Faulty {
 
     fn write_at(&self, file: &File, _: &Path, parts: &[IoSlice<'_>], position: u64) -> io::Result<usize> {
         let mut state = self.0.lock().unwrap();
-        state.check_room()?;
+        let inode = file.metadata()?.ino();
+        let reserved = state.node(inode).reserved.saturating_sub(position);
+        if reserved == 0 {
+            state.check_room()?;
+        }
         let mut bytes = Vec::new();
         parts.iter().for_each(|part| bytes.extend_from_slice(part));
         if let Some(room) = &mut state.room {
-            bytes.truncate(*room as usize);
-            *room -= bytes.len() as u64;
+            bytes.truncate((reserved + *room) as usize);
+            *room -= (bytes.len() as u64).saturating_sub(reserved);
         }
         if state.power_left == Some(0) {
             bytes.truncate(bytes.len() / 2); // the cut comes in the middle of it
         }
         file.write_all_at(&bytes, position)?;
-        let inode = file.metadata()?.ino();
         state.node(inode).dirty.push((position, position + bytes.len() as u64));
         Ok(bytes.len())
     }
 
-    fn reserve(&self, _: &File, _: &Path, _: u64, _: u64) -> io::Result<()> {
+    fn reserve(&self, file: &File, _: &Path, position: u64, len: u64) -> io::Result<()> {
+        let mut state = self.0.lock().unwrap();
+        if state.honors_reservations {
+            state.room = state.room.map(|room| room.checked_sub(len).ok_or(Errno::NOSPC)).transpose()?;
+            state.node(file.metadata()?.ino()).reserved = position + len;
+        }
         Ok(())
     }
 
     fn set_len(&self, file: &File, _: &Path, len: u64) -> io::Result<()> {
         let meta = file.metadata()?;
+        self.0.lock().unwrap().node(meta.ino()).reserved = 0;
         if meta.len() != len {
             file.set_len(len)?;
             self.0.lock().unwrap().node(meta.ino()).dirty.push((len.min(meta.len()), len.max(meta.len())));

@@ -55,7 +55,13 @@ async fn a_scan_does_not_wait_for_a_hung_append() {
         Ok(())
     };
     let append = jackdaw_storage::Append { batch: &batch, leader_epoch: 100, origin: Origin::Client };
-    log.append_gated(&[append], jackdaw_storage::TxnCheck::None, Some(&gate), now_ms, &mut results);
+    log.append_gated(
+        &[append],
+        (jackdaw_storage::TxnCheck::None, Some(&gate)),
+        jackdaw_storage::Buffering::Off,
+        now_ms,
+        &mut results,
+    );
     assert!(results[0].is_ok());
 }
 

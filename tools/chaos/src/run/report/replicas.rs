@@ -6,6 +6,7 @@ use std::path::Path;
 use std::{fmt, fs};
 
 use bytes::Bytes;
+use jackdaw_log_tools::files::segment_bytes;
 use jackdaw_protocol::records::{Batch, HEADER_LEN, Header, records};
 use serde::Serialize;
 
@@ -142,7 +143,8 @@ fn read(dir: &Path, end: i64) -> Result<Vec<Entry>, String> {
     files.sort();
     let mut log = Vec::new();
     for file in files {
-        let mut rest = Bytes::from(fs::read(&file).map_err(|error| format!("{}: {error}", file.display()))?);
+        let base = file.file_stem().and_then(|stem| stem.to_str()?.parse().ok()).unwrap_or(0);
+        let mut rest = Bytes::from(segment_bytes(&file, base).map_err(|error| error.to_string())?);
         while rest.len() > HEADER_LEN {
             // Files may be longer than what is in them: zeroes, of which no batch is made.
             if rest[8..12] == [0; 4] {

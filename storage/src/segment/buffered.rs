@@ -1,0 +1,130 @@
+//! A segment as its file and its [tail buffer](super::tail_buffer) together.
+
+use std::io::{ErrorKind, IoSlice};
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use jackdaw_protocol::records::Header;
+
+use super::tail_buffer::{BUFFER_MAX, Buffered, TailBuffer, Unwritten};
+use super::{End, Found, Segment};
+use crate::disk::Overlay as _;
+use crate::error::StorageError;
+
+impl Segment {
+    /// Its buffer, which is created at the first use: most partitions are idle.
+    pub(crate) fn buffer(&self) -> &Arc<TailBuffer> {
+        self.buffer.get_or_init(Arc::default)
+    }
+
+    pub(crate) fn has_buffer(&self) -> bool {
+        self.buffer.get().is_some_and(|buffer| buffer.is_allocated())
+    }
+
+    pub(crate) fn unwritten(&self) -> Option<Unwritten> {
+        self.buffer.get()?.unwritten()
+    }
+
+    /// The end of what may be read through the map.
+    pub(super) fn file_end(&self) -> End {
+        let end = self.end();
+        self.unwritten().map_or(end, |unwritten| end.min(unwritten.from))
+    }
+
+    /// When it was last appended to, in ms.
+    pub(crate) fn modified_ms(&self) -> Result<i64, StorageError> {
+        let appended_ms = self.unwritten().map_or(i64::MIN, |unwritten| unwritten.appended_ms);
+        Ok(self.disk.modified_ms(&self.path("log"))?.max(appended_ms))
+    }
+
+    /// Writes what the file lacks. After an error the buffer still has it. Needs the append lock, as the next two do.
+    pub(crate) fn write_buffer(&self) -> Result<(), StorageError> {
+        let Some(buffer) = self.buffer.get() else { return Ok(()) };
+        buffer.write_with(|bytes, position| {
+            self.data_file()?.write_all_at(&self.disk, &mut [IoSlice::new(bytes)], position.into())
+        })
+    }
+
+    /// [`Segment::write_buffer`], after which the buffer is empty.
+    pub(crate) fn empty_buffer(&self) -> Result<(), StorageError> {
+        self.write_buffer().map(|()| self.buffer.get().into_iter().for_each(|buffer| buffer.clear()))
+    }
+
+    /// [`Segment::write_buffer`], after which the buffer holds no memory. Must precede whatever syncs, shortens, seals, renames
+    /// or copies the file.
+    pub(crate) fn release_buffer(&self) -> Result<(), StorageError> {
+        self.write_buffer().map(|()| self.buffer.get().into_iter().for_each(|buffer| buffer.release()))
+    }
+
+    /// Fills `target` with the bytes at `position`, which must be below the end.
+    pub(crate) fn read_exact_at(&self, target: &mut [u8], position: u32) -> Result<(), StorageError> {
+        let buffered = self.buffer.get().and_then(|buffer| buffer.copy_to(target, position.into()));
+        let in_file = buffered.map_or(target.len(), |range| range.start);
+        if in_file == 0 {
+            return Ok(());
+        }
+        let file = self.borrow_file()?;
+        if file.read_at(&mut target[..in_file], position.into())? < in_file {
+            return Err(StorageError::io("read", file.path(), ErrorKind::UnexpectedEof.into()));
+        }
+        Ok(())
+    }
+
+    /// Whole batches from the one that holds `offset` (or the first after it) on: at most `max_bytes`, all below
+    /// `upper_bound`. With `at_least_one`, the first comes whole even if it is larger. `None` when the segment has no
+    /// record at or after `offset`; empty when it has, and the bounds exclude it.
+    pub(super) fn read(
+        &self,
+        offset: i64,
+        max_bytes: usize,
+        at_least_one: bool,
+        upper_bound: i64,
+    ) -> Result<Option<Found>, StorageError> {
+        let end = self.end();
+        if offset >= end.offset || end.size == 0 {
+            return Ok(None);
+        }
+        let file_end =
+            match self.buffer.get().map(|it| it.read(offset, max_bytes, at_least_one, upper_bound.min(end.offset))) {
+                Some(Buffered::Batches(bytes, position)) => {
+                    let first_offset = Header::parse(&bytes).map_or(offset, |header| header.base_offset());
+                    return Ok(Some(Found { bytes, first_offset, position, is_mapped: false }));
+                }
+                Some(Buffered::InFile(Some(file_end))) => end.min(file_end),
+                Some(Buffered::InFile(None)) | None => end,
+            };
+        if self.disk.failure().is_some() {
+            return self.read_unmapped(offset, max_bytes, at_least_one, upper_bound);
+        }
+        let _running = self.disk.operations.begin(); // a page fault may wait for the disk
+        let found = match self.read_mapped(offset, max_bytes, at_least_one, upper_bound, file_end) {
+            found if file_end == end => found,
+            Ok(Some(found)) => {
+                Ok(Some(self.continue_in_buffer(found, file_end, max_bytes, upper_bound.min(end.offset))))
+            }
+            Ok(None) => self.read(file_end.offset, max_bytes, at_least_one, upper_bound),
+            Err(error) => Err(error),
+        };
+        // The zeros of a failed map are neither corruption nor the end of the segment.
+        self.disk.check_maps()?;
+        found
+    }
+
+    /// Adds the buffered batches to a small read that has reached the end of the file. Otherwise a follower would need a second
+    /// round whenever the buffer was written between two of its fetches.
+    fn continue_in_buffer(&self, found: Found, file_end: End, max_bytes: usize, upper_bound: i64) -> Found {
+        let len = found.bytes.len();
+        if len == 0 || len > BUFFER_MAX || found.position + len as u32 != file_end.size {
+            return found;
+        }
+        match self.buffer().read(file_end.offset, max_bytes.saturating_sub(len), false, upper_bound) {
+            Buffered::Batches(rest, _) if !rest.is_empty() => {
+                let mut bytes = BytesMut::with_capacity(len + rest.len());
+                bytes.extend_from_slice(&found.bytes);
+                bytes.extend_from_slice(&rest);
+                Found { bytes: bytes.freeze(), is_mapped: false, ..found }
+            }
+            _ => found,
+        }
+    }
+}
