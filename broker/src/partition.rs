@@ -5,7 +5,7 @@
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
-//! - `fetch_waiters`, `ack_waiters`: waiting fetches and appends.
+//! - `fetch_waiters`, `ack_waiters`, `acks`: waiting fetches and appends. `wakeups`: one wakeup for a whole request.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
 //! - `hang_watch`: whether a log directory hangs.
@@ -24,6 +24,7 @@
 //! since its last sync, so all appends of a cycle share one sync.
 
 mod ack_waiters;
+mod acks;
 mod blocking;
 pub(crate) mod cold_reads;
 mod disk_queue;
@@ -47,12 +48,14 @@ mod removal;
 pub(crate) mod retained_sets;
 mod role;
 mod role_change;
+mod settings;
 mod stall;
 pub mod throttle;
 pub(crate) mod traffic;
 mod undeletion;
 pub(crate) mod validation;
 mod view;
+mod wakeups;
 mod workers;
 
 use std::sync::Arc;
@@ -65,6 +68,7 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use ack_waiters::Waits;
+pub(crate) use acks::Acks;
 use blocking::Gate;
 pub(crate) use blocking::{Records, tend};
 use disk_queue::Appending;
@@ -81,9 +85,11 @@ pub use location::LogRef;
 pub(crate) use removal::{RemovalLimits, resume};
 use role::Role;
 pub use role::{NotServed, ReplicaRefused, RoleTask};
+use settings::BatchSettings;
 pub(crate) use stall::AppendMutex;
 use traffic::{Flow, Traffic};
 pub use view::{BrokerView, Brokers, IsrRequest, View};
+pub(crate) use wakeups::Wakeups;
 pub(crate) use workers::Workers;
 
 use crate::mirror::state::MirrorState;
@@ -145,8 +151,7 @@ pub struct Partition {
     /// The high watermark has risen while a slow write held the append lock, and the last stable offset has not followed.
     is_stable_offset_due: AtomicBool,
     config: ArcSwap<TopicConfig>,
-    /// The configuration asks for syncs that nobody waits for.
-    flushes: AtomicBool,
+    settings: BatchSettings,
     is_diskless: AtomicBool,
     mirror: MirrorState,
     tier: LazyTierState,
@@ -175,11 +180,6 @@ pub struct Partition {
     /// The bytes that were appended as the leader, and sent to consumers.
     produced: AtomicU64,
     consumed: AtomicU64,
-}
-
-/// Whether `flush.messages` or `flush.ms` is set.
-fn asks_for_flushes(config: &TopicConfig) -> bool {
-    config.flush_messages < i64::MAX || config.flush_ms < i64::MAX
 }
 
 impl Partition {
@@ -219,7 +219,7 @@ impl Partition {
             changing_role: Mutex::new(()),
             raising_alone: Mutex::new(()),
             is_stable_offset_due: AtomicBool::new(false),
-            flushes: AtomicBool::new(asks_for_flushes(&config)),
+            settings: BatchSettings::of(&config),
             mirror: MirrorState::new(config.mirror),
             config: ArcSwap::new(config),
             tier: LazyTierState::default(),
@@ -303,6 +303,11 @@ impl Partition {
     /// The sync threads of the directory that the log is in.
     pub fn flusher(&self) -> Arc<Flusher> {
         self.location.load().flusher.clone()
+    }
+
+    /// Identifies the directory that the log is in.
+    pub(crate) fn directory_address(&self) -> usize {
+        Arc::as_ptr(&self.location.load().flusher).addr()
     }
 
     /// Goes on with a copy of the log in another directory. To be called while nothing can be appended to the old one,
@@ -402,13 +407,12 @@ impl Partition {
     /// [`Partition::set_config`] that never waits: it leaves the mirror mode to [`Partition::try_update_role`].
     pub(crate) fn update_config(&self, config: Arc<TopicConfig>) {
         self.log().update_config(config.shared_log());
-        let flushes = asks_for_flushes(&config);
         let is_diskless = config.is_diskless() && !is_internal(&self.topic);
-        self.config.store(config);
+        self.config.store(config.clone());
+        self.settings.update(&config);
         if self.is_diskless.swap(is_diskless, Ordering::Relaxed) != is_diskless {
             self.wake_followers();
         }
-        self.flushes.store(flushes, Ordering::Release);
         self.notify_fetcher();
     }
 
@@ -435,7 +439,7 @@ impl Partition {
         now_ms: i64,
         results: &mut Vec<Result<Appended, AppendError>>,
     ) -> i32 {
-        self.append_now(Records { batches, origin, check }, None, now_ms, results)
+        self.append_now(Records::new(batches, origin, check), None, now_ms, results)
     }
 
     /// Appends on this thread. `appending` ends with the write.
@@ -459,7 +463,13 @@ impl Partition {
             results.resize(first + batches.len(), Err(rejected));
             return role.epoch;
         }
-        self.append_to(location, role.epoch, records, gate, now_ms, results);
+        // Without followers, consumers get a record before its sync, so it must survive the process.
+        let buffering = match role.leading() {
+            _ if !records.awaits_sync || self.settings.write_caching() => Buffering::Off,
+            Some(_) => Buffering::Deferred,
+            None => Buffering::Copied,
+        };
+        self.append_to(location, (role.epoch, buffering), records, gate, now_ms, results);
         drop(appending);
         // If the log was moved or the epoch changed since they were loaded, nothing was appended.
         let has_changed = matches!(
@@ -486,7 +496,7 @@ impl Partition {
             if origin != Origin::Client && self.require_sync_of_markers(batches, end) {
                 self.ask_for_sync();
             }
-            if self.flushes.load(Ordering::Acquire)
+            if self.settings.flushes()
                 && let Err(error) = self.flush_as_set(location, origin == Origin::Client)
             {
                 results.truncate(first);
@@ -522,24 +532,18 @@ impl Partition {
     pub(crate) fn append_to(
         &self,
         location: &LogLocation,
-        leader_epoch: i32,
-        Records { batches, origin, check }: Records<'_>,
+        (leader_epoch, buffering): (i32, Buffering),
+        Records { batches, origin, check, .. }: Records<'_>,
         gate: Gate<'_>,
         now_ms: i64,
         results: &mut Vec<Result<Appended, AppendError>>,
     ) {
-        if let [batch] = batches {
-            location.log.append_gated(
-                &[Append { batch, leader_epoch, origin }],
-                (check, gate),
-                Buffering::Off,
-                now_ms,
-                results,
-            );
-        } else {
-            let appends: Vec<_> = batches.iter().map(|batch| Append { batch, leader_epoch, origin }).collect();
-            location.log.append_gated(&appends, (check, gate), Buffering::Off, now_ms, results);
-        }
+        let as_append = |batch| Append { batch, leader_epoch, origin };
+        let appends = match batches {
+            [batch] => &[as_append(batch)][..],
+            _ => &Vec::from_iter(batches.iter().map(as_append)),
+        };
+        location.log.append_gated(appends, (check, gate), buffering, now_ms, results);
         if location.log.needs_tending() {
             tend(location);
         }

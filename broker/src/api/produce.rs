@@ -36,7 +36,7 @@ use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::Outgoing;
 use crate::net::response_queue::Answers;
 use crate::partition::traffic::{Cause, Flow};
-use crate::partition::{NotDurable, Partition, Records, validation};
+use crate::partition::{Acks, Partition, Records, Wakeups, validation};
 
 mod deferred;
 mod first_batch;
@@ -85,6 +85,8 @@ struct Pending {
 struct Item {
     partition: Arc<Partition>,
     outcome: usize,
+    /// Its request has acks=all.
+    awaits_sync: bool,
 }
 
 /// The address of a partition, and which item of a run is for it: sorted, they stand as they are appended.
@@ -179,6 +181,7 @@ impl ProduceRun {
             acks => Some(Failure::with(ResponseError::InvalidRequiredAcks, format!("acks={acks} is not -1, 0 or 1"))),
         };
         let outcomes = self.request.data.len();
+        self.outcomes.reserve(outcomes);
         let mut data = self.request.data.drain(..);
         for topic in &self.request.topics {
             let refused = refused.clone().or_else(|| denied(ctx, &topic.name, topic.id));
@@ -216,7 +219,7 @@ impl ProduceRun {
                         monitor::with(|monitor| monitor.produced(&partition, &batch, outcomes == 1));
                         self.bytes += batch.bytes().len();
                         self.batches.push(batch);
-                        self.items.push(Item { partition, outcome: self.outcomes.len() });
+                        self.items.push(Item { partition, outcome: self.outcomes.len(), awaits_sync: acks == ALL });
                     }
                     Err(failure) => {
                         if let Some(batch) = sequenced {
@@ -273,6 +276,8 @@ impl ProduceRun {
         let before = self.before.take().and_then(|mut before| (!before.is_over()).then_some(before));
         let is_validated = self.unvalidated.is_empty() || self.validate_at_once(broker);
         let appends_now = is_validated && before.is_none();
+        // The response's waits are registered before a follower or the sync thread wakes.
+        let _wakeups = Wakeups::delay();
         if appends_now {
             // Others may have appended while several batches were checked, and a later record has no earlier time.
             let now_ms = self.now_ms.take().filter(|_| self.items.len() < 2);
@@ -301,6 +306,7 @@ impl ProduceRun {
     }
 
     fn answer(&self, asker: &Asker<'_>, answers: &mut Answers) -> Result<(), String> {
+        let _wakeups = Wakeups::delay();
         let (mut topics, mut outcomes) = (&self.topics[..], &self.outcomes[..]);
         let appended = self.last_offsets.iter().zip(&self.epochs);
         let (mut items, mut first) = (self.items.iter().zip(appended).peekable(), 0);
@@ -308,7 +314,7 @@ impl ProduceRun {
             let (own_topics, other_topics) = topics.split_at(pending.topics);
             let (own_outcomes, other_outcomes) = outcomes.split_at(pending.outcomes);
             (topics, outcomes) = (other_topics, other_outcomes);
-            let (mut syncs, mut waits_for_others) = (Vec::new(), false);
+            let (mut acks, mut waits_for_others) = (Acks::default(), false);
             while let Some((item, (last_offset, epoch))) =
                 items.next_if(|(item, _)| item.outcome < first + pending.outcomes)
             {
@@ -317,8 +323,8 @@ impl ProduceRun {
                 } else if waits_for_isr(pending.acks, &item.partition)
                     || (pending.acks == 1 && item.partition.may_miss_handover(*epoch))
                 {
-                    waits_for_others |= item.partition.leads_others();
-                    syncs.push((item.outcome - first, item.partition.durable(last_offset + 1, *epoch)));
+                    waits_for_others = waits_for_others || item.partition.leads_others();
+                    item.partition.add_wait(&mut acks, item.outcome - first, last_offset + 1, *epoch);
                 }
             }
             first += pending.outcomes;
@@ -331,7 +337,7 @@ impl ProduceRun {
                     answers.end_silent(pending.in_flight, errors);
                     close_on_error(own_outcomes)?;
                 }
-                _ if !syncs.is_empty() => {
+                _ if !acks.is_empty() => {
                     let (own_topics, mut own_outcomes) = (own_topics.to_vec(), own_outcomes.to_vec());
                     let timeout = Duration::from_millis(u64::try_from(pending.timeout_ms).unwrap_or(0));
                     let timeout = if pending.acks == ALL { timeout } else { timeout.max(MIN_DISKLESS_TIMEOUT) };
@@ -339,20 +345,17 @@ impl ProduceRun {
                     let deadline = waits_for_others.then(|| Box::pin(tokio::time::sleep(timeout)));
                     let (broker, connection) = (asker.broker.clone(), asker.connection.clone());
                     let response = Box::pin(async move {
-                        let mut deadline = deadline;
-                        for (at, sync) in syncs {
-                            let durable = match &mut deadline {
-                                None => sync.await,
-                                Some(deadline) => tokio::select! {
-                                    biased;
-                                    durable = sync => durable,
-                                    () = deadline.as_mut() => Err(NotDurable::TimedOut),
-                                },
-                            };
-                            if let Err(error) = durable {
-                                own_outcomes[at].base_offset = -1;
-                                fail(&mut own_outcomes[at], errors::not_durable(&error));
-                            }
+                        match deadline {
+                            None => acks.ended().await,
+                            Some(deadline) => tokio::select! {
+                                biased;
+                                () = acks.ended() => {}
+                                () = deadline => {}
+                            },
+                        }
+                        for (at, error) in acks.into_failures() {
+                            own_outcomes[at].base_offset = -1;
+                            fail(&mut own_outcomes[at], errors::not_durable(&error));
                         }
                         let mut out = Outgoing::default();
                         let asker = Asker { broker: &broker, connection: &connection };
@@ -388,8 +391,17 @@ impl ProduceRun {
         order.extend(self.items.iter().enumerate().map(|(at, item)| (Arc::as_ptr(&item.partition).addr(), at)));
         // Requests of one connection to one partition take effect in their order.
         order.sort_unstable();
-        for group in order.chunk_by(same_partition) {
-            self.append_together(broker, group, check, now_ms);
+        let _wakeups = Wakeups::delay();
+        if broker.flushers().len() == 1 {
+            order.chunk_by(same_partition).for_each(|group| self.append_together(broker, group, check, now_ms));
+        } else {
+            let with_directory = |group: &'_ [Turn]| self.items[group[0].1].partition.directory_address();
+            let mut groups: Vec<_> = order.chunk_by(same_partition).map(|it| (with_directory(it), it)).collect();
+            groups.sort_by_key(|(directory, _)| *directory);
+            for of_directory in groups.chunk_by(|a, b| a.0 == b.0) {
+                Wakeups::deliver();
+                of_directory.iter().for_each(|(_, group)| self.append_together(broker, group, check, now_ms));
+            }
         }
         order.clear();
         self.order = order;
@@ -400,7 +412,7 @@ impl ProduceRun {
         let Some(&(_, first)) = group.first() else { return };
         let mut results = std::mem::take(&mut self.results);
         let batches = self.batches_of(group);
-        let records = Records { batches: &batches, origin: Origin::Client, check };
+        let records = self.records(group, &batches, check);
         let partition = &self.items[first].partition;
         let epoch = partition.try_append(records, Some(&self.rejections.gate(broker, partition)), now_ms, &mut results);
         drop(batches);
@@ -409,6 +421,11 @@ impl ProduceRun {
             None => self.queued.extend_from_slice(group),
         }
         self.results = results;
+    }
+
+    fn records<'a>(&self, group: &[Turn], batches: &'a [Batch], check: TxnCheck) -> Records<'a> {
+        let awaits_sync = group.iter().all(|&(_, item)| self.items[item].awaits_sync);
+        Records { batches, origin: Origin::Client, check, awaits_sync }
     }
 
     /// The batches of one partition's items.

@@ -11,7 +11,7 @@ use jackdaw_broker_core::metadata::mirrors::MirrorTopic;
 use jackdaw_broker_core::mirroring::progress::MirrorProgress;
 use jackdaw_protocol::records::{Batch, EndTransactionMarker, producer_reset};
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{AppendError, Log, Origin, StorageError, TxnCheck};
+use jackdaw_storage::{AppendError, Buffering, Log, Origin, StorageError, TxnCheck};
 use parking_lot::MutexGuard;
 
 use crate::partition::leader::Leader;
@@ -173,8 +173,8 @@ impl<'a> MirrorLeader<'a> {
             .map(|bytes| Batch::check(bytes).expect("the builder creates valid batches"))
             .collect();
         let mut results = Vec::with_capacity(batches.len());
-        let records = Records { batches: &batches, origin: Origin::Coordinator, check: TxnCheck::None };
-        self.partition.append_to(&location, self.epoch, records, None, now_ms, &mut results);
+        let records = Records::new(&batches, Origin::Coordinator, TxnCheck::None);
+        self.partition.append_to(&location, (self.epoch, Buffering::Off), records, None, now_ms, &mut results);
         let end = location.log.log_end_offset();
         self.partition.require_sync_of_markers(&batches, end);
         self.partition.sync_and_publish(end, UNKNOWN_BYTES, UNKNOWN_BYTES);

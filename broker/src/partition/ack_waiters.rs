@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::Batch;
-use jackdaw_storage::StorageError;
-use tokio::sync::oneshot;
+use jackdaw_storage::{Log, StorageError};
 
+use super::acks::{Ack, Acks};
 use super::location::LogLocation;
 use super::role::{Kind, Leading, Role};
 use super::workers::off_worker;
@@ -20,7 +20,7 @@ const PURGE_FROM: usize = 64;
 
 struct Wait {
     offset: i64,
-    answer: oneshot::Sender<Result<(), NotDurable>>,
+    ack: Ack,
 }
 
 /// Those who wait at one partition, in no order.
@@ -36,7 +36,7 @@ impl Waits {
     fn push(&mut self, wait: Wait) {
         if self.list.len() >= self.purge_at.max(PURGE_FROM) {
             // A request that has timed out waits no more, though the offset may never be reached.
-            self.list.retain(|wait| !wait.answer.is_closed());
+            self.list.retain(|wait| !wait.ack.is_abandoned());
             self.purge_at = 2 * self.list.len();
         }
         self.list.push(wait);
@@ -46,8 +46,7 @@ impl Waits {
         let mut at = 0;
         while at < self.list.len() {
             if is_over(self.list[at].offset) {
-                // The connection may be gone; then nobody waits.
-                let _ = self.list.swap_remove(at).answer.send(result.clone());
+                self.list.swap_remove(at).ack.end(result.clone());
             } else {
                 at += 1;
             }
@@ -70,13 +69,18 @@ impl Partition {
         offset: i64,
         epoch: i32,
     ) -> impl Future<Output = Result<(), NotDurable>> + Send + use<> {
-        let waiting = self.wait_for(offset, epoch);
+        let mut acks = Acks::default();
+        self.add_wait(&mut acks, 0, offset, epoch);
         async move {
-            match waiting {
-                Ok(None) => Ok(()),
-                Ok(Some(receiver)) => receiver.await.unwrap_or(Err(NotDurable::Stopping)),
-                Err(error) => Err(error),
-            }
+            acks.ended().await;
+            acks.into_failures().pop().map_or(Ok(()), |(_, error)| Err(error))
+        }
+    }
+
+    /// [`Partition::durable`] as one of the waits of a request, which reports its failure under `number`.
+    pub(crate) fn add_wait(self: &Arc<Self>, acks: &mut Acks, number: usize, offset: i64, epoch: i32) {
+        if let Err(error) = self.wait_for(offset, epoch, || acks.add(number)) {
+            acks.add(number).end(Err(error));
         }
     }
 
@@ -86,11 +90,7 @@ impl Partition {
         epoch >= role.leading_since && self.acknowledged(&role) >= offset && self.enough_replicas(&role).is_ok()
     }
 
-    fn wait_for(
-        self: &Arc<Self>,
-        offset: i64,
-        epoch: i32,
-    ) -> Result<Option<oneshot::Receiver<Result<(), NotDurable>>>, NotDurable> {
+    fn wait_for(self: &Arc<Self>, offset: i64, epoch: i32, ack: impl FnOnce() -> Ack) -> Result<(), NotDurable> {
         let mut waits = self.waits.lock();
         // Under the lock: a change of role that is not seen here will see the wait.
         let role = self.role.load();
@@ -98,13 +98,12 @@ impl Partition {
             return Err(NotDurable::NotLeader);
         }
         if self.acknowledged(&role) >= offset {
-            return self.enough_replicas(&role).map(|()| None);
+            return self.enough_replicas(&role);
         }
         if self.log().is_deleted() {
             return Err(self.deleted());
         }
-        let (answer, receiver) = oneshot::channel();
-        waits.push(Wait { offset, answer });
+        waits.push(Wait { offset, ack: ack() });
         let is_later = waits.sent < offset && has_others_in_sync(&role);
         drop(waits);
         if let Some(leading) = role.leading()
@@ -121,7 +120,7 @@ impl Partition {
             // offsets and the wait, and has not seen the wait.
             self.acknowledge();
         }
-        Ok(Some(receiver))
+        Ok(())
     }
 
     /// Everything below this offset is acknowledged; -1 where another broker leads.
@@ -133,7 +132,10 @@ impl Partition {
     fn acknowledged(&self, role: &Role) -> i64 {
         match role.kind {
             Kind::Alone => self.on_disk(),
-            Kind::Leading(_) => self.on_disk().min(self.log().high_watermark()),
+            Kind::Leading(_) => {
+                let log = self.log();
+                self.on_disk_of(&log).min(log.high_watermark())
+            }
             Kind::Following => -1,
         }
     }
@@ -142,9 +144,12 @@ impl Partition {
     /// internal topics and while a transaction marker is unsynced: if a marker is lost, the producer's next marker decides
     /// both transactions.
     pub(crate) fn on_disk(&self) -> i64 {
-        let durable = self.log().durable_offset();
-        let is_cached = self.with_config(|config| config.write_caching)
-            && durable >= self.sync_required_below.load(Ordering::Acquire);
+        self.on_disk_of(&self.log())
+    }
+
+    pub(crate) fn on_disk_of(&self, log: &Log) -> i64 {
+        let durable = log.durable_offset();
+        let is_cached = self.settings.write_caching() && durable >= self.sync_required_below.load(Ordering::Acquire);
         if is_cached { i64::MAX } else { durable }
     }
 
@@ -176,7 +181,7 @@ impl Partition {
     pub(crate) fn require_sync_of_markers(&self, batches: &[Batch], end: i64) -> bool {
         batches.iter().any(|batch| batch.header().is_control())
             && self.sync_required_below.fetch_max(end, Ordering::AcqRel) < end
-            && self.with_config(|config| config.write_caching)
+            && self.settings.write_caching()
     }
 
     /// Replicas may have left after the records had come to all of them.
@@ -191,7 +196,7 @@ impl Partition {
         // First: a request that comes after the look finds that nobody is watching.
         leading.is_watched.store(false, Ordering::Release);
         let waits = self.waits.lock();
-        waits.list.iter().any(|wait| !wait.answer.is_closed()) && !leading.is_watched.swap(true, Ordering::AcqRel)
+        waits.list.iter().any(|wait| !wait.ack.is_abandoned()) && !leading.is_watched.swap(true, Ordering::AcqRel)
     }
 
     /// Ends the waits for what is acknowledged by now.
@@ -201,8 +206,10 @@ impl Partition {
             return;
         }
         let role = self.role.load();
-        let (acknowledged, result) = (self.acknowledged(&role), self.enough_replicas(&role));
-        waits.end(|offset| offset <= acknowledged, &result);
+        let acknowledged = self.acknowledged(&role);
+        if waits.list.iter().any(|wait| wait.offset <= acknowledged) {
+            waits.end(|offset| offset <= acknowledged, &self.enough_replicas(&role));
+        }
     }
 
     /// To be called when the log is deleted: no disk will have anything more of it, and nobody is to wait for that.
@@ -286,7 +293,7 @@ impl Partition {
     }
 
     pub(crate) fn ask_for_sync(self: &Arc<Self>) {
-        let location = self.location.load_full();
+        let location = self.location.load();
         location.flusher.ask(self, &location);
     }
 

@@ -1,7 +1,6 @@
 //! The operations of a partition that may wait for its disk: each runs on the request worker only if no wait is expected.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use jackdaw_protocol::records::{Batch, Header};
 use jackdaw_storage::{AppendError, Appended, Log, Origin, TxnCheck};
@@ -17,6 +16,14 @@ pub(crate) struct Records<'a> {
     pub(crate) batches: &'a [Batch],
     pub(crate) origin: Origin,
     pub(crate) check: TxnCheck,
+    /// No batch is acknowledged before [`Partition::durable`] returns.
+    pub(crate) awaits_sync: bool,
+}
+
+impl<'a> Records<'a> {
+    pub(crate) fn new(batches: &'a [Batch], origin: Origin, check: TxnCheck) -> Records<'a> {
+        Records { batches, origin, check, awaits_sync: false }
+    }
 }
 
 /// Decides on batches of producers that the log does not know: see [`Log::append_gated`].
@@ -98,7 +105,7 @@ impl Partition {
 
     /// Whether `flush.messages` makes this append wait for a sync.
     fn will_flush(&self, location: &LogLocation, records: Records<'_>) -> bool {
-        if !self.flushes.load(Ordering::Acquire) || records.origin != Origin::Client {
+        if !self.settings.flushes() || records.origin != Origin::Client {
             return false;
         }
         let added: i64 = records.batches.iter().map(|batch| i64::from(batch.header().record_count())).sum();

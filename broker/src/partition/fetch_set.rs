@@ -21,7 +21,7 @@ use super::invalidations::Invalidations;
 use super::leader::SessionActivity;
 use super::read::{Cache, Limit, Offsets, PartitionRead, ReadFailure, ReadFor};
 use super::traffic::Flow;
-use super::{FetchWaiter, Partition, Reader, Watch};
+use super::{FetchWaiter, Partition, Reader, Wakeups, Watch};
 use crate::tiering::reads::download::{self, Download, Polled};
 
 /// Compares shared values by address. It keeps the address from being reused, but does not keep the value alive.
@@ -254,6 +254,7 @@ impl FetchSet {
     /// Records a follower's request, which arrived at `now`: for each pending partition, and once for all idle ones.
     /// `replica` is as for [`Partition::replica_fetched`].
     pub(crate) fn record_fetch(&mut self, replica: (i32, i64, Option<i32>), now: Duration, has_progressed: bool) {
+        let _wakeups = Wakeups::delay();
         for slot in self.pending() {
             let (wanted, member) = self.partitions.entry_mut(slot);
             member.record_fetch(replica, wanted, &self.activity);

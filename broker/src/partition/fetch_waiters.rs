@@ -7,11 +7,12 @@
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
+use std::task::Wake;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::Partition;
+use super::{Partition, wakeups};
 
 /// More bytes than any fetch waits for: for a change whose size is unknown.
 pub(crate) const UNKNOWN_BYTES: usize = i32::MAX as usize;
@@ -23,11 +24,20 @@ const UNLISTED: usize = usize::MAX;
 /// One fetch or fetch session, registered with each of its partitions.
 pub struct FetchWaiter {
     missing: AtomicI64,
-    notify: Notify,
+    signal: Arc<Signal>,
     /// The slots of the partitions that have changed.
     ready: Mutex<Vec<usize>>,
     /// The fetch is a follower's, and waits for the uploads of diskless partitions.
     pub(super) accepts_pointers: AtomicBool,
+}
+
+#[derive(Default)]
+struct Signal(Notify);
+
+impl Wake for Signal {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
+    }
 }
 
 impl FetchWaiter {
@@ -35,7 +45,7 @@ impl FetchWaiter {
     pub fn new(missing: usize) -> Arc<FetchWaiter> {
         Arc::new(FetchWaiter {
             missing: AtomicI64::new(missing as i64),
-            notify: Notify::new(),
+            signal: Arc::default(),
             ready: Mutex::default(),
             accepts_pointers: AtomicBool::new(false),
         })
@@ -43,7 +53,7 @@ impl FetchWaiter {
 
     /// Returns once the missing bytes were appended since the fetch was registered.
     pub async fn satisfied(&self) {
-        self.notify.notified().await;
+        self.signal.0.notified().await;
     }
 
     /// Counts bytes that the fetch found or that were appended.
@@ -54,7 +64,7 @@ impl FetchWaiter {
     fn needs_more_after(&self, bytes: usize) -> bool {
         let before = self.missing.fetch_sub(bytes as i64, Ordering::AcqRel);
         if before > 0 && before <= bytes as i64 {
-            self.notify.notify_one();
+            wakeups::wake(&self.signal);
         }
         before > bytes as i64
     }
@@ -72,8 +82,8 @@ impl FetchWaiter {
 
     /// Wakes every task that waits here: a session has two if a request overtakes another.
     pub(crate) fn wake(&self) {
-        self.notify.notify_waiters();
-        self.notify.notify_one();
+        self.signal.0.notify_waiters();
+        self.signal.0.notify_one();
     }
 }
 

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
+use std::task::Wake;
 use std::thread::{JoinHandle, Thread};
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ use super::flush_scheduler::{Turn, Turns};
 use super::hang_watch::HangWatch;
 use super::location::LogLocation;
 use super::workers::Workers;
-use super::{NotDurable, Partition};
+use super::{NotDurable, Partition, Wakeups, wakeups};
 
 /// Where a partition stands with its directory's sync threads.
 #[derive(Default)]
@@ -59,10 +60,22 @@ pub struct Flusher {
     hang: HangWatch,
     space: Mutex<Option<Space>>,
     asked: Mutex<Asked>,
+    signal: Arc<Signal>,
     /// How long it took to make logs durable through the journal.
     pub(crate) journal_syncs: Histogram,
     /// How long it took to flush logs.
     pub(crate) log_syncs: Histogram,
+}
+
+/// Wakes or starts a sync thread for the logs that wait.
+struct Signal(Weak<Flusher>);
+
+impl Wake for Signal {
+    fn wake(self: Arc<Self>) {
+        if let Some(flusher) = self.0.upgrade() {
+            flusher.call_thread(flusher.asked.lock());
+        }
+    }
 }
 
 impl Flusher {
@@ -94,7 +107,8 @@ impl Flusher {
         clock: Arc<Clock>,
         workers: Arc<Workers>,
     ) -> std::io::Result<Arc<Flusher>> {
-        let flusher = Arc::new(Flusher {
+        let flusher = Arc::new_cyclic(|flusher| Flusher {
+            signal: Arc::new(Signal(flusher.clone())),
             dir,
             queue: DiskQueue::new(clock.clone(), workers),
             clock,
@@ -153,7 +167,8 @@ impl Flusher {
             return; // the thread at work on it sees the flag when it is done
         }
         asked.turns.ask((partition.clone(), location.clone()));
-        self.call_thread(asked);
+        drop(asked);
+        wakeups::wake(&self.signal);
     }
 
     /// [`Flusher::ask`] for several logs at once, so that one sync of the journal covers them all.
@@ -265,23 +280,18 @@ impl Flusher {
     /// Takes out of `wanted`, and answers, those that need a flush.
     fn journal(&self, wanted: &mut Vec<Wanted>) -> Vec<Wanted> {
         let stopwatch = self.clock.stopwatch();
-        let Journaled { done, left } = self.dir.journal(&begin(wanted));
+        let Journaled { done, mut left } = self.dir.journal(&begin(wanted));
         if !done.is_empty() {
             self.journal_syncs.record(stopwatch.elapsed());
         }
-        let left = left.into_iter().map(|at| wanted[at].clone()).collect();
-        let end = |(at, result): (usize, _)| {
-            synced(&wanted[at], result);
-            wanted[at].clone()
-        };
-        *wanted = done.into_iter().map(end).collect();
-        left
+        report(wanted, done);
+        left.sort_unstable();
+        let mut indexes = 0..;
+        wanted.extract_if(.., |_| indexes.next().is_some_and(|at| left.binary_search(&at).is_ok())).collect()
     }
 
     fn flush(&self, wanted: &[Wanted]) {
-        for (at, result) in self.timed(|| self.dir.flush_many(&begin(wanted))) {
-            synced(&wanted[at], result);
-        }
+        report(wanted, self.timed(|| self.dir.flush_many(&begin(wanted))));
     }
 
     /// Runs a flush of logs in this directory, and records its duration.
@@ -378,16 +388,21 @@ impl Drop for Taken<'_> {
 
 /// The logs of a sync that is about to begin: later appends must ask again.
 fn begin(wanted: &[Wanted]) -> Vec<Arc<Log>> {
-    wanted.iter().for_each(|(_, location)| location.sync.asked.store(false, Ordering::Release));
+    // A swap, so that the sync sees the appends of every request that it stands for.
+    wanted.iter().for_each(|(_, location)| _ = location.sync.asked.swap(false, Ordering::AcqRel));
     wanted.iter().map(|(_, location)| location.log.clone()).collect()
 }
 
-/// Ends the waits of a partition. Where its log was moved to another directory meanwhile, they go on there.
-fn synced((partition, _): &Wanted, result: Result<i64, StorageError>) {
-    partition.advance_due_stable_offset();
-    match result {
-        Err(StorageError::Moved { .. }) => partition.ask_for_sync(),
-        result => partition.synced(result.map_err(NotDurable::from)),
+/// Ends the waits of these partitions. Those of a log that was moved to another directory meanwhile continue there.
+fn report(wanted: &[Wanted], results: Vec<(usize, Result<i64, StorageError>)>) {
+    let _wakeups = Wakeups::delay();
+    for (at, result) in results {
+        let (partition, _) = &wanted[at];
+        partition.advance_due_stable_offset();
+        match result {
+            Err(StorageError::Moved { .. }) => partition.ask_for_sync(),
+            result => partition.synced(result.map_err(NotDurable::from)),
+        }
     }
 }
 

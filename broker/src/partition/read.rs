@@ -1,7 +1,7 @@
 //! Reads one partition for a consumer or a follower, and records a follower's position.
 //!
-//! Arguments and results are plain values, so that any API can use them. Records are slices of the segments' maps and
-//! are never copied here.
+//! Arguments and results are plain values, so that any API can use them. Records are what the log returns,
+//! and are never copied here.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -328,7 +328,7 @@ impl Partition {
     }
 
     fn is_recovering(&self, follower: &FollowerRead<'_>) -> bool {
-        let min_isr = self.with_config(|config| usize::try_from(config.min_insync_replicas).unwrap_or(1));
+        let min_isr = self.settings.min_isr();
         let caught_up_since = follower.view.now().saturating_sub(follower.view.lag_max());
         self.with_leader(|leader| leader.is_recovering(follower.id, min_isr, caught_up_since)) == Some(true)
     }

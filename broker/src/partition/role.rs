@@ -10,7 +10,7 @@ use std::time::Duration;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{AppendError, StorageError};
+use jackdaw_storage::{AppendError, Buffering, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::fetch_waiters::UNKNOWN_BYTES;
@@ -419,8 +419,7 @@ impl Partition {
     }
 
     pub(super) fn min_isr(&self, leading: &Leading) -> usize {
-        let wanted = self.with_config(|config| usize::try_from(config.min_insync_replicas).unwrap_or(1));
-        wanted.min(leading.replicas)
+        self.settings.min_isr().min(leading.replicas)
     }
 
     fn around<T>(&self, leading: &Leading, look: impl FnOnce(&Surroundings<'_>) -> T) -> T {
@@ -599,15 +598,32 @@ impl Partition {
         batches: &[Batch],
         now_ms: i64,
     ) -> Result<i64, AppendError> {
+        self.append_replicated(epoch, batches, i64::MAX, now_ms)
+    }
+
+    /// [`Partition::append_as_follower`] of a response with this high watermark. Records above it are synced before the next
+    /// fetch acknowledges them, so they may stay in the log's buffer.
+    pub(crate) fn append_replicated(
+        self: &Arc<Self>,
+        epoch: i32,
+        batches: &[Batch],
+        high_watermark: i64,
+        now_ms: i64,
+    ) -> Result<i64, AppendError> {
         let location = self.location.load();
-        let appended = location.log.append_as_follower(epoch, batches, now_ms);
+        let is_uncommitted = high_watermark <= location.log.log_end_offset();
+        let buffering =
+            if is_uncommitted && !self.settings.write_caching() { Buffering::Deferred } else { Buffering::Off };
+        let appended = location.log.append_fetched(epoch, batches, buffering, now_ms);
         // Also after an error, which may leave some batches appended. The fetcher syncs before it acknowledges them.
         self.require_sync_of_markers(batches, location.log.log_end_offset());
         let end = appended?;
         self.traffic.add(Flow::ReplicationBytesIn, batches.iter().map(|batch| batch.bytes().len() as u64).sum());
         let readable = |batch: &Batch| if batch.header().is_control() { UNKNOWN_BYTES } else { batch.bytes().len() };
         self.fetchers.appended_uncommitted(end, batches.iter().map(readable).fold(0, usize::saturating_add));
-        self.flush_as_set(&location, false)?;
+        if self.settings.flushes() {
+            self.flush_as_set(&location, false)?;
+        }
         if location.log.needs_tending() {
             super::tend(&location);
         }

@@ -6,7 +6,7 @@
 
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_protocol::records::{Batch, EndTransactionMarker};
-use jackdaw_storage::{Origin, TxnCheck};
+use jackdaw_storage::{Buffering, Origin, TxnCheck};
 
 use super::location::LogLocation;
 use super::role::Role;
@@ -50,8 +50,8 @@ impl Partition {
             return None;
         }
         let (topic, partition, mut results) = (&*self.topic, self.index, Vec::new());
-        let records = Records { batches: &batches, origin: Origin::Coordinator, check: TxnCheck::None };
-        self.append_to(location, leader_epoch, records, None, now_ms, &mut results);
+        let records = Records::new(&batches, Origin::Coordinator, TxnCheck::None);
+        self.append_to(location, (leader_epoch, Buffering::Off), records, None, now_ms, &mut results);
         self.require_sync_of_markers(&batches, log.log_end_offset());
         if let Some(error) = results.into_iter().find_map(Result::err) {
             if FAILURE_LOG.is_due(view.now().as_millis() as u64) {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+use super::wakeups::Wakeups;
 use crate::spawn;
 
 /// The watchdog's interval while records are appended: the longest time for which a hung write can stop all sockets.
@@ -139,6 +140,7 @@ fn watch(workers: &Weak<Workers>, runtime: &Handle) {
 /// Runs `work` on this thread, after another thread has taken over the worker's tasks. Each call occupies a thread of the
 /// blocking pool, so the number of concurrent callers must be bounded.
 pub(super) fn off_worker<T>(work: impl FnOnce() -> T) -> T {
+    Wakeups::deliver();
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => spawn::in_place(work),
         _ => work(),

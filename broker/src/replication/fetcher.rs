@@ -33,7 +33,7 @@ use crate::broker::Broker;
 use crate::control_plane::lifecycle::reason;
 use crate::diskless::follower::Downloader;
 use crate::partition::throttle::Throttle;
-use crate::partition::{Partition, sync_replicas};
+use crate::partition::{Partition, Wakeups, sync_replicas};
 use crate::peer::{Peer, PeerError};
 use crate::spawn;
 
@@ -515,7 +515,16 @@ impl Fetcher {
         self.broker.topics.view().miss(self.leader, false);
         self.session.answered(response.session_id);
         let (now, now_ms) = (self.broker.clock.monotonic(), self.broker.clock.now_ms());
-        let is_small = round::is_small(&response);
+        let for_threads = self.take_inline(response, now, now_ms);
+        if !for_threads.is_empty() {
+            self.take_on_threads(for_threads, now_ms).await;
+        }
+        self.progress.tell(now);
+    }
+
+    /// Handles the partitions that need not wait for the disk, and returns the others.
+    fn take_inline(&mut self, response: FetchResponse, now: Duration, now_ms: i64) -> BTreeMap<DirId, Vec<Fetched>> {
+        let (is_small, _wakeups) = (round::is_small(&response), Wakeups::delay());
         self.late_jobs.retain(|(_, job)| !job.is_finished());
         let mut by_dir: BTreeMap<DirId, Vec<Fetched>> = BTreeMap::new();
         for topic in response.responses {
@@ -542,10 +551,7 @@ impl Fetcher {
                 }
             }
         }
-        if !by_dir.is_empty() {
-            self.take_on_threads(by_dir, now_ms).await;
-        }
-        self.progress.tell(now);
+        by_dir
     }
 
     /// Handles the partitions of each log directory in a job of its own, and waits for the jobs unless a disk is slow.

@@ -139,7 +139,7 @@ pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) 
         return Position::Unavailable;
     }
     // Only this fetcher appends records that are not tiered, so no others can arrive after this check.
-    if partition.on_disk() < log.log_end_offset() {
+    if partition.on_disk_of(&log) < log.log_end_offset() {
         return if has_disk(partition) { Position::Unsynced } else { Position::Unavailable };
     }
     Position::Synced(params(followed, &log, max_bytes))
@@ -328,6 +328,27 @@ fn resume(partition: &Partition, data: &PartitionData) -> Resume {
     known.map_or(Resume::StartOver, |(source, removal_offset)| partition.resume_copy(&source, removal_offset))
 }
 
+/// The batches of one partition in a response. Most have one, which needs no allocation.
+#[derive(Default)]
+struct Batches {
+    only: Option<Batch>,
+    several: Vec<Batch>,
+}
+
+impl Batches {
+    fn push(&mut self, batch: Batch) {
+        if self.as_slice().is_empty() {
+            self.only = Some(batch);
+        } else {
+            self.several.extend(self.only.take().into_iter().chain([batch]));
+        }
+    }
+
+    fn as_slice(&self) -> &[Batch] {
+        if self.several.is_empty() { self.only.as_slice() } else { &self.several }
+    }
+}
+
 fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
     let (topic, index) = (partition.topic(), partition.index());
@@ -340,8 +361,9 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
     let records = data.records.unwrap_or_default();
     let bytes = records.len();
     // The batches before a corrupt one are appended, so that they survive when the leader steps down.
-    let mut batches = Vec::new();
+    let mut batches = Batches::default();
     let split = Batch::split_all(records).try_for_each(|batch| batch.map(|batch| batches.push(batch)));
+    let batches = batches.as_slice();
     if bytes > 0 && batches.is_empty() {
         match split {
             Ok(()) if is_news(followed, &"incomplete batch") => {
@@ -365,13 +387,15 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
         }
         return RoundResult::BackOff;
     }
-    let batches = confirmed_batches(&batches);
+    let batches = confirmed_batches(batches);
     let end = if batches.is_empty() {
         Ok(partition.log().log_end_offset())
     } else {
         // This log inherits the leader's gaps, and may serve other followers one day.
         let inherited = removal_offset.map_or(Ok(()), |offset| partition.log().raise_removal_offset(offset));
-        inherited.map_err(AppendError::from).and_then(|()| partition.append_as_follower(*epoch, batches, now_ms))
+        inherited
+            .map_err(AppendError::from)
+            .and_then(|()| partition.append_replicated(*epoch, batches, answer.high_watermark, now_ms))
     };
     match end {
         Ok(end) => {

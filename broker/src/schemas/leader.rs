@@ -100,7 +100,7 @@ async fn read(partition: &Arc<Partition>, request: &SyncSchemasRequest) -> Outco
 async fn append(broker: &Broker, partition: &Arc<Partition>, request: &SyncSchemasRequest) -> Outcome {
     let batches: Result<Vec<Batch>, _> = Batch::split_all(request.records.clone()).collect();
     let batches = batches.map_err(|error| errors::batch(&error))?;
-    let records = Records { batches: &batches, origin: Origin::Coordinator, check: TxnCheck::None };
+    let records = Records::new(&batches, Origin::Coordinator, TxnCheck::None);
     let mut last_conflict = broker.schemas.appending.lock().await;
     let append = || {
         let mut epoch = check(partition, request)?;

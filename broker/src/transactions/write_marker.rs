@@ -143,7 +143,7 @@ fn write_one(
     let now_ms = broker.clock.now_ms();
     let batch = Batch::check(marker.to_batch(now_ms)).map_err(|error| errors::batch(&error).error)?;
     let mut results = Vec::with_capacity(1);
-    let records = Records { batches: std::slice::from_ref(&batch), origin: Origin::Coordinator, check };
+    let records = Records::new(std::slice::from_ref(&batch), Origin::Coordinator, check);
     // A marker is never queued: its retry could overtake it, and it would then end the producer's next transaction.
     let epoch = partition
         .try_append(records, None, now_ms, &mut results)

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::Header;
-use jackdaw_storage::Origin;
 use tokio::sync::oneshot;
 
 use super::{Asker, ProduceRun, Turn, same_partition};
@@ -108,7 +107,7 @@ impl ProduceRun {
         let deadlines = self.deadlines(deferred_at);
         for group in queued.chunk_by(same_partition) {
             let (partition, batches) = (&self.items[group[0].1].partition, self.batches_of(group));
-            let records = Records { batches: &batches, origin: Origin::Client, check: self.txn_check() };
+            let records = self.records(group, &batches, self.txn_check());
             let is_overdue = |turn: &Turn| deadlines[self.items[turn.1].outcome] <= clock.monotonic();
             let gate = self.rejections.gate(broker, partition);
             let at_once = if group.iter().any(is_overdue) {

@@ -81,7 +81,7 @@ impl ProduceRun {
     }
 
     async fn append_one(&mut self, broker: &Broker, item: usize, check: TxnCheck) {
-        let records = Records { batches: &self.batches[item..=item], origin: Origin::Client, check };
+        let records = Records::new(&self.batches[item..=item], Origin::Client, check);
         let mut results = Vec::with_capacity(1);
         let partition = &self.items[item].partition;
         self.epochs[item] =
