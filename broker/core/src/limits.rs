@@ -53,6 +53,7 @@
 //!   without a request. A set of mostly rejected partitions is not retained.
 //! - **The journal of a directory**: `log.journal.max.bytes` on disk, 4 MiB for a frame in memory; half of the open
 //!   segment files.
+//! - **Tail buffers**: 64 KiB for each log that is being written, and `log.journal.buffer.bytes` for all.
 //!
 //! # State that clients create
 //!

@@ -90,6 +90,7 @@ impl Upkeep {
         // A panic in there is reported by the panic hook; the next round tries again.
         spawn::blocking(move || {
             let (_busy, dir) = (busy, flusher.dir());
+            dir.release_old_buffers();
             dir.unmap_large_maps();
             dir.check_place();
             if is_full {

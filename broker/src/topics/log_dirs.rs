@@ -9,7 +9,8 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::limits;
 use jackdaw_quorum::DirectoryId;
 use jackdaw_storage::{
-    LoadedLog, LogDir, LogDirOptions, OpenError, RecoveryProgress, cluster_id_of, map_budget, same_directory,
+    BufferBudget, LoadedLog, LogDir, LogDirOptions, OpenError, RecoveryProgress, cluster_id_of, map_budget,
+    same_directory,
 };
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
@@ -75,10 +76,16 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsEr
         return Err(DirsError::AllNew { metadata, cluster_id });
     }
     let workers = Workers::start()?;
+    let buffers = BufferBudget::new(config.get("log.journal.buffer.bytes").and_then(|it| it.parse().ok()).unwrap_or(0));
     let (mut flushers, mut failed, mut mistake) = (Vec::with_capacity(config.log_dirs.len()), Vec::new(), None);
     for (path, opened) in open_all(config, clock, &mut cluster_id) {
         match opened {
-            Ok(dir) => flushers.push(Flusher::start_for(Arc::new(dir), clock.clone(), workers.clone())?),
+            Ok(dir) => {
+                if config.log_journal_max_bytes > 0 {
+                    dir.set_buffer_budget(buffers.clone());
+                }
+                flushers.push(Flusher::start_for(Arc::new(dir), clock.clone(), workers.clone())?);
+            }
             Err(error) if is_mistake(&error) => mistake = mistake.or(Some(error)),
             Err(error) => failed.push((path, error)),
         }

@@ -7,6 +7,7 @@
 mod admin;
 mod bad_input;
 mod balancer;
+mod buffers;
 mod compaction;
 mod configs;
 mod coverage;

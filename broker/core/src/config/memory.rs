@@ -21,6 +21,7 @@ pub(super) fn scale_defaults(values: &mut Values, detected: Option<u64>) -> Opti
         ("admin.response.max.bytes", 0),
         ("group.state.max.bytes", 0),
         ("log.cleaner.dedupe.buffer.size", 2 * MIB * values.long("log.cleaner.threads").unsigned_abs()),
+        ("log.journal.buffer.bytes", 0),
         ("metadata.max.bytes.per.type", 0),
         ("producer.state.max.bytes", 0),
         (REQUESTS, 0),

@@ -46,10 +46,11 @@ const CONFIGS: &[&str] = &[
 ];
 
 /// The broker settings that limit memory, each with the multiple of its value that it allows.
-pub(super) const BUDGETS: [(&str, u64); 9] = [
+pub(super) const BUDGETS: [(&str, u64); 10] = [
     ("admin.response.max.bytes", 3),
     ("group.state.max.bytes", 1),
     ("log.cleaner.dedupe.buffer.size", 1),
+    ("log.journal.buffer.bytes", 1),
     ("metadata.max.bytes.per.type", 9),
     ("producer.state.max.bytes", 1),
     ("queued.max.request.bytes", 1),

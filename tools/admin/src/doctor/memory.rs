@@ -8,7 +8,7 @@ use super::facts::{BUDGETS, Facts};
 use super::finding::{Finding, Severity};
 use crate::status::Node;
 
-/// What `queued.max.request.bytes=-1` stands for. No other budget can be 0 or less.
+/// What `queued.max.request.bytes=-1` and 0 stand for.
 const BUILT_IN_REQUEST_BYTES: u64 = 512 << 20;
 
 pub(super) fn budgets(facts: &Facts) -> Vec<Finding> {
@@ -18,7 +18,8 @@ pub(super) fn budgets(facts: &Facts) -> Vec<Finding> {
 fn excess(facts: &Facts, node: &Node) -> Option<Finding> {
     let (id, memory, values) = (node.id, node.stats.as_ref()?.total_memory_bytes?, facts.budgets.get(&node.id)?);
     let most = |&(name, times): &(&'static str, u64)| {
-        let bytes = u64::try_from(values.number(name)?).ok().filter(|bytes| *bytes > 0);
+        let bytes = u64::try_from(values.number(name)?).ok();
+        let bytes = bytes.filter(|bytes| *bytes > 0 || name != "queued.max.request.bytes");
         Some((name, bytes.unwrap_or(BUILT_IN_REQUEST_BYTES).saturating_mul(times)))
     };
     let in_use = BUDGETS.iter().filter(|(name, _)| facts.tiering.has_store || !name.starts_with("remote."));

@@ -81,6 +81,7 @@ const OWN: &[&str] = &[
     "log.discarded.retention.ms",
     "broker.metadata.stall.timeout.ms",
     "log.dir.io.timeout.ms",
+    "log.journal.buffer.bytes",
     "log.journal.max.bytes",
     "log.write.caching",
     "max.partitions.per.broker",

@@ -151,6 +151,16 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          longer hosts, for `jackdaw log discarded`; also how long a deleted topic can be undeleted. 0 keeps none.",
     ),
     row(
+        "log.journal.buffer.bytes",
+        Long,
+        Some("134217728"),
+        Check::Range(0, MAX_LONG),
+        Low,
+        ReadOnly,
+        "Jackdaw only. The memory in which small appends with acks=all wait for one large write to their segment, for all \
+         log directories together. The journal has them before they are acknowledged. 0 writes every append at once.",
+    ),
+    row(
         "log.journal.max.bytes",
         Long,
         Some("134217728"),
