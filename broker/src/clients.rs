@@ -32,7 +32,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_protocol::misuse::Misuse;
+use jackdaw_protocol::misuse::AnyMisuse;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 
@@ -133,7 +133,7 @@ impl Clients {
     pub(crate) fn collect(&self, scrape: &mut Scrape) {
         let findings = self.findings();
         let mut counts = scrape.gauges("jackdaw_client_misuse_findings", "Current findings of client misuse, by kind");
-        for kind in Misuse::ALL {
+        for kind in AnyMisuse::all() {
             let count = findings.iter().filter(|finding| finding.observation.kind == kind).count();
             counts.add(&Labels::new(&[("kind", &kind.name())]), count);
         }

@@ -49,3 +49,34 @@ impl Misuse {
         Misuse::ALL.into_iter().find(|kind| kind.name() == name)
     }
 }
+
+/// Every kind, including those that the released [`Misuse`] lacks. Internal to Jackdaw.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub enum AnyMisuse {
+    /// A kind of release 0.2.0.
+    Released(Misuse),
+    /// An idempotent producer sends each partition in a request of its own, and is limited by its five requests in flight.
+    InFlightLimit,
+}
+
+impl From<Misuse> for AnyMisuse {
+    fn from(kind: Misuse) -> AnyMisuse {
+        AnyMisuse::Released(kind)
+    }
+}
+
+impl AnyMisuse {
+    /// Every kind.
+    pub fn all() -> impl Iterator<Item = AnyMisuse> {
+        Misuse::ALL.into_iter().map(AnyMisuse::Released).chain([AnyMisuse::InFlightLimit])
+    }
+
+    /// The name in responses, logs and metrics.
+    pub const fn name(self) -> &'static str {
+        match self {
+            AnyMisuse::Released(kind) => kind.name(),
+            AnyMisuse::InFlightLimit => "in-flight-limit",
+        }
+    }
+}

@@ -154,13 +154,15 @@ impl ProduceRun {
     /// Guards, decodes and checks one request; errors in a partition's records go into its answer. Returns for how many milliseconds
     /// the connection is not to be read. An error is the reason to close it.
     pub fn add(&mut self, ctx: &Context<'_>, correlation_id: i32, body: Bytes) -> Result<i32, String> {
-        self.add_request(None, ctx, correlation_id, body)
+        self.add_request(None, 0, ctx, correlation_id, body)
     }
 
-    /// [`ProduceRun::add`] for a request of a connection, which ends when its response is ready.
+    /// [`ProduceRun::add`] for a request of a connection, which ends when its response is ready. `waiting` earlier
+    /// requests of other runs have no response yet.
     pub(crate) fn add_request(
         &mut self,
         in_flight: Option<InFlight>,
+        waiting: usize,
         ctx: &Context<'_>,
         correlation_id: i32,
         body: Bytes,
@@ -180,7 +182,7 @@ impl ProduceRun {
                 .and_then(|id| ctx.check(Operation::Write, ResourceType::TransactionalId, id).err()),
             acks => Some(Failure::with(ResponseError::InvalidRequiredAcks, format!("acks={acks} is not -1, 0 or 1"))),
         };
-        let outcomes = self.request.data.len();
+        let (outcomes, unanswered) = (self.request.data.len(), waiting + self.requests.len() + 1);
         self.outcomes.reserve(outcomes);
         let mut data = self.request.data.drain(..);
         for topic in &self.request.topics {
@@ -216,7 +218,7 @@ impl ProduceRun {
                         if has_schema_policy {
                             self.unvalidated.push(self.items.len());
                         }
-                        monitor::with(|monitor| monitor.produced(&partition, &batch, outcomes == 1));
+                        monitor::with(|monitor| monitor.produced(&partition, &batch, outcomes == 1, unanswered));
                         self.bytes += batch.bytes().len();
                         self.batches.push(batch);
                         self.items.push(Item { partition, outcome: self.outcomes.len(), awaits_sync: acks == ALL });

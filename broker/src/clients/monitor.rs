@@ -8,7 +8,9 @@ use jackdaw_protocol::records::Batch;
 
 use super::activity::bounded;
 use super::observation::Observation;
-use super::patterns::{Batching, Commits, Fetches, Listings, Oversized, Position, Sampling};
+use super::patterns::{
+    Batching, Commits, Fetches, Listings, Oversized, Pipelining, Position, Sampling, SinglePartition,
+};
 use super::{Clients, Sample};
 use crate::net::connections::Vitals;
 use crate::partition::Partition;
@@ -30,6 +32,7 @@ pub(crate) struct Monitor {
     vitals: Arc<Vitals>,
     clients: Arc<Clients>,
     batching: Batching,
+    pipelining: Pipelining,
     sampling: Sampling,
     listings: Listings,
     commits: Commits,
@@ -58,6 +61,7 @@ impl Monitor {
             vitals,
             clients,
             batching: Batching::default(),
+            pipelining: Pipelining::default(),
             sampling: Sampling::default(),
             listings: Listings::default(),
             commits: Commits::default(),
@@ -67,12 +71,18 @@ impl Monitor {
         }
     }
 
-    /// Observes a valid batch of a Produce request. `is_alone` means that the request has no other.
+    /// Observes a valid batch of a Produce request. `is_alone` means that the request has no other, and `in_flight` counts the
+    /// connection's requests without a response.
     #[inline]
-    pub(crate) fn produced(&mut self, partition: &Arc<Partition>, batch: &Batch, is_alone: bool) {
+    pub(crate) fn produced(&mut self, partition: &Arc<Partition>, batch: &Batch, is_alone: bool, in_flight: usize) {
         let now_ms = || self.clients.now_ms();
         let (records, bytes) = (u64::from(batch.header().record_count().unsigned_abs()), batch.bytes().len());
         if let Some(observation) = self.batching.batch(records, bytes as u64, is_alone, &now_ms) {
+            self.report(observation.of_topic(Some(partition.topic().clone())));
+        }
+        let single = SinglePartition { partition: Arc::as_ptr(partition).addr(), bytes: bytes as u64, in_flight };
+        let single = (is_alone && batch.header().producer_id() >= 0).then_some(single);
+        if let Some(observation) = self.pipelining.request(single, &now_ms) {
             self.report(observation.of_topic(Some(partition.topic().clone())));
         }
         if let Some(records) = self.sampling.batch(records, &now_ms) {

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use jackdaw_protocol::misuse::Misuse;
+use jackdaw_protocol::misuse::{AnyMisuse, Misuse};
 
 use super::observation::{Counted, Observation, Threshold, Window};
 
@@ -17,6 +17,15 @@ const SINGLE_RECORDS: Threshold = Threshold { count: 2_000, within_ms: 8_000 };
 const TINY_BATCHES: Threshold = Threshold { count: 50_000, within_ms: 10_000 };
 /// A batch of this size is worth its request, even with one record.
 const TINY_BATCH_BYTES: u64 = 1_024;
+
+/// Idempotent Produce requests in a row with one partition each, mostly another one than the last.
+const SINGLE_PARTITIONS: Threshold = Threshold { count: 5_000, within_ms: 20_000 };
+/// The requests that an idempotent producer may have in flight.
+const IN_FLIGHT_MAX: usize = 5;
+/// A producer that is always at that limit reaches it with every fifth request, if its responses arrive together.
+const AT_LIMIT_PERCENT: u64 = 18;
+/// Larger batches are limited by their bytes, and not by the requests.
+const SMALL_BATCH_BYTES: u64 = 8_192;
 
 const ALL_TOPICS: Threshold = Threshold { count: 200, within_ms: 40_000 };
 
@@ -87,6 +96,52 @@ fn tiny_batches((records, bytes): (u64, u64), elapsed_ms: u64) -> Option<Observa
             records,
         )
     })
+}
+
+/// A Produce request with one batch, of an idempotent producer.
+pub(crate) struct SinglePartition {
+    /// Identifies the partition.
+    pub(crate) partition: usize,
+    pub(crate) bytes: u64,
+    /// The connection's requests without a response, including this one.
+    pub(crate) in_flight: usize,
+}
+
+/// The requests of a producer that sends each partition by itself, as librdkafka does.
+#[derive(Default)]
+pub(crate) struct Pipelining {
+    window: Window,
+    previous: usize,
+    /// In the window: the requests at the limit, those for another partition than the last, and the bytes.
+    at_limit: u64,
+    switches: u64,
+    bytes: u64,
+}
+
+impl Pipelining {
+    /// Counts a request; `None` is any other Produce request.
+    #[inline]
+    pub(crate) fn request(
+        &mut self,
+        request: Option<SinglePartition>,
+        now_ms: &impl Fn() -> u64,
+    ) -> Option<Observation> {
+        let Some(request) = request.filter(|it| it.in_flight <= IN_FLIGHT_MAX) else {
+            *self = Pipelining::default();
+            return None;
+        };
+        self.at_limit += u64::from(request.in_flight == IN_FLIGHT_MAX);
+        self.switches += u64::from(std::mem::replace(&mut self.previous, request.partition) != request.partition);
+        self.bytes += request.bytes;
+        let counted = self.window.add(SINGLE_PARTITIONS, now_ms);
+        let ended = if matches!(counted, Counted::Open) { return None } else { std::mem::take(self) };
+        let (Counted::Reached(elapsed_ms), count) = (counted, SINGLE_PARTITIONS.count) else { return None };
+        let is_limited = ended.at_limit * 100 >= count * AT_LIMIT_PERCENT;
+        (is_limited && ended.switches * 2 > count && ended.bytes < SMALL_BATCH_BYTES * count).then(|| {
+            Observation::new(AnyMisuse::InFlightLimit, count, "Produce requests for one partition each", elapsed_ms)
+                .with(", of which {} were the fifth in flight", "at_limit", ended.at_limit)
+        })
+    }
 }
 
 /// Selects batches for the hot key detector, in proportion to their records.

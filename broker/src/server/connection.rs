@@ -472,7 +472,7 @@ impl Connection {
         };
         let throttle_ms = self
             .run
-            .add_request(Some(request), &ctx, frame.correlation_id, frame.body)
+            .add_request(Some(request), self.answers.waiting(), &ctx, frame.correlation_id, frame.body)
             .map_err(|reason| Closing::Request(format!("Produce: {reason}")))?;
         self.pause(throttle_ms);
         Ok(())

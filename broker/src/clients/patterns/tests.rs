@@ -13,7 +13,7 @@ fn produce(per_second: u64, bytes: u64, records: impl Fn(u64) -> u64) -> Vec<Obs
 #[test]
 fn a_fast_producer_that_never_batches_is_reported() {
     let found = produce(500, 100, |_| 1);
-    assert_eq!(found[0].kind, Misuse::TinyBatches);
+    assert_eq!(found[0].kind, Misuse::TinyBatches.into());
     assert_eq!(found[0].evidence, "2000 Produce requests with one small record each in 4.0 s");
     assert_eq!(found[0].measures, [("count", 2_000), ("window_ms", 3_998)]);
 }
@@ -53,6 +53,24 @@ fn sampling_is_bounded_by_records_and_time() {
 }
 
 #[test]
+fn a_producer_whose_partitions_wait_for_five_requests_in_flight_is_reported() {
+    let produce = |partitions: u64, bytes, in_flight: fn(u64) -> u64| {
+        let mut pipelining = Pipelining::default();
+        run(1_000, |number, now_ms| {
+            let (partition, in_flight) = ((number % partitions) as usize, in_flight(number) as usize);
+            pipelining.request(Some(SinglePartition { partition, bytes, in_flight }), &|| now_ms)
+        })
+    };
+    let in_bursts = |number| 1 + number % 5;
+    let expected = "5000 Produce requests for one partition each in 5.0 s, of which 1000 were the fifth in flight";
+    assert_eq!(produce(300, 1_000, in_bursts)[0].evidence, expected);
+    assert_eq!(produce(300, 1_000, |number| 1 + number % 4), [], "it never reaches the limit");
+    assert_eq!(produce(300, 1_000, |number| 4 + number % 3), [], "it has no such limit");
+    assert_eq!(produce(1, 1_000, in_bursts), [], "no partition waits for another");
+    assert_eq!(produce(300, 16_000, in_bursts), [], "its batches are full");
+}
+
+#[test]
 fn listing_all_topics_is_reported_only_in_a_tight_loop() {
     let list = |per_second| {
         let mut listings = Listings::default();
@@ -72,7 +90,7 @@ fn commit(per_second: u64, step: i64, lag: u64) -> Vec<Observation> {
 #[test]
 fn a_commit_for_each_record_is_reported_with_a_backlog() {
     assert_eq!(commit(50, 1, 10_000)[1].evidence, "500 commits of one record each in 10.0 s");
-    assert_eq!(commit(500, 1, 100)[0].kind, Misuse::CommitPerRecord);
+    assert_eq!(commit(500, 1, 100)[0].kind, Misuse::CommitPerRecord.into());
 }
 
 #[test]
@@ -100,7 +118,7 @@ fn fetch(partitions: u64, step: i64, fetch_bytes: u64) -> Vec<Observation> {
 fn a_consumer_whose_fetch_size_is_below_the_batches_is_reported() {
     let evidence = "100 fetches of one batch each in 1.0 s: the fetch size is 1000 bytes, and the last batch had 50000";
     assert_eq!(fetch(1, 1, 1_000)[0].evidence, evidence);
-    assert_eq!(fetch(1_000, 1, 1_000)[0].kind, Misuse::SmallFetchSize);
+    assert_eq!(fetch(1_000, 1, 1_000)[0].kind, Misuse::SmallFetchSize.into());
 }
 
 #[test]

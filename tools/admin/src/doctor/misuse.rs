@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::human;
-use jackdaw_protocol::misuse::Misuse;
+use jackdaw_protocol::misuse::{AnyMisuse, Misuse};
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
 use crate::clients::Misused;
 
 /// What the client does, the consequence, and the fix.
-fn advice(kind: Option<Misuse>) -> [&'static str; 3] {
-    match kind {
+fn advice(kind: &str) -> [&'static str; 3] {
+    match Misuse::from_name(kind) {
         Some(Misuse::ConnectionPerMessage) => [
             "opens a new connection for each message",
             "Each message costs a handshake and a metadata request, and nothing is batched.",
@@ -51,6 +51,13 @@ fn advice(kind: Option<Misuse>) -> [&'static str; 3] {
             "Use a key with more distinct values. If the order of records does not matter, send no key, or set \
              partitioner.ignore.keys=true in the producer.",
         ],
+        None if kind == AnyMisuse::InFlightLimit.name() => [
+            "is limited by its five requests in flight",
+            "With idempotence, librdkafka sends each partition in a request of its own, and only five at a time to a broker. \
+             Partitions wait for their turn, so the latency grows with their number.",
+            "Write to fewer partitions from each producer, or spread the records over several producers. If duplicates and \
+             reordering after a retry are acceptable, set enable.idempotence=false.",
+        ],
         None => [
             "was reported by a broker of a later release",
             "The client wastes the cluster's capacity.",
@@ -70,7 +77,7 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
 
 fn finding(reports: &[&Misused]) -> Option<Finding> {
     let it = reports.iter().max_by_key(|it| it.last_seen_ms)?;
-    let [behavior, consequence, fix] = advice(Misuse::from_name(&it.kind));
+    let [behavior, consequence, fix] = advice(&it.kind);
     let topic = it.topic.as_ref().map(|topic| format!(", topic {topic}")).unwrap_or_default();
     let group = it.group.as_ref().map(|group| format!(", group {group}")).unwrap_or_default();
     let more = if reports.len() > 1 { format!("; {} more reports", reports.len() - 1) } else { String::new() };
