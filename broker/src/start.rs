@@ -262,7 +262,7 @@ impl Broker {
     }
 
     fn open(config: Config, early: EarlyParts, threads: Threads) -> Result<(Arc<Broker>, Option<Store>), StartError> {
-        let opened = log_dirs::open(&config, &early.clock)?;
+        let opened = log_dirs::open(&config, &early.clock, &early.supervisor)?;
         let flushers = opened.flushers.clone();
         // Left as cleanly as they were found.
         Broker::open_with(config, early, threads, opened).inspect_err(|_| log_dirs::close(&flushers))

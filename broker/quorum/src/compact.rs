@@ -8,6 +8,7 @@ use tokio::time::{Sleep, sleep, timeout};
 
 use crate::machine::Machine;
 use crate::node::{Inner, Quorum};
+use crate::tasks::QuorumTask;
 
 /// A snapshot that takes longer than this is given up, and another one made.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -21,10 +22,10 @@ const KEPT_PART: u64 = 4;
 /// As long as the node lives, makes a snapshot when the entries in memory have become too many bytes, or too old, and lets
 /// go of what it holds.
 pub(crate) fn as_it_grows<M: Machine>(inner: &Arc<Inner<M>>) {
-    let (mut applied, runtime) = (inner.machine.applied(), inner.runtime.clone());
+    let (mut applied, tasks) = (inner.machine.applied(), inner.tasks.clone());
     let (bytes, interval) = (inner.options.snapshot_bytes, inner.options.snapshot_interval);
     let inner = Arc::downgrade(inner);
-    runtime.spawn(async move {
+    tasks.spawn(QuorumTask::Upkeep, async move {
         // When something that was applied since the last snapshot will have been left alone for long enough.
         let mut due: Option<Pin<Box<Sleep>>> = None;
         loop {

@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 
 use crate::machine::Machine;
 use crate::node::Inner;
+use crate::tasks::QuorumTask;
 use crate::transport::Target;
 use crate::wire::Hello;
 
@@ -23,10 +24,10 @@ pub(crate) fn is_led<M: Machine>(inner: &Inner<M>) -> bool {
 
 /// Seeks another leader whenever there is none, as long as the node lives.
 pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
-    let (runtime, timeout) = (inner.runtime.clone(), inner.options.election_timeout);
+    let (tasks, timeout) = (inner.tasks.clone(), inner.options.election_timeout);
     let silence = Arc::clone(&inner.silence);
     let (inner, mut clock) = (Arc::downgrade(inner), inner.clock.clone());
-    runtime.spawn(async move {
+    tasks.spawn(QuorumTask::Upkeep, async move {
         let mut patience = 1.0_f64;
         loop {
             clock.ticks().await;

@@ -20,6 +20,7 @@ use crate::network::{Network, now};
 use crate::node::Inner;
 use crate::options::Voters;
 use crate::store::Peer;
+use crate::tasks::QuorumTask;
 use crate::transport::Target;
 use crate::wire::{Ask, Hello, Request};
 
@@ -124,12 +125,14 @@ pub(crate) fn peers(founders: &BTreeMap<u64, String>) -> BTreeMap<u64, Peer> {
 pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>, stored: Membership<u64, Peer>) {
     let node = Arc::downgrade(inner);
     match &inner.options.voters {
-        _ if inner.identities.has_joined() => drop(inner.runtime.spawn(check_generation(node.clone(), stored))),
-        Voters::Founding(founders) => drop(inner.runtime.spawn(form(node.clone(), founders.clone()))),
+        _ if inner.identities.has_joined() => {
+            inner.tasks.spawn(QuorumTask::Upkeep, check_generation(node.clone(), stored))
+        }
+        Voters::Founding(founders) => inner.tasks.spawn(QuorumTask::Upkeep, form(node.clone(), founders.clone())),
         Voters::AsStored => {}
     }
     let mut halted = inner.identities.halted();
-    inner.runtime.spawn(async move {
+    inner.tasks.spawn(QuorumTask::Upkeep, async move {
         let is_halted = halted.wait_for(Option::is_some).await.is_ok();
         if let Some(node) = node.upgrade().filter(|_| is_halted)
             && let Err(error) = node.raft.shutdown().await

@@ -17,6 +17,7 @@ use crate::node::Inner;
 use crate::options::Options;
 use crate::silence::Silence;
 use crate::store::{Peer, TypeConfig};
+use crate::tasks::{QuorumTask, Tasks};
 
 /// Who leads the quorum, as this node knows it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -37,12 +38,13 @@ pub(crate) fn watch(
     network: Network,
     silence: Arc<Silence>,
     pendulum: Pendulum,
+    tasks: &Tasks,
 ) -> watch::Receiver<Leadership> {
     let (mut metrics, lease) = (raft.metrics(), options.election_timeout);
     let mut judge = Judge { id: options.id, lease, since: None, network, silence };
     let first = judge.judge(&metrics.borrow_and_update());
     let (sender, receiver) = watch::channel(first);
-    tokio::spawn(async move {
+    tasks.spawn(QuorumTask::Leadership, async move {
         loop {
             let ticks = pendulum.follow(&metrics.borrow());
             let changed = async {
@@ -127,9 +129,9 @@ impl Judge {
 /// As long as the node lives, lets it lead only while it can read what was committed, unless there is nobody else. It votes and
 /// keeps the log in any case.
 pub(crate) fn leave_to_those_who_follow<M: Machine>(inner: &Arc<Inner<M>>) {
-    let (mut metrics, runtime) = (inner.raft.metrics(), inner.runtime.clone());
+    let (mut metrics, tasks) = (inner.raft.metrics(), inner.tasks.clone());
     let (inner, mut leads) = (Arc::downgrade(inner), true);
-    runtime.spawn(async move {
+    tasks.spawn(QuorumTask::Upkeep, async move {
         while metrics.changed().await.is_ok() {
             let Some(node) = inner.upgrade() else { return };
             let may_lead = node.machine.read(M::follows) || node.is_alone();
@@ -176,9 +178,9 @@ pub(crate) fn seek_another<M: Machine>(inner: &Arc<Inner<M>>, lost: u64) {
 /// As long as this node leads, brings to its end what an earlier leader left half-way, and writes into the log where the
 /// members are and which directories they have: until all know that, a member that lost its directory may be taken for a new one by those who never heard it.
 pub(crate) fn tend<M: Machine>(inner: &Arc<Inner<M>>) {
-    let (runtime, mut leadership) = (inner.runtime.clone(), inner.leadership.clone());
+    let (tasks, mut leadership) = (inner.tasks.clone(), inner.leadership.clone());
     let (inner, pause) = (Arc::downgrade(inner), inner.options.heartbeat);
-    runtime.spawn(async move {
+    tasks.spawn(QuorumTask::Upkeep, async move {
         while leadership.wait_for(|now| now.ready).await.is_ok() {
             // The others are heard with the first heartbeats.
             tokio::time::sleep(pause).await;

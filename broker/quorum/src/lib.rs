@@ -18,7 +18,7 @@
 //!   election. `clock`: openraft's ticks. `members`: membership changes. `observer`: replication without a vote. `download`: the
 //!   snapshot that observers are reading.
 //! - `formation`: when voters with empty logs may form a quorum. `recovery`: a new quorum from one member's files.
-//! - `node`: combines these parts. `inspect`: reads the files for tools.
+//! - `node`: combines these parts. `tasks`: reports their panics. `inspect`: reads the files for tools.
 //!
 //! **Invariants.**
 //! - A vote, truncation or purge is on disk before it is acknowledged, and entries are on disk before their callback runs.
@@ -58,6 +58,7 @@ mod recovery;
 mod serve;
 mod silence;
 mod store;
+mod tasks;
 mod transport;
 mod wire;
 mod writer;
@@ -75,6 +76,8 @@ pub use observer::{ObserveError, Observer};
 pub use options::{Options, StartError, Voters};
 pub use recovery::{Recovery, Survivor};
 pub use store::{Command, Peer, Reply, Store, TypeConfig};
+#[doc(hidden)]
+pub use tasks::QuorumTask;
 pub use transport::{Call, CallError, NoTransport, Target, Transport};
 pub use wire::{MESSAGE_MAX, Refusal, WireError};
 pub use writer::Writer;

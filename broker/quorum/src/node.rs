@@ -25,6 +25,7 @@ use crate::options::{Options, StartError, Voters};
 use crate::serve::Receiving;
 use crate::silence::Silence;
 use crate::store::{Command, Peer, Reply, Store, TypeConfig};
+use crate::tasks::{QuorumTask, Tasks};
 use crate::transport::Transport;
 
 /// Why a proposal was not carried out, or may not have been.
@@ -96,6 +97,7 @@ pub(crate) struct Inner<M: Machine> {
     pub(crate) network: Network,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) runtime: tokio::runtime::Handle,
+    pub(crate) tasks: Tasks,
     /// A snapshot of which a part has come.
     pub(crate) receiving: tokio::sync::Mutex<Option<Receiving>>,
     pub(crate) download: crate::download::Download,
@@ -260,7 +262,8 @@ impl<M: Machine> Quorum<M> {
             raft.initialize(formation::peers(voters)).await.map_err(|error| fatal(&error))?;
         }
         let silence = Arc::new(Silence::new(options.election_timeout));
-        let watched = leadership::watch(&raft, &options, network.clone(), Arc::clone(&silence), pendulum);
+        let tasks = Tasks::new();
+        let watched = leadership::watch(&raft, &options, network.clone(), Arc::clone(&silence), pendulum, &tasks);
         let inner = Inner {
             options,
             raft,
@@ -270,6 +273,7 @@ impl<M: Machine> Quorum<M> {
             network,
             leadership: watched,
             runtime: tokio::runtime::Handle::current(),
+            tasks,
             receiving: tokio::sync::Mutex::default(),
             download: Default::default(),
             changing: Arc::default(),
@@ -285,6 +289,12 @@ impl<M: Machine> Quorum<M> {
         formation::watch(&inner, membership);
         compact::as_it_grows(&inner);
         Ok(Quorum { inner })
+    }
+
+    /// Returns true when such a task has panicked, and false when the node has ended without that. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn has_failed(&self, task: QuorumTask) -> impl Future<Output = bool> + Send + use<M> {
+        self.inner.tasks.has_failed(task)
     }
 
     /// Proposes a command, and waits until it is applied here. Only a leader that is ready takes one.

@@ -23,6 +23,7 @@ use super::hang_watch::HangWatch;
 use super::location::LogLocation;
 use super::workers::Workers;
 use super::{NotDurable, Partition, Wakeups, wakeups};
+use crate::spawn::{OnFailure, Supervisor};
 
 /// Where a partition stands with its directory's sync threads.
 #[derive(Default)]
@@ -61,6 +62,7 @@ pub struct Flusher {
     space: Mutex<Option<Space>>,
     asked: Mutex<Asked>,
     signal: Arc<Signal>,
+    supervisor: Arc<Supervisor>,
     /// How long it took to make logs durable through the journal.
     pub(crate) journal_syncs: Histogram,
     /// How long it took to flush logs.
@@ -81,7 +83,7 @@ impl Wake for Signal {
 impl Flusher {
     /// Starts the first thread; others are started when syncs have to wait for one.
     pub fn start(dir: Arc<LogDir>, clock: Arc<Clock>) -> std::io::Result<Arc<Flusher>> {
-        Flusher::start_for(dir, clock, Workers::unlimited())
+        Flusher::start_for(dir, clock.clone(), Workers::unlimited(), Supervisor::new(clock))
     }
 
     /// The disk space at its last measurement, if the directory is available.
@@ -106,12 +108,14 @@ impl Flusher {
         dir: Arc<LogDir>,
         clock: Arc<Clock>,
         workers: Arc<Workers>,
+        supervisor: Arc<Supervisor>,
     ) -> std::io::Result<Arc<Flusher>> {
         let flusher = Arc::new_cyclic(|flusher| Flusher {
             signal: Arc::new(Signal(flusher.clone())),
             dir,
             queue: DiskQueue::new(clock.clone(), workers),
             clock,
+            supervisor,
             hang: HangWatch::default(),
             space: Mutex::default(),
             asked: Mutex::default(),
@@ -125,7 +129,9 @@ impl Flusher {
 
     fn start_thread(self: &Arc<Self>) -> std::io::Result<JoinHandle<()>> {
         let flusher = self.clone();
-        std::thread::Builder::new().name("flusher".into()).spawn(move || flusher.run())
+        // A flush that has panicked may have lost what it had to sync, and the next one would acknowledge those records.
+        let run = self.supervisor.supervise_thread("flusher", OnFailure::ShutDown, move || flusher.run());
+        std::thread::Builder::new().name("flusher".into()).spawn(run)
     }
 
     /// The directory that these threads sync.
@@ -261,7 +267,7 @@ impl Flusher {
         };
         threads.iter().for_each(|thread| thread.thread().unpark());
         for thread in threads {
-            // Had it panicked, the panic hook has told.
+            // The supervisor has reported a panic.
             let _ = thread.join();
         }
     }

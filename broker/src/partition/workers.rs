@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::wakeups::Wakeups;
-use crate::spawn;
+use crate::spawn::{self, OnFailure, Supervisor};
 
 /// The watchdog's interval while records are appended: the longest time for which a hung write can stop all sockets.
 const WATCHDOG_INTERVAL: Duration = Duration::from_millis(50);
@@ -66,11 +66,12 @@ pub(crate) struct Workers {
 
 impl Workers {
     /// For the current runtime, with its watchdog. Outside a runtime, this is [`Workers::unlimited`].
-    pub(crate) fn start() -> std::io::Result<Arc<Workers>> {
+    pub(crate) fn start(supervisor: &Arc<Supervisor>) -> std::io::Result<Arc<Workers>> {
         let Ok(runtime) = Handle::try_current() else { return Ok(Workers::unlimited()) };
         let workers = Workers::with_limit(runtime.metrics().num_workers() - 1);
         let watched = Arc::downgrade(&workers);
-        let watchdog = std::thread::Builder::new().name("watchdog".into()).spawn(move || watch(&watched, &runtime))?;
+        let run = supervisor.supervise_thread("watchdog", OnFailure::StayStopped, move || watch(&watched, &runtime));
+        let watchdog = std::thread::Builder::new().name("watchdog".into()).spawn(run)?;
         workers.watchdog.get_or_init(|| watchdog.thread().clone());
         Ok(workers)
     }

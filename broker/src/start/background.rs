@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
+use jackdaw_quorum::QuorumTask;
 use tokio::task::JoinHandle;
 
 use crate::broker::Broker;
@@ -39,6 +40,11 @@ pub(super) fn start(broker: &Arc<Broker>) -> Vec<JoinHandle<()>> {
         broker.supervise("log-reports", Restart, log_reports::run),
         broker.supervise("write-time-commits", Restart, write_times::commit),
     ];
+    for (name, on_failure, task) in
+        [("quorum-leadership", ShutDown, QuorumTask::Leadership), ("quorum-upkeep", StayStopped, QuorumTask::Upkeep)]
+    {
+        tasks.push(broker.supervise(name, on_failure, move |it| stand_for(it, task)));
+    }
     tasks.extend(replication::tasks(broker));
     tasks.extend(of_object_store(broker));
     for flusher in broker.flushers() {
@@ -46,6 +52,13 @@ pub(super) fn start(broker: &Arc<Broker>) -> Vec<JoinHandle<()>> {
         tasks.push(broker.supervise("writeback", Restart, move |_| writeback::run(dir.clone(), Arc::clone(&due))));
     }
     tasks.into_iter().map(tokio::spawn).chain(recover(broker)).collect()
+}
+
+/// Fails when that task of the quorum does, which cannot use the supervisor itself.
+async fn stand_for(broker: Arc<Broker>, task: QuorumTask) {
+    if let Some(failed) = broker.topics.quorum().as_voter().map(|quorum| quorum.has_failed(task)) {
+        assert!(!failed.await, "a task of the metadata quorum has panicked");
+    }
 }
 
 /// Finishes the recovery of the logs, and loads the coordinators' state. A shutdown waits for these threads.

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
 use crate::partition::{Flusher, Workers};
+use crate::spawn::Supervisor;
 
 /// A log directory that could not be opened. The others serve without it.
 #[derive(Clone, Debug)]
@@ -58,7 +59,7 @@ pub(crate) struct Opened {
 /// # Errors
 /// A mistake rather than a failure: a directory named twice, in use by another broker, of another cluster or node. Or no
 /// directory can be opened at all.
-pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsError> {
+pub(crate) fn open(config: &Config, clock: &Arc<Clock>, supervisor: &Arc<Supervisor>) -> Result<Opened, DirsError> {
     if let Some((first, second)) = same_directory(&config.log_dirs) {
         return Err(DirsError::Same { first, second });
     }
@@ -75,7 +76,7 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsEr
     {
         return Err(DirsError::AllNew { metadata, cluster_id });
     }
-    let workers = Workers::start()?;
+    let workers = Workers::start(supervisor)?;
     let buffers = BufferBudget::new(config.get("log.journal.buffer.bytes").and_then(|it| it.parse().ok()).unwrap_or(0));
     let (mut flushers, mut failed, mut mistake) = (Vec::with_capacity(config.log_dirs.len()), Vec::new(), None);
     for (path, opened) in open_all(config, clock, &mut cluster_id) {
@@ -84,7 +85,7 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsEr
                 if config.log_journal_max_bytes > 0 {
                     dir.set_buffer_budget(buffers.clone());
                 }
-                flushers.push(Flusher::start_for(Arc::new(dir), clock.clone(), workers.clone())?);
+                flushers.push(Flusher::start_for(Arc::new(dir), clock.clone(), workers.clone(), supervisor.clone())?);
             }
             Err(error) if is_mistake(&error) => mistake = mistake.or(Some(error)),
             Err(error) => failed.push((path, error)),

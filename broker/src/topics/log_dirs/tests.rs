@@ -40,6 +40,10 @@ impl FileSystem for Rendezvous {
     }
 }
 
+fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsError> {
+    super::open(config, clock, &Supervisor::new(clock.clone()))
+}
+
 #[test]
 fn log_directories_are_opened_and_closed_in_parallel() {
     let (root, clock) = (tempfile::tempdir().unwrap(), Arc::new(Clock::new()));
