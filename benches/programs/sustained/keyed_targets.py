@@ -82,6 +82,14 @@ def against_unsynced(percentile: str, most: float) -> Target:
     return Target(Row(title, most), f"{percentile}_ms", step, step._replace(system="unsynced"))
 
 
+def first_writes(title: str, most: float, step: FirstWrites) -> list[Target]:
+    """The producer's latency also shows work that is not part of a sync."""
+    return [
+        Target(Row(f"first writes {title}: one of their syncs, in journal syncs", most), "first_sync_ratio", step),
+        Target(Row(f"first writes {title}: the producer's latency, in journal syncs"), "first_ratio", step),
+    ]
+
+
 # By the names of `--only`.
 TARGETS = {
     "calls": [
@@ -110,8 +118,8 @@ TARGETS = {
             Traffic("cloud", 1_000, 2_000, "librdkafka-plain-keys"),
         )
     ],
-    "new": [Target(Row("first writes to 100 new partitions, in journal syncs", 6), "first_syncs", FirstWrites(False))],
-    "failover": [Target(Row("first writes after a failover, in journal syncs", 3), "first_syncs", FirstWrites(True))],
+    "new": first_writes("to 100 new partitions", 6, FirstWrites(after_failover=False)),
+    "failover": first_writes("after a failover", 3, FirstWrites(after_failover=True)),
 }
 COLUMNS: dict[type, dict[str, str]] = {
     Traffic: {
@@ -130,9 +138,10 @@ COLUMNS: dict[type, dict[str, str]] = {
     FirstWrites: {
         "first_ms": "first writes: p50 ms",
         "first_max_ms": "max ms",
+        "first_sync_ms": "their syncs: mean ms",
         "cpu_us_per_record": "CPU µs/record",
         "later_ms": "later writes: p50 ms",
-        "later_syncs": "in journal syncs",
+        "later_ratio": "in journal syncs",
         "sync_ms": "journal sync ms",
         "stolen_percent": "stolen %",
     },
@@ -156,6 +165,8 @@ def step_table(kind: type, steps: Sequence[Step], binaries: Sequence[str], sampl
 def verdict(target: Target, values: Sequence[float]) -> str:
     if not values:
         return "no result"
+    if not target.row.target():
+        return with_range(values)
     return f"{with_range(values)}: {'met' if target.row.is_met(median(values)) else 'missed'}"
 
 
