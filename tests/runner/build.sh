@@ -11,7 +11,7 @@ given_binary=${JACKDAW_BIN:-}
 export JACKDAW_BIN=${given_binary:-$target/tested/debug/jackdaw}
 export JACKDAW_PROFILE='' # tests must not use the developer's profile
 release_binary=${given_binary:-$target/tested/release/jackdaw}
-release_parts=(instructions benchmarks chaos long-chaos short-chaos operator simulate packages kubernetes)
+release_parts=(instructions counts benchmarks chaos long-chaos short-chaos operator simulate packages kubernetes)
 release_subsets=(idle memory secure-memory starvation) # they measure the broker's memory or speed
 
 # For commands that pause brokers with SIGSTOP. In an orphaned process group, as under nohup or CI, the exit of a process in another

@@ -6,7 +6,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   local program wanted=(cc git ps flock setsid) missing=()
   local -A package=([node]=nodejs [go]=golang [javac]=default-jdk-headless [mvn]=maven [cc]=build-essential [make]=build-essential
     [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [flock]=util-linux [setsid]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2
-    [nc.openbsd]=netcat-openbsd)
+    [nc.openbsd]=netcat-openbsd [perf]=linux-perf)
   command -v cargo >/dev/null || cannot "Rust 1.95 or later is missing. Install it with rustup."
   case $1 in
     runner | format | tiers | lint | dependencies) wanted+=(python3) ;;
@@ -14,13 +14,15 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     programs) wanted+=(python3 curl) ;;
     model) wanted+=(python3) ;;
     operator | simulate) wanted+=(python3) ;;
-    scripts) wanted+=(python3 shellcheck javac mvn) ;;
+    scripts) wanted+=(python3 shellcheck javac mvn go) ;;
     examples) wanted+=(python3 javac mvn) ;;
     instructions) wanted+=(python3 valgrind) ;;
+    counts) wanted+=(python3 valgrind perf) ;;
     clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
     *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl openssl) ;;
   esac
   [[ $1 != extended && $1 != model ]] || wanted+=(spin)
+  [[ $1 != extended && $1 != soak && $1 != benchmarks ]] || wanted+=(perf)
   [[ $1 != scenarios ]] || wanted+=(curl openssl)
   [[ $1 != suites ]] || wanted+=(ip unshare)
   [[ $1 != extended && $1 != scenarios ]] || wanted+=(chromium)

@@ -5,8 +5,8 @@
 : "${scratch:?}" "${subsets[*]:?}"
 
 tables=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-# These run after the lanes, because their clients or compilers need both cores.
-runs_alone=(rolling-restart exactly-once simulate packages)
+# These run after the lanes, because their clients or compilers need both cores. `counts` takes one from all other programs.
+runs_alone=(rolling-restart exactly-once simulate packages counts)
 
 table() { sed '/^#/d; /^$/d' "$tables/$1.txt"; } # NAME
 except() { grep -vxFf <(printf '%s\n' "$@"); }   # NAME...: the other lines of its input

@@ -8,8 +8,10 @@ import subprocess
 from runner import ROOT, number
 
 FILE = ROOT / "tests/instructions/accepted-counts"
-# A count may exceed the accepted one by this share.
-TOLERANCE, TOLERANCE_OF_OTHER_COMPILER = 0.05, 0.15
+# A count may exceed the accepted one by this share. Timers have a larger part in some counts, which vary more.
+TOLERANCE, LARGER_TOLERANCES = 0.05, {"context switches": 0.1, "instructions for each request": 0.25}
+# Instructions may differ by so much more.
+OTHER_COMPILER = 0.1
 
 Counts = dict[str, float]
 
@@ -42,7 +44,9 @@ def compare(counts: Counts) -> list[tuple[bool, str]]:
             verdicts.append((False, f"{name}: {number(count)}; none is accepted yet"))
             continue
         change = count / accepted[name] - 1
-        tolerance = TOLERANCE if is_same_compiler or "instructions" not in name else TOLERANCE_OF_OTHER_COMPILER
+        tolerance = next((it for prefix, it in LARGER_TOLERANCES.items() if name.startswith(prefix)), TOLERANCE)
+        if name.startswith("instructions") and not is_same_compiler:
+            tolerance += OTHER_COMPILER
         text = f"{name}: {number(count)}; {100 * change:+.1f} % from the accepted {number(accepted[name])}"
         verdicts.append((change <= tolerance, text))
     return verdicts
