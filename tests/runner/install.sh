@@ -107,6 +107,7 @@ scenario_installers() { # NAME
     migration) echo 'benches/peers/kafka install 4.3.1' ;;
     migration-from-2.8) printf '%s\n' 'benches/peers/kafka install '{4.3.1,2.8.2} ;;
     client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
+    handover) printf 'tests/clients/%s/defaults install\n' sarama-1.61.1 kafka-python-{1.4.7,3.0.12} ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
     emulated-tools | tiered-history | undelete) echo 'tests/clients/java/tool 4.3.1 install' ;;
     streams-restore*) printf 'tests/clients/%s install\n' streams-and-connect-4.3.1/workload 'java/tool 4.3.1' ;;
@@ -117,7 +118,7 @@ scenario_installers() { # NAME
     group-failover)
       printf 'tests/clients/%s/workload install\n' java-4.4.0 streams-4.4.0 streams-and-connect-4.3.1 confluent-kafka franz-go ;;
     *)
-      for name in console kerberos schema-registry avro-verdicts; do scenario_installers "$name"; done
+      for name in console handover kerberos schema-registry avro-verdicts; do scenario_installers "$name"; done
       echo 'tests/clients/java/tool 4.3.1 install'
       for name in $(names clients workload | except "${soak_clients[@]}" streams-4.4.0); do echo "tests/clients/$name/workload install"; done
       for name in $(names clients | except "${old_clients[@]}" "${soak_clients[@]}"); do installers clients "$name"; done ;;
