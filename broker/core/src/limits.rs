@@ -19,8 +19,8 @@
 //! - **Down-converted responses**: 8 MiB of records each, built on half of the cores; they wait while unread responses
 //!   exceed `admin.response.max.bytes`.
 //! - **Requests in flight on one connection**: 256; beyond that it is not read, and TCP holds the client back.
-//! - **Responses queued on one connection, including waiting requests**: 4 MiB; records are slices of maps and do not
-//!   count.
+//! - **Responses queued on one connection, including waiting requests**: 4 MiB; slices of maps do not count, and a
+//!   consumer's response copies about 1 MiB from tail buffers.
 //! - **One response**: an item that a request repeats is described once (`broker/src/api/shared/response_budget.rs`);
 //!   error messages: 1 MiB; lists and descriptions: `admin.response.max.bytes`. Metadata is bounded only by the topics
 //!   that exist, because clients take a missing topic for a deleted one.

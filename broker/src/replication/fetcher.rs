@@ -527,6 +527,7 @@ impl Fetcher {
         let (is_small, _wakeups) = (round::is_small(&response), Wakeups::delay());
         self.late_jobs.retain(|(_, job)| !job.is_finished());
         let mut by_dir: BTreeMap<DirId, Vec<Fetched>> = BTreeMap::new();
+        let mut last_dir = None;
         for topic in response.responses {
             for data in topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
@@ -541,6 +542,9 @@ impl Fetcher {
                     continue;
                 }
                 let inline = if is_small && round::only_appends(&followed, &data) {
+                    if last_dir.replace(dir).is_some_and(|last| last != dir) {
+                        Wakeups::deliver();
+                    }
                     followed.partition.try_append_fetched(data, |data| round::take(&followed, data, now_ms))
                 } else {
                     Err(data)

@@ -2,8 +2,9 @@
 
 use std::process::Command;
 
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::{Cluster, commands, requests};
+use jackdaw_test_support::{Cluster, ClusterOptions, commands, requests};
 
 use crate::lost_logs::snapshots::create_topic;
 use crate::{expected, numbered, texts};
@@ -57,4 +58,62 @@ fn a_record_with_acks_1_is_in_the_leaders_file_when_it_is_acknowledged() {
     assert_eq!(cluster.client(1).call(7, &request).responses[0].partition_responses[0].error_code, 0);
     let bytes: usize = (0..=count).map(|number| numbered(number, 1).bytes().len()).sum();
     assert_eq!(segment_len(&cluster, 1), bytes as u64);
+}
+
+#[test]
+fn without_a_budget_for_buffers_each_record_is_in_its_files_when_it_is_acknowledged() {
+    let cluster = ClusterOptions::nodes(3).set("log.journal.buffer.bytes", 0).start();
+    create_topic(&cluster, TOPIC, &[1, 2, 3]);
+    let mut bytes = 0;
+    for batch in (0..10).map(|number| numbered(number, 1)) {
+        cluster.produce(TOPIC, 0, &batch);
+        bytes += batch.bytes().len() as u64;
+        cluster.ids().into_iter().for_each(|node| assert_eq!(segment_len(&cluster, node), bytes));
+    }
+}
+
+#[test]
+fn a_consumers_response_copies_about_one_mebibyte_from_buffers() {
+    const PARTITIONS: i32 = 200;
+    let cluster = Cluster::start(1);
+    cluster.create_topic(TOPIC, PARTITIONS, 1, &[]);
+    let batch = Batch::of(["x".repeat(7_000)]).bytes();
+    let mut produce = requests::produce_request(TOPIC, 0, -1, batch.clone());
+    let first = produce.topic_data[0].partition_data[0].clone();
+    produce.topic_data[0].partition_data = (0..PARTITIONS).map(|index| first.clone().with_index(index)).collect();
+
+    // On a slow machine, the buffers may have been written before the fetch.
+    let bytes = cluster.wait_for("a response that leaves buffered records for the next", |cluster| {
+        let produced = cluster.client(1).call(7, &produce).responses.remove(0).partition_responses;
+        let mut fetch = requests::fetch_request(TOPIC, 0, 0, 0, 1);
+        fetch.topics[0].partitions =
+            produced.iter().map(|it| requests::fetch_partition(it.index, it.base_offset)).collect();
+        let fetched = cluster.client(1).call(11, &fetch).responses.remove(0).partitions;
+        let bytes: usize = fetched.iter().filter_map(|it| it.records.as_ref()).map(|records| records.len()).sum();
+        let is_valid = fetched.iter().all(|it| it.error_code == 0) && produced.iter().all(|it| it.error_code == 0);
+        (is_valid && bytes < PARTITIONS as usize * batch.len()).then_some(bytes)
+    });
+    assert!(bytes >= 1 << 20, "{bytes}");
+}
+
+#[test]
+fn the_log_directory_of_a_killed_broker_is_not_imported_without_its_journal() {
+    let mut cluster = Cluster::start(3);
+    produce_until_buffered(&cluster);
+    cluster.kill(2);
+    // Only the first log directory of a node has the metadata.
+    for metadata in ["quorum", "__cluster_metadata-0"].map(|name| cluster.data_dir(2).join(name)) {
+        if metadata.exists() {
+            std::fs::remove_dir_all(metadata).unwrap();
+        }
+    }
+    let target = tempfile::tempdir().unwrap();
+    let mut import = Command::new(binary());
+    import
+        .args(["log", "import", "--unclean", "--from"])
+        .arg(cluster.data_dir(2))
+        .arg("--data-dir")
+        .arg(target.path().join("data"));
+    let error = commands::run(&mut import, "").expect(2).err;
+    assert!(error.contains("is a Jackdaw data directory"), "{error}");
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 use jackdaw_storage::inspect::{
-    DirectoryMeta, FileKind, abort_flag_base, checkpoint_entries, directory_meta, epoch_starts, partition_dir,
-    topic_id_of,
+    DirectoryMeta, FileKind, JOURNAL_FILES, abort_flag_base, checkpoint_entries, directory_meta, epoch_starts,
+    partition_dir, topic_id_of,
 };
 use thiserror::Error;
 use uuid::Uuid;
@@ -106,7 +106,8 @@ pub fn scan(path: &Path, unclean: bool) -> Result<Source, SourceError> {
     if !is_clean && !unclean {
         return Err(SourceError::Unclean(path.to_path_buf()));
     }
-    if files::is_dir(&path.join(QUORUM))? {
+    let has_journal = entries.iter().any(|entry| JOURNAL_FILES.contains(&entry.name.as_str()));
+    if has_journal || files::is_dir(&path.join(QUORUM))? {
         return Err(SourceError::Ours(path.to_path_buf()));
     }
     let metadata = metadata_log(path)?;
