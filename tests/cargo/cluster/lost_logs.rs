@@ -25,7 +25,11 @@ const WRITE_TIME: &str = "last-write-time";
 
 /// A controller, and brokers 2 and 3.
 fn start_cluster() -> Cluster {
-    let mut cluster = ClusterOptions::nodes(1).and_brokers(2).set("min.insync.replicas", 2).start();
+    start_cluster_with(ClusterOptions::nodes(1))
+}
+
+fn start_cluster_with(controller: ClusterOptions) -> Cluster {
+    let mut cluster = controller.and_brokers(2).set("min.insync.replicas", 2).start();
     [2, 3].into_iter().for_each(|id| cluster.launch(id));
     cluster.wait_for("three brokers", |cluster| (cluster.metadata_of(1, None)?.brokers.len() == 3).then_some(()));
     cluster
@@ -41,7 +45,10 @@ fn create_topic(cluster: &Cluster) {
 
 /// A topic on brokers 2 and 3. Both are eligible and down: broker 2 has shut down, and then broker 3 has crashed.
 fn cluster_after_a_crash() -> Cluster {
-    let mut cluster = start_cluster();
+    write_and_crash(start_cluster())
+}
+
+fn write_and_crash(mut cluster: Cluster) -> Cluster {
     create_topic(&cluster);
     cluster.wait_isr("orders", 0, &[2, 3]);
     let producer = Producer::new(&cluster);
@@ -116,7 +123,8 @@ fn disabling_the_elr_feature_changes_what_is_reported_but_not_which_replica_lead
 
 #[test]
 fn best_log_leads_when_all_replicas_are_suspect() {
-    let cluster = cluster_after_a_crash();
+    // Without buffers, the segment of broker 3 has the records of its journal.
+    let cluster = write_and_crash(start_cluster_with(ClusterOptions::nodes(1).set("log.journal.buffer.bytes", 0)));
     delete_journal(cluster.data_dir(3));
     delete_partition(cluster.data_dir(2));
     assert_nothing_is_lost(cluster);
