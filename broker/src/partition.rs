@@ -69,6 +69,7 @@ use uuid::Uuid;
 
 use ack_waiters::Waits;
 pub(crate) use acks::Acks;
+pub use acks::NotDurable;
 use blocking::Gate;
 pub(crate) use blocking::{Records, tend};
 use disk_queue::Appending;
@@ -97,34 +98,6 @@ use crate::tiering::state::LazyTierState;
 
 #[doc(hidden)]
 pub use crate::compat::partition::*;
-
-/// Why a wait for the disk ended without it.
-#[derive(Debug, Clone, thiserror::Error)]
-pub enum NotDurable {
-    /// The sync failed; the log directory is offline.
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-    /// The broker stops.
-    #[error("the broker is shutting down")]
-    Stopping,
-    /// Not within the time that the client waits.
-    #[error("timed out waiting for the ISR to replicate the records")]
-    TimedOut,
-    /// Neither the controller nor a follower answers this broker: others may lead by now.
-    #[error("this broker is isolated from the rest of the cluster")]
-    CutOff,
-    /// Another broker leads now: the appended records may be in its log or not.
-    #[error("this broker is no longer the leader of the partition")]
-    NotLeader,
-    /// It is on the disk of each replica that is in sync, and those are too few by now.
-    #[error("the ISR size is {in_sync}, but min.insync.replicas is {wanted}")]
-    TooFewReplicas {
-        /// How many are in sync.
-        in_sync: usize,
-        /// How many must be.
-        wanted: usize,
-    },
-}
 
 /// Where a fetcher's log parts from this one (KIP-595).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,9 +4,38 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
+use jackdaw_storage::StorageError;
 use parking_lot::Mutex;
 
-use super::{NotDurable, wakeups};
+use super::wakeups;
+
+/// Why a wait for the disk ended without it.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum NotDurable {
+    /// The sync failed; the log directory is offline.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// The broker stops.
+    #[error("the broker is shutting down")]
+    Stopping,
+    /// Not within the time that the client waits.
+    #[error("timed out waiting for the ISR to replicate the records")]
+    TimedOut,
+    /// Neither the controller nor a follower answers this broker: others may lead by now.
+    #[error("this broker is isolated from the rest of the cluster")]
+    CutOff,
+    /// Another broker leads now: the appended records may be in its log or not.
+    #[error("this broker is no longer the leader of the partition")]
+    NotLeader,
+    /// It is on the disk of each replica that is in sync, and those are too few by now.
+    #[error("the ISR size is {in_sync}, but min.insync.replicas is {wanted}")]
+    TooFewReplicas {
+        /// How many are in sync.
+        in_sync: usize,
+        /// How many must be.
+        wanted: usize,
+    },
+}
 
 /// The request's side. Dropping it ends its waits.
 #[derive(Default)]
