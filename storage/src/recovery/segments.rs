@@ -239,7 +239,9 @@ impl Loader<'_> {
             return Ok(true); // nothing is cut, and later batches may be sound
         }
         if let Some((position, reason)) = scan.bad.take() {
-            if next_base.is_some() {
+            // The journal may have restored the next segment, whose name the power failure undid. No record is missing before it.
+            let is_complete = next_base == Some(end.offset);
+            if next_base.is_some() && !is_complete {
                 self.prepare_to_drop_segments()?;
             } else if !is_torn(file, position, file_len, end.offset)? {
                 self.mark_suspect("recovery truncates it at a corrupt batch")?;
@@ -255,7 +257,7 @@ impl Loader<'_> {
             // Nothing is mapped yet.
             discard_parts(&self.request, Reason::Recovery, start, vec![tail], |permit| permit.shorten(file, position))?;
             self.cut_bytes += cut;
-            return Ok(false);
+            return Ok(is_complete);
         }
         // Where a log has been compacted, there are gaps between segments: ours only below the recovery point, Apache
         // Kafka's above it too. Elsewhere only a lost tail leaves one: the directory had the next segment's name before

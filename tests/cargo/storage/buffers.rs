@@ -152,6 +152,21 @@ fn a_new_leader_epoch_and_a_roll_need_only_the_journal() {
 }
 
 #[test]
+fn a_torn_write_after_the_last_batch_before_an_undone_roll_loses_no_record() {
+    let node = Node::new(tiny());
+    let (log, large) = (node.log(0), "x".repeat(900));
+    ["first", &large].iter().for_each(|value| node.acknowledge(&log, value));
+    let [first, second] = data_files(log.path()).try_into().unwrap();
+    drop((log, node.dir));
+    std::fs::remove_file(second).unwrap();
+    std::fs::write(&first, [std::fs::read(&first).unwrap(), vec![0; 100]].concat()).unwrap();
+
+    let dir = open(node.temp.path(), &node.config);
+    assert_eq!(values(&only_log(&dir)), ["first", &large]);
+    assert!(!dir.is_suspect(TOPIC, 0));
+}
+
+#[test]
 fn a_listed_segment_that_is_missing_is_not_taken_for_an_undone_roll() {
     let node = Node::new(tiny());
     let log = node.log(0);
