@@ -169,6 +169,9 @@ fn a_source_that_runs_or_was_not_stopped_in_order_is_refused() {
     std::fs::rename(broker.data_dir().join("quorum"), broker.data_dir().join("hidden")).unwrap();
     assert!(import(broker.data_dir(), target.path(), &[]).expect(2).err.contains("a broker is running on"));
     broker.kill();
+    // Kafka has no journal either.
+    let journals = ["journal-a", "journal-b"].map(|name| broker.data_dir().join(name));
+    journals.iter().filter(|path| path.exists()).for_each(|path| std::fs::remove_file(path).unwrap());
     assert!(import(broker.data_dir(), target.path(), &[]).expect(2).err.contains("--unclean"));
     let segment = crate::log::segment(&broker, "busy");
     let torn = [std::fs::read(&segment).unwrap(), vec![7; 33]].concat();
