@@ -158,7 +158,8 @@ def broker(results: Results) -> str:
             text += f"; Kafka warmed up for {warm_up['seconds']} s, and {compilers}"
         return text + ", so it was not warm and is omitted" * kafka_was_cold(run)
 
-    runs = {row.part: origin(results.get("remeasured", {}).get(row.part, results)) for row in BROKER + BASELINES}
+    parts = [row.part for row in BROKER + BASELINES if row.part in results["runs"]]
+    runs = {part: origin(results.get("remeasured", {}).get(part, results)) for part in parts}
     usual = mode(runs.values())
     lines = [*table(broker_samples(results)), *baselines(results), f"- {usual}."]
     lines += [f"- Workload `{name}`: {run}." for name, run in runs.items() if run != usual]

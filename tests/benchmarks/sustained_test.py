@@ -7,6 +7,7 @@ from pathlib import Path
 BENCHES = Path(__file__).resolve().parents[2] / "benches"
 sys.path[:0] = [str(BENCHES / "shared"), str(BENCHES / "programs/sustained")]
 
+import readme_table  # noqa: E402
 import sustained_report as report  # noqa: E402
 from keyed_targets import TARGETS, verdict  # noqa: E402
 from stolen_time import undisturbed  # noqa: E402
@@ -36,6 +37,12 @@ def results(kafka, compiler_percent):
     saved = report.read(report.RESULTS) | report.DEFAULTS
     found = {"durable": steps({4000: 10, 5000: 60}), "kafka": steps(kafka)}
     return saved | {"found": found, "warm_up": {"kafka": {"seconds": 1, "compiler_percent": compiler_percent}}}
+
+
+def equal_results(**kafka):
+    step = {"p50_ms": [1], "p99_ms": [9], "delivered": [2000], "compiler_percent": [0], "brokers_percent": [50]}
+    equal = {"durable": {"0": step, "2000": step}, "kafka": {"0": step, "2000": step | kafka}}
+    return results({}, 1) | {"found": {}, "equal": equal, "workloads": ["franz-go", "franz-go-keys"]}
 
 
 class Sustained(unittest.TestCase):
@@ -87,7 +94,26 @@ class Sustained(unittest.TestCase):
         self.assertEqual(verdict(target, target.values({target.step: with_keys})), "no result")
 
     def test_the_page_has_the_saved_results(self):
-        self.assertIn(report.table(report.read(report.RESULTS)), report.page.PAGE.read_text())
+        saved = report.read(report.RESULTS)
+        self.assertIn(report.section(saved), report.page.PAGE.read_text())
+        self.assertEqual(report.CHART.exists(), bool(saved["found"]))
+
+    def test_the_readme_has_the_saved_results(self):
+        self.assertIn(f"-->\n\n{readme_table.saved_table()}\n<!--", readme_table.README.read_text())
+
+    def test_only_a_search_has_a_chart(self):
+        self.assertIn(report.IMAGE, report.section(results({1000: 10, 2000: 60}, 1)))
+        self.assertNotIn(report.IMAGE, report.section(equal_results()))
+
+    def test_the_readme_omits_a_rate_that_was_not_measured_or_not_delivered(self):
+        lines = readme_table.three_replicas(equal_results())
+        self.assertIn("| p99 latency at 2,000/s (no keys), ms | 9.0 | 9.0 |", lines)
+        self.assertNotIn("(keys)", "".join(lines))
+        self.assertNotIn("2,000/s", "".join(readme_table.three_replicas(equal_results(delivered=[1500]))))
+
+    def test_the_readme_reports_a_cold_kafka(self):
+        self.assertNotIn("not fully warm", readme_table.three_replicas(equal_results())[0])
+        self.assertIn("not fully warm", readme_table.three_replicas(equal_results(compiler_percent=[30]))[0])
 
 
 unittest.main()

@@ -14,16 +14,18 @@ from statistics import median
 from typing import NamedTuple
 
 import page
+import readme_table
 from cpu_usage import IDLE_COMPILER_PERCENT
 from node_disks import KINDS
 from parts import Results, hardware
 from rounds import with_range
-from runner import PROGRAMS, ROOT, number
+from runner import ROOT, number
 from stolen_time import MOST_STOLEN
 from sustained_load import PEAK
 from sustained_rates import P99_LIMIT_MS, Step, first_failure, highest_rate, is_sustained
 
-RESULTS, CHART = PROGRAMS / "sustained/sustained.json", ROOT / "docs/sustained.svg"
+RESULTS, CHART = readme_table.CLUSTER_RESULTS, ROOT / "docs" / "sustained.svg"
+IMAGE = f"![End-to-end latency by rate; the dots are full steps]({CHART.name})"
 # In the order of a run. Kafka's long warm-up also warms up the clients.
 SYSTEMS = {"kafka": "Kafka 4.3.1", "unsynced": "Jackdaw, unsynced", "durable": "Jackdaw, durable"}
 COLORS = {"kafka": "#d1782f", "unsynced": "#2f81f7", "durable": "#2da44e"}
@@ -140,8 +142,8 @@ def all_steps(results: Results) -> str:
     return "\n".join(lines) + "\n" if results["found"] else ""
 
 
-def comparison(results: Results, keys: Iterable[str]) -> list[str]:
-    """The headline with these metrics, and the result of each other workload and disk."""
+def comparison(results: Results) -> list[str]:
+    """The headline with all metrics, and the result of each other workload and disk."""
     found = headline(results)
     highest = {system: highest_rate(steps) for system, steps in found.items()}
     lines = head("metric", *(SYSTEMS[system] for system in found))
@@ -153,7 +155,7 @@ def comparison(results: Results, keys: Iterable[str]) -> list[str]:
         if any(values) and key in metrics(results):
             lines.append(row(f"{title}: {METRICS[key]}", *map(with_range, values)))
 
-    for key in keys:
+    for key in METRICS:
         add("at that rate", key, highest)
     common = min(highest.values(), default=0)
     if len(found) > 1 and all(str(common) in steps for steps in found.values()):
@@ -187,9 +189,9 @@ def equal_rates(results: Results) -> list[str]:
     return lines
 
 
-def tables(results: Results, keys: Iterable[str]) -> list[str]:
-    limits = [*comparison(results, keys), ""] if results["found"] else []
-    return limits + ([*equal_rates(results), ""] if results["equal"] else [])
+def tables(results: Results) -> list[str]:
+    highest = [*comparison(results), ""] if results["found"] else []
+    return highest + ([*equal_rates(results), ""] if results["equal"] else [])
 
 
 def rate_cell(results: Results, key: str) -> str:
@@ -247,13 +249,19 @@ def limit(results: Results, key: str) -> str:
     return f"failed at {rate:,} records/s ({shares} of a core{control})"
 
 
+def limits(results: Results) -> str:
+    """Printed, but not published."""
+    return "".join(f"{key}: {limit(results, key)}\n" for key in results["found"])
+
+
 def table(results: Results) -> str:
-    lines = [*tables(results, METRICS), *conditions(results)]
-    if result(results, "kafka"):
+    lines = [*tables(results), *conditions(results)]
+    if result(results, "kafka") or "kafka" in results["equal"]:
         warm_up = results["warm_up"]["kafka"]
-        compilers = f"the JIT compilers took {number(warm_up['compiler_percent'])} % of a core"
-        lines.append(f"- Kafka warmed up for {warm_up['seconds']:g} s, until {compilers}.")
-    lines += [f"- `{key}`: {limit(results, key)}." for key in results["found"]]
+        compilers = f"its JIT compilers then took {number(warm_up['compiler_percent'])} % of a core"
+        lines.append(f"- Kafka warmed up for {warm_up['seconds']:g} s, and {compilers}.")
+    omitted = [key for key in results["found"] if key.startswith("kafka") and omission(results, key)]
+    lines += [f"- `{key}`: {limit(results, key)}." for key in omitted]
     lines += [f"- Incomplete: {failure}." for failure in results["failed"]]
     return "\n".join(lines) + "\n"
 
@@ -312,11 +320,18 @@ def chart(results: Results) -> str:
     return "\n".join([*lines, "</svg>"]) + "\n"
 
 
+def section(results: Results) -> str:
+    """The generated part of docs/benchmarks.md. Only a search for the limit has a chart."""
+    return f"{IMAGE}\n\n{table(results)}" if results["found"] else table(results)
+
+
 def write(results: Results) -> None:
-    if not results["consumer"] or not {"durable", "unsynced"} <= results["found"].keys():
+    if not results["consumer"] or not {"durable", "unsynced"} <= (results["found"] or results["equal"]).keys():
         raise RuntimeError("nothing was published: the headline needs durable and unsynced, with a consumer")
     save(RESULTS, results)
-    CHART.write_text(chart(results))
-    page.write("sustained", table(results))
-    summary = [*tables(results, ["p99_ms", "brokers_percent"]), *conditions(results), ""]
-    page.write("sustained", "\n".join(summary), ROOT / "README.md")
+    if results["found"]:
+        CHART.write_text(chart(results))
+    else:
+        CHART.unlink(missing_ok=True)
+    page.write("sustained", section(results))
+    readme_table.write()

@@ -112,6 +112,11 @@ fn no_page_claims_a_sustained_rate_above_one_that_missed_the_latency_limit() {
     let saved: serde_json::Value = serde_json::from_str(&read("benches/sustained.json")).unwrap();
     for page in ["README.md", "docs/benchmarks.md"] {
         let text = read(page);
+        // Only a search for the limit supports such a claim, and the README shows none.
+        if page == "README.md" || saved["found"].as_object().unwrap().is_empty() {
+            assert!(!text.contains("under 50 ms"), "{page} claims a rate within the latency limit");
+            continue;
+        }
         let row = cells(&text, "| Jackdaw, durable | Jackdaw, unsynced |").remove(0);
         assert!(row[0].starts_with("highest rate") && row[0].contains("under 50 ms"), "{page}: {row:?}");
         for (system, claim) in ["durable", "unsynced", "kafka"].into_iter().zip(&row[1..]) {
@@ -122,6 +127,27 @@ fn no_page_claims_a_sustained_rate_above_one_that_missed_the_latency_limit() {
                 let misses = rounds.iter().filter(|ms| ms.as_f64().unwrap() >= 50.0).count();
                 assert!(2 * misses <= rounds.len(), "{page} claims {claim} for {system}, but {rate} has {rounds:?}");
             }
+        }
+    }
+}
+
+#[test]
+fn the_readme_has_no_empty_cell_and_its_highest_rates_were_measured() {
+    let saved: serde_json::Value = serde_json::from_str(&read("benches/sustained.json")).unwrap();
+    let text = read("README.md");
+    for row in cells(&text, "| one broker | Jackdaw | Kafka") {
+        assert!(row.len() == 3 && row.iter().all(|cell| !cell.is_empty() && *cell != "-"), "{row:?}");
+        if !row[0].starts_with("highest rate") {
+            continue;
+        }
+        let workload = if row[0].contains("no keys") { "franz-go" } else { "franz-go-keys" };
+        let case = format!("/{workload}/{}", saved["disks"][0].as_str().unwrap());
+        let suffix = if saved["workloads"][0].as_str() == Some(workload) { "" } else { case.as_str() };
+        for (system, claim) in ["durable", "kafka"].into_iter().zip(&row[1..]) {
+            let claim: f64 = claim.replace(',', "").parse().unwrap();
+            let rounds = saved["equal"][format!("{system}{suffix}")]["0"]["delivered"].as_array().unwrap();
+            let misses = rounds.iter().filter(|rate| rate.as_f64().unwrap() + 0.5 < claim).count();
+            assert!(2 * misses <= rounds.len(), "the README claims {claim} for {system}, but it had {rounds:?}");
         }
     }
 }
