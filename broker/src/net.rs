@@ -13,6 +13,7 @@ mod hosts;
 pub(crate) mod outgoing;
 pub(crate) mod request_budget;
 pub(crate) mod response_queue;
+pub(crate) mod socket_handle;
 pub(crate) mod stream;
 pub(crate) mod tls;
 mod unsent;

@@ -8,7 +8,7 @@
 //! - `fetch_waiters`, `ack_waiters`, `acks`: waiting fetches and appends. `wakeups`: one wakeup for a whole request.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
-//! - `hang_watch`: whether a log directory hangs.
+//! - `hang_watch`: whether a log directory hangs. `commit_delay`: how long its syncs delay commits.
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
 //! - `lag_watch`: on a leader, the periodic check for lagging followers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
@@ -27,6 +27,7 @@ mod ack_waiters;
 mod acks;
 mod blocking;
 pub(crate) mod cold_reads;
+mod commit_delay;
 mod disk_queue;
 pub(crate) mod down_conversion;
 pub(crate) mod fetch_set;
@@ -89,6 +90,7 @@ pub use role::{NotServed, ReplicaRefused, RoleTask};
 use settings::BatchSettings;
 pub(crate) use stall::AppendMutex;
 use traffic::{Flow, Traffic};
+pub(crate) use view::ClientAccess;
 pub use view::{BrokerView, Brokers, IsrRequest, View};
 pub(crate) use wakeups::Wakeups;
 pub(crate) use workers::Workers;

@@ -29,6 +29,8 @@
 //! 5. Records are set aside before they are erased, and only a possible loss raises an alarm (`storage/src/discard.rs`).
 //! 6. Moves add before they remove, and a leader hands over at its log end (`control_plane/handover.rs`).
 //!
+//! The ISR may shrink at any time without breaking them, so a replica that alone delays commits leaves it (`control_plane/degraded.rs`).
+//!
 //! # Invariants
 //!
 //! - A follower's fetch offset means that its disk has every record below it, unless it is below a high watermark that this leader

@@ -32,7 +32,7 @@ use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{copy_ids, growth, join, lifecycle, log_elections, members, upgrade, write_times};
+use crate::control_plane::{copy_ids, degraded, growth, join, lifecycle, log_elections, members, upgrade, write_times};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::health::Phase;
@@ -443,6 +443,11 @@ impl Running {
             [
                 self.liveness.spawn(broker.supervise("fencing", Restart, members::run)),
                 spawn::task(broker.supervise("log-elections", Restart, log_elections::run)),
+                spawn::task(broker.supervise(
+                    "unreachable-leaders",
+                    Restart,
+                    degraded::controller::replace_unreachable_leaders,
+                )),
             ]
         };
         // Fencing and elections must not wait for this node's log directories. An only voter may still have to import its metadata.
@@ -495,6 +500,7 @@ impl Running {
                 copy_ids::wait_until_recorded(&broker).await;
             }
             tasks.push(self.liveness.spawn(broker.supervise("heartbeats", Restart, lifecycle::run)));
+            tasks.push(self.liveness.spawn(broker.supervise("commit-delays", Restart, degraded::run)));
             for flusher in broker.flushers() {
                 let (dir, flusher) = (flusher.dir().clone(), flusher.clone());
                 let resume = move |broker| upgrade::suspensions::resume(broker, dir.clone());

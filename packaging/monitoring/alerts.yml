@@ -109,6 +109,15 @@ groups:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is offline"
           description: The disk has failed or hangs, and its replicas are unavailable.
 
+      - alert: JackdawLogDirDegraded
+        expr: jackdaw_log_dir_degraded_delay_seconds / clamp_min(jackdaw_log_dir_degraded_peers_delay_seconds, 0.001)
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} was {{ $value | humanize }} times slower than the other brokers"
+          description: Its replicas have left their ISRs and its leaders have handed over, so partitions have one copy less.
+
       - alert: JackdawLogDirUnresponsive
         expr: jackdaw_log_dir_unresponsive == 1
         for: 2m

@@ -28,6 +28,8 @@ pub mod backoff;
 pub mod codec;
 mod compat;
 pub mod crc;
+#[doc(hidden)]
+pub mod delay_report;
 pub mod extensions;
 pub mod fetch;
 pub mod frame;

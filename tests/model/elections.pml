@@ -69,6 +69,17 @@ inline alter_isr(next) {
     is_current = false
 }
 
+/* The controller removes a replica that is slow or unreachable, if another member of the ISR can lead. It stays unfenced. */
+inline step_down(r) {
+    is_current = false;
+    elr = elr | BIT(r);
+    isr = isr & ~BIT(r);
+#ifdef STEPS_DOWN_WITHOUT_ELR
+    elr = (SIZE(isr) >= MIN_ISR -> 0 : elr);
+#endif
+    leader = (leader == r -> NONE : leader)
+}
+
 /* Rule 3: the registration reports the verdict of startup. */
 inline restart(r) {
     fence(r);
@@ -141,6 +152,7 @@ active [3] proctype replica() {
     :: d_step { !IN(me, running) && !has_lost_disk -> has_lost_disk = true; suspect = BIT(me); stored = stored & ~BIT(me) }
     :: d_step { !IN(me, running | absent) -> restart(me) }
     :: d_step { IN(me, unfenced) -> fence(me) }
+    :: d_step { IN(me, isr) && SIZE(isr) > 1 -> step_down(me) }
     :: d_step { IN(me, running & ~unfenced) -> unfenced = unfenced | BIT(me) }
     :: d_step { leader == NONE && IN(me, CANDIDATES) -> elect(me) }
     od

@@ -14,6 +14,8 @@ pub mod clock;
 mod compat;
 pub mod config;
 pub mod controller;
+#[doc(hidden)]
+pub mod degraded;
 pub mod fetch;
 pub mod group;
 pub mod latency;

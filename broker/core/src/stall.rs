@@ -1,6 +1,6 @@
-//! Pure: decides when a disk operation hangs, and when a broker has stopped applying metadata. Internal to Jackdaw.
+//! Pure: decides when a disk operation hangs, and when a broker's metadata is in doubt or stalled. Internal to Jackdaw.
 //!
-//! Both count the time between checks that see no progress. One interval counts for at most a quarter of the timeout, so a
+//! All count the time between checks that see no progress. One interval counts for at most a quarter of the timeout, so a
 //! process that was paused or starved needs further checks, by which its other threads have run too.
 
 use std::time::Duration;
@@ -75,6 +75,24 @@ impl MetadataWatch {
             self.wanted = version;
         }
         self.is_stalled
+    }
+}
+
+/// Watches whether a broker may have been replaced as a leader without learning it.
+#[derive(Default)]
+pub struct DoubtWatch {
+    timer: Timer,
+    progress: MetadataProgress,
+}
+
+impl DoubtWatch {
+    const TIMEOUT: Duration = Duration::from_millis(1500);
+
+    /// Returns whether the broker is in doubt. Its metadata `is_current` if the controller responds, and has none that is later.
+    /// A broker that `has_stepped_down` expects a change, and does not wait for the timeout.
+    pub fn check(&mut self, now: Duration, own: MetadataProgress, is_current: bool, has_stepped_down: bool) -> bool {
+        let has_progress = std::mem::replace(&mut self.progress, own) != own || is_current;
+        self.timer.check(now, has_progress, DoubtWatch::TIMEOUT) || (has_stepped_down && !has_progress)
     }
 }
 

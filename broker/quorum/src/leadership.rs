@@ -18,6 +18,8 @@ use crate::options::Options;
 use crate::silence::Silence;
 use crate::store::{Peer, TypeConfig};
 use crate::tasks::{QuorumTask, Tasks};
+use crate::transport::Target;
+use crate::wire::Ask;
 
 /// Who leads the quorum, as this node knows it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -34,23 +36,25 @@ pub struct Leadership {
 /// Follows openraft until it ends.
 pub(crate) fn watch(
     raft: &Raft<TypeConfig>,
-    options: &Options,
-    network: Network,
-    silence: Arc<Silence>,
+    mut judge: Judge,
     pendulum: Pendulum,
     tasks: &Tasks,
 ) -> watch::Receiver<Leadership> {
-    let (mut metrics, lease) = (raft.metrics(), options.election_timeout);
-    let mut judge = Judge { id: options.id, lease, since: None, network, silence };
+    let (mut metrics, lease, mut resigning) = (raft.metrics(), judge.lease, judge.resigning.clone());
     let first = judge.judge(&metrics.borrow_and_update());
     let (sender, receiver) = watch::channel(first);
     tasks.spawn(QuorumTask::Leadership, async move {
         loop {
             let ticks = pendulum.follow(&metrics.borrow());
             let changed = async {
-                if ticks { tokio::time::timeout(lease, metrics.changed()).await } else { Ok(metrics.changed().await) }
+                tokio::select! {
+                    biased;
+                    changed = metrics.changed() => changed,
+                    Ok(()) = resigning.changed() => Ok(()),
+                }
             };
-            let now = match changed.await {
+            let changed = if ticks { tokio::time::timeout(lease, changed).await } else { Ok(changed.await) };
+            let now = match changed {
                 Ok(Ok(())) => judge.judge(&metrics.borrow_and_update()),
                 Ok(Err(_)) => Leadership { leader: None, ready: false, ..*sender.borrow() },
                 // openraft is stuck, in a write perhaps: what it said last may no longer hold.
@@ -75,16 +79,26 @@ pub(crate) fn watch(
 }
 
 /// Makes what openraft says into what may be relied on.
-struct Judge {
+pub(crate) struct Judge {
     id: u64,
     lease: Duration,
     /// The term we were first seen to lead, and the last entry then: what is to be applied before we are ready.
     since: Option<(u64, Option<u64>)>,
     network: Network,
     silence: Arc<Silence>,
+    resigning: watch::Receiver<bool>,
 }
 
 impl Judge {
+    pub(crate) fn new(
+        options: &Options,
+        network: Network,
+        silence: Arc<Silence>,
+        resigning: watch::Receiver<bool>,
+    ) -> Judge {
+        Judge { id: options.id, lease: options.election_timeout, since: None, network, silence, resigning }
+    }
+
     fn judge(&mut self, metrics: &RaftMetrics<u64, Peer>) -> Leadership {
         let term = metrics.current_term;
         let ended = metrics.running_state.is_err();
@@ -107,9 +121,9 @@ impl Judge {
         Leadership { leader: Some(self.id), term, ready }
     }
 
-    /// Whether a majority has acknowledged this leader within the election timeout.
+    /// Whether a majority has acknowledged this leader within the election timeout, and it has not released them since.
     fn has_lease(&self, metrics: &RaftMetrics<u64, Peer>) -> bool {
-        self.network.is_heard(self.id, metrics.membership_config.membership(), self.lease)
+        !*self.resigning.borrow() && self.network.is_heard(self.id, metrics.membership_config.membership(), self.lease)
     }
 
     /// Nothing was heard of openraft for a lease. Whoever is alone is not deposed meanwhile.
@@ -142,6 +156,33 @@ pub(crate) fn leave_to_those_who_follow<M: Machine>(inner: &Arc<Inner<M>>) {
             node.raft.runtime_config().elect(node.is_alone());
         }
     });
+}
+
+/// Gives up the lease, stops the heartbeats, and lets the other voters begin an election at once. Those of an earlier release
+/// begin after their timeout.
+pub(crate) fn resign<M: Machine>(inner: &Arc<Inner<M>>) -> bool {
+    const NO_VOTER: u64 = u64::MAX;
+    let (membership, timeout) = (inner.effective(), inner.options.election_timeout);
+    if !inner.leadership.borrow().ready
+        || !inner.network.is_heard(NO_VOTER, &membership, timeout)
+        || inner.resigning.send_replace(true)
+    {
+        return false;
+    }
+    inner.raft.runtime_config().heartbeat(false);
+    let voters = membership.voter_ids().filter(|id| *id != inner.options.id);
+    for (id, peer) in voters.filter_map(|id| Some((id, membership.get_node(&id)?))) {
+        let (network, target) = (inner.network.clone(), Target { id, address: inner.network.address(id, peer) });
+        inner.runtime.spawn(async move { drop(network.greet(target, Ask::Resign).await) });
+    }
+    let node = Arc::downgrade(inner);
+    inner.runtime.spawn(async move {
+        tokio::time::sleep(2 * timeout).await;
+        let Some(node) = node.upgrade() else { return };
+        node.raft.runtime_config().heartbeat(node.machine.read(M::follows) || node.is_alone());
+        node.resigning.send_replace(false);
+    });
+    true
 }
 
 /// Starts an election soon, and again, unless there is another leader by then.

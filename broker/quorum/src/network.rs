@@ -134,9 +134,14 @@ impl Network {
 
     /// Who is at an address?
     pub(crate) async fn hello(&self, target: Target) -> Result<Hello, String> {
+        self.greet(target, Ask::Hello).await
+    }
+
+    /// Sends a request whose response is a [`Hello`].
+    pub(crate) async fn greet(&self, target: Target, ask: Ask) -> Result<Hello, String> {
         let own = self.identities.own();
         let route = self.route(target.id, own);
-        let request = wire::encode(&Request { route, ask: Ask::Hello }, &[]);
+        let request = wire::encode(&Request { route, ask }, &[]);
         let answer =
             self.transport.call(target, request, self.request_timeout).await.map_err(|error| error.to_string())?;
         match wire::decode::<Response>(&answer).map_err(|error| error.to_string())?.0.answer {

@@ -105,6 +105,8 @@ pub(crate) struct Inner<M: Machine> {
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
     /// Whether another leader is being sought.
     pub(crate) seeking: AtomicBool,
+    /// Whether this leader is waiting for a successor.
+    pub(crate) resigning: watch::Sender<bool>,
     pub(crate) silence: Arc<Silence>,
     /// While the log is empty: what shows that a quorum has existed, in words.
     pub(crate) evidence: parking_lot::Mutex<Option<String>>,
@@ -263,7 +265,9 @@ impl<M: Machine> Quorum<M> {
         }
         let silence = Arc::new(Silence::new(options.election_timeout));
         let tasks = Tasks::new();
-        let watched = leadership::watch(&raft, &options, network.clone(), Arc::clone(&silence), pendulum, &tasks);
+        let resigning = watch::Sender::new(false);
+        let judge = leadership::Judge::new(&options, network.clone(), Arc::clone(&silence), resigning.subscribe());
+        let watched = leadership::watch(&raft, judge, pendulum, &tasks);
         let inner = Inner {
             options,
             raft,
@@ -278,6 +282,7 @@ impl<M: Machine> Quorum<M> {
             download: Default::default(),
             changing: Arc::default(),
             seeking: AtomicBool::new(false),
+            resigning,
             silence,
             evidence: parking_lot::Mutex::new(evidence),
             clock,
@@ -391,6 +396,13 @@ impl<M: Machine> Quorum<M> {
     pub fn leader_connection_lost(&self, leader: u64) {
         self.inner.silence.end_backoff();
         leadership::seek_another(&self.inner, leader);
+    }
+
+    /// Lets another voter lead, if the others that respond are a majority. Returns whether this leader has stepped down; it resumes
+    /// if none is elected. Waits neither for a disk nor for the election. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn resign(&self) -> bool {
+        leadership::resign(&self.inner)
     }
 
     /// Waits until this node's part in the quorum ends, and says why: a failed write, or [`Quorum::shutdown`]. A node that had a vote

@@ -10,6 +10,7 @@ use openraft::{Snapshot, SnapshotMeta, Vote};
 
 use crate::election;
 use crate::formation;
+use crate::leadership;
 use crate::machine::{At, Machine};
 use crate::node::Inner;
 use crate::store::{Peer, TypeConfig};
@@ -77,6 +78,13 @@ async fn answer<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(A
         }
         Ask::Install { vote, meta, offset, total } => install(inner, vote, meta, (offset, total), &body).await?,
         Ask::Hello => Answer::Hello(hello(inner, &request.route)),
+        Ask::Resign => {
+            let leader = inner.raft.metrics().borrow().current_leader;
+            if let Some(leader) = leader.filter(|leader| request.route.from.is_some_and(|(id, _)| id == *leader)) {
+                leadership::seek_another(inner, leader);
+            }
+            Answer::Hello(hello(inner, &request.route))
+        }
         Ask::Pull(pull) => return pulled(inner, pull).await,
     };
     Ok((answer, Bytes::new()))
@@ -103,7 +111,7 @@ fn is_of_other_generation<M: Machine>(inner: &Inner<M>, request: &Request) -> bo
     let sender_has_metadata = match &request.ask {
         Ask::Hello => false,
         Ask::Pull(pull) => pull.after != At::default(),
-        Ask::Append(_) | Ask::Vote(_) | Ask::Install { .. } => true,
+        Ask::Append(_) | Ask::Vote(_) | Ask::Install { .. } | Ask::Resign => true,
     };
     sender_has_metadata && inner.identities.has_joined() && request.route.generation != inner.identities.generation()
 }

@@ -74,6 +74,8 @@ pub(crate) enum Ask {
     Hello,
     /// What was committed behind this?
     Pull(Pull),
+    /// The leader steps down, and the receiver should seek another one. The response is that to `Hello`.
+    Resign,
 }
 
 /// What an observer asks for.

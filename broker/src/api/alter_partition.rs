@@ -4,11 +4,13 @@
 //! With a tagged field of our own, the request instead reports a broker's logs of partitions that have no leader, the ids
 //! of its logs' current copies, or its load.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::time::Duration;
 
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
-use jackdaw_broker_core::controller::log_election::decode_reports;
+use jackdaw_broker_core::controller::log_election::{decode_reports, locate};
+use jackdaw_broker_core::degraded::step_down;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
 use jackdaw_protocol::extensions::fields::{self, Extended};
@@ -21,7 +23,7 @@ use uuid::Uuid;
 use super::{Context, Handler, Reply, errors};
 use crate::balancer;
 use crate::broker::Broker;
-use crate::control_plane::{copy_ids, handover, log_elections};
+use crate::control_plane::{copy_ids, degraded, handover, log_elections};
 use crate::topics::ChangeError;
 
 const BROKER_EPOCHS_SINCE: i16 = 3;
@@ -42,7 +44,8 @@ impl Handler for AlterPartitionRequest {
             handover::prepare(ctx.broker, |image| changes_of_removed_leaders(&self, image, version, defaults));
             ctx.broker.topics.store().change(|catalog| {
                 let mut records = Vec::new();
-                let response = decide(self, catalog.image(), version, defaults, &mut records);
+                let unreachable = degraded::controller::unreachable_for(ctx.broker, catalog.image(), Duration::ZERO);
+                let response = decide(self, catalog.image(), &unreachable, version, defaults, &mut records);
                 (records, response)
             })
         });
@@ -78,6 +81,7 @@ fn receive_report(
 fn decide(
     request: AlterPartitionRequest,
     image: &Image,
+    unreachable: &BTreeMap<i32, BTreeSet<i32>>,
     version: i16,
     defaults: ElectionDefaults,
     records: &mut Vec<Record>,
@@ -96,6 +100,10 @@ fn decide(
                 return answer.with_error_code(ResponseError::InvalidRequest.code());
             }
             match isr::change(image, leader, &change(id, asked, version), defaults) {
+                // Its followers are about to replace it, which they cannot do from outside the ISR.
+                Ok(done) if done.after.isr.len() == 1 && is_unreachable(image, id, asked, unreachable) => {
+                    answer.with_error_code(ResponseError::OperationNotAttempted.code())
+                }
                 Ok(done) => {
                     if done.record.is_some() {
                         changed.insert((id, asked.partition_index));
@@ -113,6 +121,10 @@ fn decide(
         TopicData::default().with_topic_id(id).with_partitions(partitions)
     });
     AlterPartitionResponse::default().with_topics(topics.collect())
+}
+
+fn is_unreachable(image: &Image, id: Uuid, asked: &Asked, unreachable: &BTreeMap<i32, BTreeSet<i32>>) -> bool {
+    locate(image, (id, asked.partition_index)).is_some_and(|(_, it)| step_down::is_unreachable(it, unreachable))
 }
 
 /// The records of the partitions whose leader a reassignment removes. A change of their ISR can complete it.

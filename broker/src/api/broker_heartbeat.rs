@@ -4,12 +4,12 @@
 //! itself; here they are in one of [our own fields](fields).
 
 use jackdaw_broker_core::controller::registration::Beat;
-use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::control_plane::{members, write_times};
+use crate::control_plane::{degraded, members, write_times};
 
 impl Handler for BrokerHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerHeartbeatResponse> {
@@ -47,9 +47,14 @@ impl Handler for BrokerHeartbeatRequest {
                 if let Some(times) = self.field(fields::WRITE_TIMES) {
                     write_times::receive(ctx.broker, said.broker, times.parse().unwrap_or_default());
                 }
+                let delays = self.field(fields::DELAYS).and_then(|it| it.parse().ok());
+                let leaving = self.field(fields::DEGRADED).unwrap_or_default();
+                let delays = degraded::controller::receive(ctx.broker, &said, delays, &leaving);
                 let version = reply.is_sure.then(|| ctx.broker.topics.quorum().version());
                 let answer = response.with_is_caught_up(reply.caught_up).with_is_fenced(reply.fenced);
-                let answer = answer.with_field(fields::METADATA_VERSION, version);
+                let answer = answer
+                    .with_field(fields::METADATA_VERSION, version)
+                    .with_field(fields::CLUSTER_DELAYS, Json::of(&delays));
                 return Reply::Now(answer.with_should_shut_down(reply.should_shut_down));
             }
             Ok(Err(stale)) => errors::broker_epoch(stale),

@@ -103,7 +103,9 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let has_conditions = broker.tiering.as_ref().and_then(|it| it.checkpoints.has_conditional_writes.get().copied());
     let (image, config) = (broker.topics.image(), broker.config());
     let failed_tasks = Vec::from_iter(broker.supervisor.reports().into_iter().filter(|task| task.failures > 0));
+    let degraded = broker.lifecycle.delays.lock().degraded.clone();
     DescribeNodeResponse::default()
+        .with_field(fields::DEGRADED_DIRS, (!degraded.is_empty()).then(|| Json::of(&degraded)))
         .with_field(fields::FAILED_TASKS, (!failed_tasks.is_empty()).then(|| Json::of(&failed_tasks)))
         .with_field(fields::UNDELETION_OFF, deleted_topics::is_off_by_default(&image, &config).then_some(()))
         .with_field(fields::HEALING_OFF, balancer::Settings::plans_by_default(&config, &image).then_some(()))

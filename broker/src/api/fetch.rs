@@ -34,12 +34,12 @@ use crate::broker::Broker;
 use crate::clients::racks;
 use crate::diskless::leader::RESPONSE_SLICE_BYTES;
 use crate::net::Outgoing;
-use crate::partition::Partition;
-use crate::partition::fetch_set::{Bounds, Client, FetchSet, Identity, Round};
+use crate::partition::fetch_set::{Bounds, Client, FetchSet, FollowerFlags, Identity, Round};
 use crate::partition::fetch_wait::{self, Progress, Wakeup};
 use crate::partition::read::{ConsumerRead, FollowerRead, ReadFor};
 use crate::partition::retained_sets::SharedSet;
 use crate::partition::traffic::Locality;
+use crate::partition::{ClientAccess, Partition};
 use crate::topics::{self, Registry};
 use response::Response;
 
@@ -51,12 +51,12 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
     if version < BATCHES_SINCE {
         return legacy::serve(ctx, correlation_id, &body, out);
     }
-    let mut accepts_pointers = false;
-    let request = match decode(version, body, &mut accepts_pointers) {
+    let mut flags = FollowerFlags::default();
+    let request = match decode(version, body, &mut flags) {
         Ok(request) => request,
         Err(reason) => return Served::Close(reason),
     };
-    match fetch(&request, accepts_pointers, ctx) {
+    match fetch(&request, flags, ctx) {
         ControlFlow::Break(response) => {
             response.write(correlation_id, version, out).map_or_else(Served::Close, |()| Served::Answered)
         }
@@ -67,11 +67,11 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
 }
 
 #[inline]
-fn decode(version: i16, body: Bytes, accepts_pointers: &mut bool) -> Result<Request, String> {
+fn decode(version: i16, body: Bytes, flags: &mut FollowerFlags) -> Result<Request, String> {
     match Request::read(version, &body) {
         Some(request) => Ok(request),
         None => super::decode(version, body).map(|decoded| {
-            *accepts_pointers = replica::accepts_pointers(&decoded);
+            *flags = replica::flags(&decoded);
             Request::from_codec(version, decoded)
         }),
     }
@@ -89,7 +89,7 @@ impl Handler for FetchRequest {
             body.extend(response.parts);
             FetchResponse::decode(&mut body.freeze(), version).expect("the codec reads what ResponseWriter writes")
         };
-        match fetch(&Request::from_codec(version, self), false, ctx) {
+        match fetch(&Request::from_codec(version, self), FollowerFlags::default(), ctx) {
             ControlFlow::Break(response) => Reply::Now(decode(response)),
             ControlFlow::Continue((fetch, progress)) => Reply::later(async move { decode(fetch.wait(progress).await) }),
         }
@@ -97,8 +97,8 @@ impl Handler for FetchRequest {
 }
 
 /// Begins a request and runs its first round. Returns the response, or the fetch that has to wait.
-fn fetch(request: &Request, accepts_pointers: bool, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Progress)> {
-    let fetch = match Fetch::begin(request, accepts_pointers, ctx) {
+fn fetch(request: &Request, flags: FollowerFlags, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Progress)> {
+    let fetch = match Fetch::begin(request, flags, ctx) {
         Ok(fetch) => fetch,
         Err(error) => return ControlFlow::Break(Response::session_error(ctx.api_version, error)),
     };
@@ -134,7 +134,7 @@ struct Fetch {
 }
 
 impl Fetch {
-    fn begin(request: &Request, accepts_pointers: bool, ctx: &Context<'_>) -> Result<Fetch, SessionError> {
+    fn begin(request: &Request, flags: FollowerFlags, ctx: &Context<'_>) -> Result<Fetch, SessionError> {
         let (broker, version) = (ctx.broker, ctx.api_version);
         let follower = replica::of(request, ctx);
         let replica = follower.and_then(Result::ok).map(|replica| (replica, broker.clock.monotonic()));
@@ -143,7 +143,7 @@ impl Fetch {
             follower: follower.map(|follower| follower.map_err(|error| error.code())),
             read_committed: request.isolation_level == READ_COMMITTED && replica.is_none(),
             may_use_follower: version >= RACK_SINCE,
-            accepts_pointers,
+            flags,
             rack: Some(request.rack.as_str()).filter(|rack| !rack.is_empty()).map(Arc::from),
         };
         let quota = FetchQuota::of(ctx, replica.is_some());
@@ -214,7 +214,8 @@ impl Fetch {
         let (broker, client) = (&self.broker, &self.client);
         let Some(Ok((id, _))) = client.follower else {
             let Client { read_committed, may_use_follower, .. } = *client;
-            let consumer = ConsumerRead { read_committed, may_use_follower, rack: client.rack.as_deref() };
+            let is_isolated = broker.topics.view().client_access() == ClientAccess::Isolated;
+            let consumer = ConsumerRead { read_committed, may_use_follower, rack: client.rack.as_deref(), is_isolated };
             return set.read(&ReadFor::Consumer(consumer), self.bounds, &broker.cold_reads);
         };
         let rate = || broker.config().get("leader.replication.throttled.rate").and_then(|rate| rate.parse().ok());
@@ -225,7 +226,7 @@ impl Fetch {
             throttled_rate: &|| rate().unwrap_or(f64::MAX),
             recovery_rate: &|| crate::partition::throttle::recovery_rate(&broker.config()),
             is_electable: &|partition: &Partition| replica::is_electable(broker, partition, id),
-            pointer_budget: client.accepts_pointers.then_some(&pointer_budget),
+            pointer_budget: client.flags.accepts_pointers.then_some(&pointer_budget),
         };
         set.read(&ReadFor::Follower(follower), self.bounds, &broker.cold_reads)
     }

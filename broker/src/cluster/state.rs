@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use jackdaw_balancer::status::Status;
@@ -12,7 +12,10 @@ use jackdaw_broker_core::controller::balancer::loads::Loads;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::Liveness;
 use jackdaw_broker_core::controller::log_election::LogElections;
+use jackdaw_broker_core::degraded::detector::Peers;
+use jackdaw_broker_core::degraded::reports::Reports;
 use jackdaw_broker_core::metadata::write_times::WriteTimes;
+use jackdaw_protocol::delay_report::{DegradedDirectory, DelayReport};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{Notify, watch};
 
@@ -33,6 +36,19 @@ pub struct Lifecycle {
     pub(crate) refused: watch::Sender<Option<Refused>>,
     /// Counts the heartbeats: not each can name every partition on a failed or full disk.
     pub(crate) turn: AtomicUsize,
+    /// The version of the controller's metadata, by the last response that had it.
+    pub(crate) controller_version: AtomicU64,
+    pub(crate) delays: Mutex<Delays>,
+}
+
+/// How long this broker and the others delay commits.
+#[derive(Default)]
+pub(crate) struct Delays {
+    /// For the next heartbeat; none until the first sample.
+    pub(crate) own: Option<DelayReport>,
+    pub(crate) peers: Option<Peers>,
+    /// The degraded log directories of all brokers, by the last response.
+    pub(crate) degraded: Vec<DegradedDirectory>,
 }
 
 impl Default for Lifecycle {
@@ -44,6 +60,8 @@ impl Default for Lifecycle {
             news: Notify::new(),
             refused: watch::Sender::new(None),
             turn: AtomicUsize::new(0),
+            controller_version: AtomicU64::new(0),
+            delays: Mutex::default(),
         }
     }
 }
@@ -92,6 +110,9 @@ pub struct Members {
     pub(crate) removed_voters: Mutex<BTreeSet<i32>>,
     pub(crate) offline: Mutex<Offline>,
     pub(crate) full: Mutex<Full>,
+    pub(crate) delays: Mutex<Reports>,
+    /// A heartbeat has named a leader that does not respond.
+    pub(crate) leaders_missed: Notify,
     pub(crate) news: Notify,
     pub(crate) log_elections: Mutex<LogElections>,
     /// Notified with each report for `log_elections`.
@@ -144,6 +165,8 @@ impl Members {
             removed_voters: Mutex::default(),
             offline: Mutex::default(),
             full: Mutex::default(),
+            delays: Mutex::default(),
+            leaders_missed: Notify::new(),
             log_elections: Mutex::default(),
             logs_reported: Condvar::new(),
             elections_due: Arc::default(),

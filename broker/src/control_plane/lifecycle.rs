@@ -28,7 +28,7 @@ use jackdaw_protocol::messages::{
 };
 
 use super::call::{ChannelError, call_controller};
-use super::{handover, write_times};
+use super::{degraded, handover, write_times};
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::partition::{Flusher, Partition};
@@ -221,7 +221,9 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         }
         let interval = Duration::from_millis(broker.config().broker_heartbeat_interval_ms);
         let (offline, offline_count) = offline_partitions(&broker);
-        let said = heartbeat(&broker, broker.lifecycle.is_stopping(), &offline);
+        let (leaving, leaving_count) = leaving_partitions(&broker);
+        let said =
+            heartbeat(&broker, broker.lifecycle.is_stopping(), &offline).with_nondefault(fields::DEGRADED, leaving);
         // A failed heartbeat starts the sweep again.
         let previous = std::mem::take(&mut sweep);
         let response = beat(&broker, &said).await;
@@ -230,7 +232,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             Ok(answer) => match ResponseError::try_from_code(answer.error_code) {
                 None => {
                     trouble.over();
-                    sweep = previous.after_heartbeat(offline_count);
+                    sweep = previous.after_heartbeat(offline_count.max(leaving_count));
                     match (answer.is_fenced, sweep.heartbeats_left) {
                         // A broker that waits to be unfenced retries soon.
                         (true, _) => PAUSE,
@@ -287,8 +289,8 @@ async fn wait_for_next_heartbeat(broker: &Broker, wait: Duration) {
     }
 }
 
-/// The heartbeats that follow each other without a pause, until each offline partition has been named once. Partitions
-/// that stay offline after that are named at the usual interval.
+/// The heartbeats that follow each other without a pause, until each offline or degraded partition has been named once.
+/// Those that remain after that are named at the usual interval.
 #[derive(Clone, Copy, Default)]
 struct Sweep {
     offline: usize,
@@ -362,6 +364,7 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[PartitionId]) -> 
         .with_field(fields::WRITE_TIMES, write_times::report(broker).as_ref().map(Json::of))
         .with_nondefault(fields::MISSED, broker.topics.view().missed())
         .with_nondefault(fields::FULL, full)
+        .with_field(fields::DELAYS, broker.lifecycle.delays.lock().own.as_ref().map(Json::of))
 }
 
 async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<BrokerHeartbeatResponse, ChannelError> {
@@ -373,6 +376,10 @@ async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<
     broker.topics.view().asks_controller(at);
     let answer = call_controller(broker, request, session / 2).await?;
     broker.topics.view().controller_answered();
+    degraded::note_response(broker, &answer);
+    if let Some(version) = controller_version(&answer) {
+        broker.lifecycle.controller_version.store(version, Ordering::Relaxed);
+    }
     // By now it has to know what was decided while it was not heard.
     let knows_all = controller_version(&answer).is_some_and(|version| broker.topics.image().version >= version);
     if answer.error_code == 0 && !answer.is_fenced && knows_all && !was_own && !is_own(broker) {
@@ -429,6 +436,13 @@ fn offline_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
     let count = offline.len();
     let named = named(offline, NAMED_AT_ONCE, turn, |(stays, _)| stays);
     (named.into_iter().map(|(_, partition)| partition).collect(), count)
+}
+
+/// The partitions of degraded directories whose ISR this broker leaves: those for the next heartbeat, and the number of all.
+fn leaving_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
+    let all: Vec<_> = degraded::leaving_replicas(broker).iter().map(|it| (it.topic_id(), it.index())).collect();
+    let count = all.len();
+    (named(all, NAMED_AT_ONCE, broker.lifecycle.turn.load(Ordering::Relaxed), |_| ()), count)
 }
 
 /// Whether another replica can be elected cleanly, but the ISR without this broker is below `min.insync.replicas`.

@@ -13,6 +13,7 @@ use jackdaw_broker_core::controller::registration::{
     self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError, suspects,
 };
 use jackdaw_broker_core::controller::{election_defaults, features};
+use jackdaw_broker_core::degraded::reports::Reports;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;
@@ -333,6 +334,7 @@ fn begin_or_end(broker: &Broker, now: Duration, begins: bool) {
     // Of an earlier term: a disk may serve again since.
     *broker.members.offline.lock() = Offline::default();
     *broker.members.full.lock() = Full::default();
+    *broker.members.delays.lock() = Reports::default();
     let mut liveness = broker.members.liveness.lock();
     if !begins {
         liveness.end();

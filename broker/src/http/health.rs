@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use crate::broker::Broker;
+use crate::partition::ClientAccess;
 use crate::spawn;
 
 /// A node whose request workers run no task for this long is not live.
@@ -45,6 +46,9 @@ pub(super) fn readiness(phase: Phase, broker: Option<&Broker>) -> Result<String,
     }
     if broker.topics.is_stalled() {
         return Err(format!("broker {node} has stopped applying metadata"));
+    }
+    if broker.topics.view().client_access() == ClientAccess::Closed {
+        return Err(format!("broker {node} was replaced as a leader, and has not applied that metadata"));
     }
     if !broker.flushers().iter().any(|flusher| flusher.is_available()) {
         return Err("all log directories are offline".to_owned());

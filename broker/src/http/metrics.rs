@@ -89,6 +89,7 @@ pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -
     traffic::collect(&hosted, &mut scrape);
     racks::collect(&hosted, broker.clients.rack.is_some(), &mut scrape);
     syncs::collect(&broker.topics, &mut scrape);
+    syncs::collect_degraded(&broker.topics, &broker.lifecycle.delays.lock(), &mut scrape);
     scrape.finish()
 }
 

@@ -1,6 +1,10 @@
-//! The latency of syncs: of each log directory's journal and logs, and of the metadata log.
+//! The latency of syncs: of each log directory's journal and logs, and of the metadata log; and the directories that are degraded.
+
+use std::sync::Arc;
 
 use super::scrape::{Labels, Scrape};
+use crate::cluster::state::Delays;
+use crate::partition::Flusher;
 use crate::topics::Topics;
 
 pub(crate) fn collect(topics: &Topics, scrape: &mut Scrape) {
@@ -16,4 +20,22 @@ pub(crate) fn collect(topics: &Topics, scrape: &mut Scrape) {
     if let Some(syncs) = topics.quorum().syncs() {
         series.add_latencies(Labels::NONE, &syncs);
     }
+}
+
+pub(crate) fn collect_degraded(topics: &Topics, delays: &Delays, scrape: &mut Scrape) {
+    let own = delays.own.iter().flat_map(|it| &it.degraded);
+    let row = |flusher: &Arc<Flusher>| {
+        let path = flusher.dir().path().display().to_string();
+        (Labels::new(&[("dir", &path)]), own.clone().find(|it| it.path == path))
+    };
+    let rows: Vec<_> = topics.dirs().iter().map(row).collect();
+    let seconds = |ms: u64| ms as f64 / 1000.0;
+    let help = "1 if the replicas of the log directory stay out of the ISRs, because it alone has delayed commits";
+    scrape.gauge_rows("jackdaw_log_dir_degraded", help, &rows, Option::is_some);
+    let help = "The time that a degraded log directory added to commits when it was last slow";
+    scrape.gauge_rows("jackdaw_log_dir_degraded_delay_seconds", help, &rows, |it| it.map(|it| seconds(it.delay_ms)));
+    let help = "The same for the slowest other broker at that time";
+    scrape.gauge_rows("jackdaw_log_dir_degraded_peers_delay_seconds", help, &rows, |it| {
+        it.map(|it| seconds(it.peers_delay_ms))
+    });
 }

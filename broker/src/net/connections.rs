@@ -16,6 +16,7 @@ use jackdaw_broker_core::limits;
 use parking_lot::{Mutex, MutexGuard};
 
 use super::backlogs::{Backlogs, Client, PROGRESS_MS};
+use super::socket_handle::SocketHandle;
 use crate::clients::activity::Activity;
 use crate::metrics::scrape::{Labels, Scrape};
 
@@ -70,6 +71,7 @@ pub(crate) struct Vitals {
     closing: AtomicBool,
     reason: Mutex<Option<&'static str>>,
     pub(crate) waker: AtomicWaker,
+    pub(crate) socket: SocketHandle,
 }
 
 impl Vitals {
@@ -379,6 +381,12 @@ impl Registry {
         if let Some(known) = self.connections.lock().by_id.get(&id) {
             known.vitals.close(reason);
         }
+    }
+
+    /// Closes all connections but those of other nodes, and returns them.
+    pub(crate) fn close_clients(&self, reason: &'static str) -> Vec<Arc<Vitals>> {
+        let all = self.all().into_iter().map(|(_, vitals)| vitals);
+        all.filter(|it| !it.is_of_node.load(Ordering::Relaxed)).inspect(|it| it.close(reason)).collect()
     }
 
     /// Forgets a connection.

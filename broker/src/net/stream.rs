@@ -1,6 +1,7 @@
 //! A connection's bytes, as they are or over TLS.
 
 use std::io::{self, IoSlice};
+use std::os::fd::{AsRawFd, RawFd};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -59,6 +60,13 @@ impl Stream {
                 let (from, to) = tokio::io::split(over_tls);
                 (Box::new(from), Box::new(to))
             }
+        }
+    }
+
+    pub(crate) fn descriptor(&self) -> RawFd {
+        match self {
+            Stream::Plain(stream) => stream.as_raw_fd(),
+            Stream::Tls(stream) => stream.get_ref().0.stream.as_raw_fd(),
         }
     }
 

@@ -21,7 +21,8 @@
 //!   hung write keeps its own worker, and with it the last task that its connection woke, which tokio lets no other
 //!   worker take.
 //! - A directory whose operation hangs (`partition/hang_watch.rs`) is reported as offline by the heartbeat task
-//!   (`control_plane/lifecycle/stalls.rs`), until the disk responds.
+//!   (`control_plane/lifecycle/stalls.rs`), until the disk responds. Its replicas leave their ISRs long before that
+//!   (`control_plane/degraded.rs`).
 //! - Roles change without a wait for the disk (`partition/role_change.rs`). An append that completes after its leader
 //!   stepped down is rejected.
 //! - The appends that a metadata change causes in coordinators run on a thread for each directory
@@ -33,6 +34,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::limits;
@@ -55,6 +57,9 @@ pub(crate) struct DiskQueue {
     inline: AtomicUsize,
     /// When the latest of those began, in nanoseconds of the monotonic clock.
     inline_began_ns: AtomicU64,
+    /// The appends that are running on other threads, and when the last of them ended or the first began.
+    blocking: AtomicUsize,
+    blocking_progress_ns: AtomicU64,
     /// How many appends must still finish quickly before appends return to the workers; 0 while the directory is fast. It is
     /// a count and not a time, so a disk that hangs stays slow.
     slow_appends: AtomicU32,
@@ -80,6 +85,8 @@ impl DiskQueue {
             workers,
             inline: AtomicUsize::new(0),
             inline_began_ns: AtomicU64::new(0),
+            blocking: AtomicUsize::new(0),
+            blocking_progress_ns: AtomicU64::new(0),
             slow_appends: AtomicU32::new(0),
             appends: Semaphore::new(limits::QUEUED_APPEND_THREADS),
             jobs: Semaphore::new(limits::DISK_JOB_THREADS),
@@ -124,7 +131,24 @@ impl DiskQueue {
 
     /// Begins an append on a thread that may block.
     pub(super) fn begin_blocking(&self) -> Appending<'_> {
-        Appending { queue: self, began_ns: self.now_ns(), inline: None }
+        let began_ns = self.now_ns();
+        if self.blocking.load(Ordering::Relaxed) == 0 {
+            self.blocking_progress_ns.store(began_ns, Ordering::Relaxed);
+        }
+        self.blocking.fetch_add(1, Ordering::Release);
+        Appending { queue: self, began_ns, inline: None }
+    }
+
+    /// For how long the running appends have made no progress.
+    pub(crate) fn blocked_appends(&self) -> Duration {
+        let now_ns = self.now_ns();
+        let age = |count: &AtomicUsize, since_ns: &AtomicU64| match count.load(Ordering::Acquire) {
+            0 => 0,
+            _ => now_ns.saturating_sub(since_ns.load(Ordering::Relaxed)),
+        };
+        Duration::from_nanos(
+            age(&self.inline, &self.inline_began_ns).max(age(&self.blocking, &self.blocking_progress_ns)),
+        )
     }
 
     /// Runs an append off the workers, once the directory has a thread for it.
@@ -149,8 +173,8 @@ impl DiskQueue {
 
 impl Drop for Appending<'_> {
     fn drop(&mut self) {
-        let queue = self.queue;
-        if queue.now_ns().saturating_sub(self.began_ns) > SLOW_APPEND_NS {
+        let (queue, now_ns) = (self.queue, self.queue.now_ns());
+        if now_ns.saturating_sub(self.began_ns) > SLOW_APPEND_NS {
             queue.mark_slow();
         } else if self.inline.is_none() {
             let _ = queue.slow_appends.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
@@ -158,6 +182,9 @@ impl Drop for Appending<'_> {
         if let Some(stripe) = self.inline {
             queue.inline.fetch_sub(1, Ordering::Relaxed);
             stripe.leave();
+        } else {
+            queue.blocking_progress_ns.store(now_ns, Ordering::Relaxed);
+            queue.blocking.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }

@@ -97,7 +97,12 @@ fn fill(
         if fetch_offset >= read.bound {
             break;
         }
-        let client = ReadFor::Consumer(ConsumerRead { read_committed: false, may_use_follower: false, rack: None });
+        let client = ReadFor::Consumer(ConsumerRead {
+            read_committed: false,
+            may_use_follower: false,
+            rack: None,
+            is_isolated: false,
+        });
         let limit = Limit { max_bytes: SKIP_BYTES, at_least_one: true, cache: Cache::Loaded };
         let next = partition.read(&client, &Params { fetch_offset, max_bytes: i32::MAX, ..params }, limit)?;
         // The high watermark of the response must cover its records.

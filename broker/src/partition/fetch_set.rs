@@ -44,6 +44,15 @@ impl PartialEq for Identity {
     }
 }
 
+/// What a follower reports about itself in each request.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct FollowerFlags {
+    /// Whether it can download the records of diskless partitions.
+    pub(crate) accepts_pointers: bool,
+    /// Whether its log directory is degraded.
+    pub(crate) is_degraded: bool,
+}
+
 /// Everything about a client that its authorization and its reads depend on. If it changes, the set starts over.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Client {
@@ -53,8 +62,7 @@ pub(crate) struct Client {
     pub(crate) follower: Option<Result<(i32, i64), i16>>,
     pub(crate) read_committed: bool,
     pub(crate) may_use_follower: bool,
-    /// Whether a follower can download the records of diskless partitions.
-    pub(crate) accepts_pointers: bool,
+    pub(crate) flags: FollowerFlags,
     pub(crate) rack: Option<Arc<str>>,
 }
 
@@ -87,8 +95,18 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    fn record_fetch(&mut self, replica: (i32, i64, Option<i32>), wanted: &Wanted, session: &Arc<SessionActivity>) {
+    fn record_fetch(
+        &mut self,
+        replica: (i32, i64, Option<i32>),
+        is_degraded: bool,
+        wanted: &Wanted,
+        session: &Arc<SessionActivity>,
+    ) {
         let Some(partition) = self.watch.as_ref().and_then(Watch::partition) else { return };
+        // A change of the flag replaces the member, and a new leader epoch begins without the flag.
+        if is_degraded || self.link.is_none() {
+            partition.change_leader_state(|leader| leader.set_degraded(replica.0, is_degraded));
+        }
         let counts = partition.record_fetch(replica, &wanted.params);
         if matches!(counts, Ok(true)) {
             self.link
@@ -205,7 +223,7 @@ impl FetchSet {
         let is_outdated = is_other_client || self.invalidations != invalidations.count();
         let slots: Vec<usize> = if is_other_client {
             self.client = Some(client.clone());
-            self.waiter.accepts_pointers.store(client.accepts_pointers, Ordering::Relaxed);
+            self.waiter.accepts_pointers.store(client.flags.accepts_pointers, Ordering::Relaxed);
             (0..self.partitions.len()).collect()
         } else if is_outdated {
             self.outdated_slots(invalidations)
@@ -259,9 +277,10 @@ impl FetchSet {
     /// `replica` is as for [`Partition::replica_fetched`].
     pub(crate) fn record_fetch(&mut self, replica: (i32, i64, Option<i32>), now: Duration, has_progressed: bool) {
         let _wakeups = Wakeups::delay();
+        let is_degraded = self.client.as_ref().is_some_and(|client| client.flags.is_degraded);
         for slot in self.pending() {
             let (wanted, member) = self.partitions.entry_mut(slot);
-            member.record_fetch(replica, wanted, &self.activity);
+            member.record_fetch(replica, is_degraded, wanted, &self.activity);
         }
         self.activity.fetched(now, replica.2.is_some(), has_progressed);
     }

@@ -17,6 +17,7 @@ use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
+use super::commit_delay::CommitSyncs;
 use super::disk_queue::DiskQueue;
 use super::flush_scheduler::{Turn, Turns};
 use super::hang_watch::HangWatch;
@@ -59,6 +60,8 @@ pub struct Flusher {
     clock: Arc<Clock>,
     queue: DiskQueue,
     hang: HangWatch,
+    commit_syncs: Mutex<CommitSyncs>,
+    is_degraded: AtomicBool,
     space: Mutex<Option<Space>>,
     asked: Mutex<Asked>,
     signal: Arc<Signal>,
@@ -117,6 +120,8 @@ impl Flusher {
             clock,
             supervisor,
             hang: HangWatch::default(),
+            commit_syncs: Mutex::default(),
+            is_degraded: AtomicBool::new(false),
             space: Mutex::default(),
             asked: Mutex::default(),
             journal_syncs: Histogram::default(),
@@ -152,6 +157,20 @@ impl Flusher {
     /// Updates [`Flusher::is_hung`]. To be called several times within `timeout`. Takes no lock that is held during IO.
     pub(crate) fn check_for_hang(&self, timeout: Duration) {
         self.hang.check(&self.dir, self.clock.monotonic(), timeout);
+    }
+
+    /// What the directory has added to commits since the last call; `None` if it was idle. For one caller.
+    pub(crate) fn sample_delay(&self) -> Option<Duration> {
+        self.commit_syncs.lock().sample(self.clock.monotonic(), self.queue.blocked_appends())
+    }
+
+    /// Whether its replicas stay out of the ISRs, because it alone has delayed commits.
+    pub(crate) fn is_degraded(&self) -> bool {
+        self.is_degraded.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_degraded(&self, is_degraded: bool) {
+        self.is_degraded.store(is_degraded, Ordering::Relaxed);
     }
 
     pub(crate) fn queue(&self) -> &DiskQueue {
@@ -285,10 +304,11 @@ impl Flusher {
 
     /// Takes out of `wanted`, and answers, those that need a flush.
     fn journal(&self, wanted: &mut Vec<Wanted>) -> Vec<Wanted> {
-        let stopwatch = self.clock.stopwatch();
-        let Journaled { done, mut left } = self.dir.journal(&begin(wanted));
+        let (logs, frames) = (begin(wanted), self.dir.journal_frames());
+        let (Journaled { done, mut left }, duration) =
+            self.measure(wanted, || self.dir.journal(&logs), || self.dir.journal_frames() != frames);
         if !done.is_empty() {
-            self.journal_syncs.record(stopwatch.elapsed());
+            self.journal_syncs.record(duration);
         }
         report(wanted, done);
         left.sort_unstable();
@@ -297,7 +317,30 @@ impl Flusher {
     }
 
     fn flush(&self, wanted: &[Wanted]) {
-        report(wanted, self.timed(|| self.dir.flush_many(&begin(wanted))));
+        let logs = begin(wanted);
+        let (results, duration) = self.measure(wanted, || self.dir.flush_many(&logs), || true);
+        self.log_syncs.record(duration);
+        report(wanted, results);
+    }
+
+    /// Runs a sync of these logs, and returns its duration. That counts as a delay of commits if it `has_synced` replicated records.
+    fn measure<T>(
+        &self,
+        wanted: &[Wanted],
+        sync: impl FnOnce() -> T,
+        has_synced: impl FnOnce() -> bool,
+    ) -> (T, Duration) {
+        let delays_commits = wanted.iter().any(|(partition, _)| partition.has_unsynced_replicated_records());
+        let began = self.clock.monotonic();
+        if delays_commits {
+            self.commit_syncs.lock().begin(began);
+        }
+        let result = sync();
+        let ended = self.clock.monotonic();
+        if delays_commits {
+            self.commit_syncs.lock().end(ended, has_synced().then_some(ended - began));
+        }
+        (result, ended - began)
     }
 
     /// Runs a flush of logs in this directory, and records its duration.

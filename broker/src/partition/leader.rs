@@ -47,6 +47,13 @@ pub struct Surroundings<'a> {
     pub active: &'a dyn Fn(i32) -> Option<i64>,
 }
 
+impl Surroundings<'_> {
+    /// The ISR does not shrink below this size for a slow replica. One disk is not enough for that, whatever the minimum.
+    fn smallest_isr(&self) -> usize {
+        self.min_isr.max(2)
+    }
+}
+
 /// One replica on another broker.
 #[derive(Clone, Debug)]
 pub struct Follower {
@@ -74,6 +81,8 @@ pub struct Follower {
     stands_since: Option<Duration>,
     /// It was to leave for that, and has not gone on since.
     is_stuck: bool,
+    /// It reports that its log directory is degraded.
+    is_degraded: bool,
     /// It has asked since it left the replicas in sync, if it did.
     asks: bool,
     /// When it last made progress, if it is copying the log: it was empty or behind the removal offset in this leader epoch,
@@ -100,6 +109,7 @@ impl Follower {
             leader_end_then: i64::MAX,
             stands_since: None,
             is_stuck: false,
+            is_degraded: false,
             asks: true,
             copied_at: None,
             resumed_from: None,
@@ -144,7 +154,8 @@ impl Follower {
         self.activity.as_ref().map_or(self.followed_at, |session| self.followed_at.max(session.followed_at.get()))
     }
 
-    /// Since when it has lacked records, and made no progress here or on another partition of its session.
+    /// Since when it has lacked records, and made no progress here or on another partition of its session. A degraded follower replaces one
+    /// that could not leave otherwise. The high watermark stops waiting for a stalled follower outside the ISR after the same time.
     fn stalled_since(&self) -> Option<Duration> {
         let since = self.stands_since?;
         Some(self.activity.as_ref().map_or(since, |session| since.max(session.progressed_at.get())))
@@ -476,7 +487,27 @@ impl Leader {
     /// Whether recording a follower's unchanged fetch again would add nothing to the times of its session.
     pub(super) fn is_idle(&self, id: i32, session: &Arc<SessionActivity>) -> bool {
         let is_in = |f: &Follower| f.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session));
-        self.isr.contains(&id) && self.followers.iter().any(|f| f.id == id && f.was_at_end() && is_in(f))
+        let is_settled = |f: &Follower| f.is_degraded || self.isr.contains(&id);
+        self.followers.iter().any(|f| f.id == id && is_settled(f) && f.was_at_end() && is_in(f))
+    }
+
+    pub(super) fn set_degraded(&mut self, id: i32, is_degraded: bool) {
+        self.followers.iter_mut().filter(|f| f.id == id).for_each(|f| f.is_degraded = is_degraded);
+    }
+
+    /// Whether a follower outside the ISR should join it. A degraded one would slow it down, and only replaces a missing replica.
+    fn is_wanted(&self, follower: &Follower, around: &Surroundings<'_>) -> bool {
+        !follower.is_stuck && (!follower.is_degraded || self.isr.len() < around.smallest_isr())
+    }
+
+    /// Whether a follower outside the ISR has all that is committed, and has fetched in this leader epoch and since it left.
+    fn can_join(&self, follower: &Follower, around: &Surroundings<'_>) -> bool {
+        let committed = around.high_watermark.max(self.epoch_start).max(self.committed);
+        !self.isr.contains(&follower.id)
+            && follower.asks
+            && follower.log_start >= self.deleted
+            && follower.end.is_some_and(|end| end >= committed)
+            && follower.may_be_in_sync(around)
     }
 
     /// The high watermark that the offsets known allow; none where it must stay what it is. Below
@@ -493,7 +524,10 @@ impl Leader {
         for follower in &self.followers {
             if self.counts(follower.id) {
                 least = least.min(follower.end?);
-            } else if !follower.is_stuck && follower.is_caught_up(around) && follower.may_be_in_sync(around) {
+            } else if self.is_wanted(follower, around)
+                && follower.is_caught_up(around)
+                && follower.may_be_in_sync(around)
+            {
                 // About to join: would the high watermark run ahead of it, it could not.
                 least = least.min(follower.end?);
             }
@@ -578,16 +612,8 @@ impl Leader {
         if !self.may_propose(around.now) {
             return None;
         }
-        let committed = around.high_watermark.max(self.epoch_start).max(self.committed);
         let out = |f: &&Follower| self.isr.contains(&f.id) && f.end != Some(around.end) && !f.is_caught_up(around);
-        let back = |f: &&Follower| {
-            !self.isr.contains(&f.id)
-                && f.asks
-                && !f.is_stuck
-                && f.log_start >= self.deleted
-                && f.end.is_some_and(|end| end >= committed)
-                && f.may_be_in_sync(around)
-        };
+        let back = |f: &&Follower| self.can_join(f, around) && self.is_wanted(f, around);
         let added: Vec<i32> = self.followers.iter().filter(back).map(|f| f.id).collect();
         // One thing at a time: a replica that joins is good news, and needs no clock.
         let removed: Vec<i32> =
@@ -614,22 +640,25 @@ impl Leader {
                 _ => follower.stands_since = Some(around.now),
             }
         }
+        let is_stalled =
+            |f: &&Follower| f.stalled_since().is_some_and(|at| around.now.saturating_sub(at) >= self.stall_max);
+        let stalled = self.followers.iter().filter(is_stalled).map(|f| f.id);
+        let (removed, outside): (Vec<i32>, Vec<i32>) = stalled.partition(|id| self.isr.contains(id));
+        self.set_stuck(&outside);
         if !self.may_propose(around.now) {
             return None;
         }
-        let stands =
-            |f: &&Follower| f.stalled_since().is_some_and(|at| around.now.saturating_sub(at) >= self.stall_max);
-        let in_sync = || self.followers.iter().filter(|f| self.isr.contains(&f.id));
-        let removed: Vec<i32> = in_sync().filter(stands).map(|f| f.id).collect();
-        let others = in_sync().filter(|f| !removed.contains(&f.id)).map(|f| f.end.unwrap_or(-1));
-        let least = others.min().unwrap_or(around.end);
-        // One disk alone is not enough for so short a pause, whatever the minimum.
-        if self.isr.len() - removed.len() < around.min_isr.max(2) || least <= around.high_watermark.max(self.committed)
-        {
+        let missing = around.smallest_isr().saturating_sub(self.isr.len() - removed.len());
+        let is_substitute =
+            |f: &&Follower| !removed.is_empty() && f.is_degraded && !f.is_stuck && self.can_join(f, around);
+        let added: Vec<i32> = self.followers.iter().filter(is_substitute).map(|f| f.id).take(missing).collect();
+        let remains = |f: &&Follower| added.contains(&f.id) || (self.isr.contains(&f.id) && !removed.contains(&f.id));
+        let least = self.followers.iter().filter(remains).map(|f| f.end.unwrap_or(-1)).min().unwrap_or(around.end);
+        if added.len() < missing || least <= around.high_watermark.max(self.committed) {
             return None;
         }
         self.set_stuck(&removed);
-        self.propose_change(around, Vec::new(), removed)
+        self.propose_change(around, added, removed)
     }
 
     /// They join again only after they have taken something.

@@ -28,6 +28,8 @@ pub(crate) struct ConsumerRead<'a> {
     /// Whether the client can read from a follower (KIP-392).
     pub(crate) may_use_follower: bool,
     pub(crate) rack: Option<&'a str>,
+    /// Whether this broker reaches no other node.
+    pub(crate) is_isolated: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -217,6 +219,10 @@ impl Partition {
         }
         if read.is_redirect() {
             return Ok(());
+        }
+        // A successor may have further records, and an empty response would keep the consumer here.
+        if consumer.is_isolated && offset >= read.bound && self.is_cut_off() {
+            return Err(NotServed::NotLeader { leader: -1, epoch: self.leader_epoch() }.into());
         }
         let result = read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
             ReadError::OutOfRange { offset, end, .. }

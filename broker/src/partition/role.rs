@@ -354,7 +354,7 @@ impl Partition {
 
     /// Whether others may lead what this broker takes itself for the leader of: neither the controller nor any follower in sync
     /// answers it.
-    fn is_cut_off(&self) -> bool {
+    pub(super) fn is_cut_off(&self) -> bool {
         let role = self.role.load();
         role.leading().is_some_and(|leading| leading.view.is_unanswered()) && !self.leadership_confirmed()
     }
@@ -383,6 +383,12 @@ impl Partition {
     /// Whether other brokers have replicas that this one leads.
     pub fn leads_others(&self) -> bool {
         self.role.load().leading().is_some()
+    }
+
+    /// Whether a sync of the log would hold up a commit that involves other brokers.
+    pub(super) fn has_unsynced_replicated_records(&self) -> bool {
+        let log = self.log();
+        log.durable_offset() < log.log_end_offset() && !matches!(self.role.load().kind, Kind::Alone)
     }
 
     /// Looks at the leader's state, if this broker leads others.
@@ -533,14 +539,14 @@ impl Partition {
             // Clients are to ask the others who leads.
             self.synced(Err(NotDurable::CutOff));
         }
-        // A replica that was about to join may be gone: nothing else tells of one that is not in sync.
-        self.update_replicas();
         let proposal = self.around(leading, |around| leading.state.lock().propose_without_stuck(around));
         if let Some(proposal) = proposal {
             let (topic, partition, stopped) = (self.topic(), self.index(), &proposal.removed);
             tracing::warn!(%topic, partition, ?stopped, "shrinking the ISR: stalled followers are blocking acks=all");
             leading.view.ask(self, proposal);
         }
+        // A replica that was about to join may be gone or stalled, which causes no event.
+        self.update_replicas();
         true
     }
 

@@ -1,7 +1,7 @@
 //! What partitions need to know of the cluster, and where they put what the controller is to be asked.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::leader::Proposal;
 use super::throttle::Throttle;
 use crate::diskless::queue::UploadQueue;
-use crate::partition::{Partition, RoleTask};
+use crate::partition::{NotDurable, Partition, RoleTask};
 
 /// [`limits::HIGH_WATERMARK_PAUSE`] where consumers fetch from leaders only. A follower then needs the high watermark only
 /// if it becomes the leader, and a response for each one would double the replication requests of a quiet cluster.
@@ -38,6 +38,27 @@ pub struct BrokerView {
     pub is_active: bool,
     /// `broker.rack`.
     pub rack: Option<String>,
+}
+
+/// How a broker treats clients, by what it knows of its own replacement as a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClientAccess {
+    Open,
+    /// It reaches no other node: it may be replaced, or the only one left.
+    Isolated,
+    /// It is replaced, and its metadata does not show that.
+    Closed,
+}
+
+impl ClientAccess {
+    #[inline]
+    fn of(number: u8) -> ClientAccess {
+        match number {
+            0 => ClientAccess::Open,
+            1 => ClientAccess::Isolated,
+            _ => ClientAccess::Closed,
+        }
+    }
 }
 
 /// Brokers by id.
@@ -68,7 +89,9 @@ pub struct View {
     node_epoch: AtomicI64,
     clock: Arc<Clock>,
     lag_max: Duration,
-    stall_max: Duration,
+    /// `None` if slow replicas are not removed.
+    stall_max: Option<Duration>,
+    client_access: AtomicU8,
     session: Duration,
     /// In milliseconds of the monotonic clock.
     heard_until: AtomicU64,
@@ -110,6 +133,8 @@ pub struct View {
 impl View {
     /// A cluster of which nothing is known yet.
     pub fn new(config: &Config, clock: Arc<Clock>) -> Arc<View> {
+        let is_removal_off =
+            config.get("replica.slow.removal.enable").is_some_and(|it| it.trim().eq_ignore_ascii_case("false"));
         Arc::new(View {
             node: config.node_id,
             incarnation: Uuid::new_v4(),
@@ -117,7 +142,8 @@ impl View {
             node_epoch: AtomicI64::new(-1),
             clock,
             lag_max: Duration::from_millis(config.replica_lag_time_max_ms),
-            stall_max: Duration::from_millis(config.replica_stall_time_max_ms),
+            stall_max: (!is_removal_off).then(|| Duration::from_millis(config.replica_stall_time_max_ms)),
+            client_access: AtomicU8::new(ClientAccess::Open as u8),
             session: Duration::from_millis(config.broker_session_timeout_ms),
             heard_until: AtomicU64::new(0),
             selects_by_rack: selects_by_rack(config.get("replica.selector.class")),
@@ -268,7 +294,27 @@ impl View {
 
     /// `replica.stall.time.max.ms`.
     pub(super) fn stall_max(&self) -> Duration {
-        self.stall_max
+        self.stall_max.unwrap_or(Duration::MAX)
+    }
+
+    /// `replica.slow.removal.enable`.
+    pub(crate) fn removes_slow_replicas(&self) -> bool {
+        self.stall_max.is_some()
+    }
+
+    #[inline]
+    pub(crate) fn client_access(&self) -> ClientAccess {
+        ClientAccess::of(self.client_access.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn replace_client_access(&self, access: ClientAccess) -> ClientAccess {
+        ClientAccess::of(self.client_access.swap(access as u8, Ordering::Relaxed))
+    }
+
+    /// Fails the writes that wait for followers, with a retriable error.
+    pub(crate) fn fail_waits(&self) {
+        let partitions = self.waited_for.lock().clone();
+        partitions.iter().for_each(|partition| partition.synced(Err(NotDurable::CutOff)));
     }
 
     /// Whether consumers are sent to replicas of their own rack (KIP-392).

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 
 use super::round::{Followed, Key};
-use crate::partition::{Partition, Rechecks};
+use crate::partition::{Flusher, Partition, Rechecks};
 
 /// Identifies a log directory, by the address of its flusher.
 pub(super) type DirId = usize;
@@ -90,6 +90,12 @@ impl Assigned {
             // It fails only at shutdown.
             let _ = report_move.send((key, Move::Reconfigured));
         }
+    }
+
+    /// Whether the fetcher's log directory, which is one of `all`, is degraded.
+    pub(super) fn is_degraded(&self, all: &[Arc<Flusher>]) -> bool {
+        let is_home = |it: &Arc<Flusher>| self.home.as_ref().is_some_and(|(dir, _)| *dir == Arc::as_ptr(it).addr());
+        all.iter().any(|it| it.is_degraded() && is_home(it))
     }
 
     /// An assigned partition.

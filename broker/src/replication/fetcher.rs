@@ -401,6 +401,9 @@ impl Fetcher {
         {
             request = request.with_min_bytes(1).with_field(fields::POINTER_FORMAT, diskless::FORMAT);
         }
+        if self.assigned.is_degraded(self.broker.flushers()) {
+            request = request.with_field(fields::IS_DEGRADED, ());
+        }
         let Some((_, peer)) = &self.peer else { return Answered::Interrupted };
         let timeout = self.socket_timeout + wait;
         let silence = self.notice_silence(wait);
@@ -512,7 +515,10 @@ impl Fetcher {
             return;
         }
         self.pause = Pause::default();
-        self.broker.topics.view().miss(self.leader, false);
+        if self.broker.topics.view().miss(self.leader, false) {
+            // The controller replaces a leader that stays reported.
+            self.broker.lifecycle.hurry();
+        }
         self.session.answered(response.session_id);
         let (now, now_ms) = (self.broker.clock.monotonic(), self.broker.clock.now_ms());
         let for_threads = self.take_inline(response, now, now_ms);

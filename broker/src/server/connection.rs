@@ -16,6 +16,9 @@ use bytes::{BufMut, Bytes, BytesMut};
 use jackdaw_broker_core::clock::Stopwatch;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
+use jackdaw_protocol::messages::{
+    FetchRequest, FindCoordinatorRequest, MetadataRequest, OffsetCommitRequest, ProduceRequest, Request,
+};
 use jackdaw_security::sasl::kerberos::GSSAPI;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
@@ -36,6 +39,7 @@ use crate::net::connections::{BUSY, HELD_UP, Refused, Vitals};
 use crate::net::request_budget::Share;
 use crate::net::response_queue::Answers;
 use crate::net::stream::Stream;
+use crate::partition::ClientAccess;
 
 /// Why a connection ends.
 #[derive(Debug, thiserror::Error)]
@@ -54,7 +58,7 @@ enum Closing {
     Refused(#[from] Refused),
     #[error("{0}")]
     Barred(#[from] Barred),
-    #[error("this broker has stopped applying metadata")]
+    #[error("this broker's metadata is stale")]
     StaleMetadata,
     /// Only suspends the connection. As an error, it costs other requests no check.
     #[error("a Kerberos ticket awaits verification")]
@@ -105,6 +109,8 @@ struct Connection {
     entry: Option<Entry>,
     /// Until then nothing is read, and no frame worked on: its client has used more than its quota.
     pause: Option<Pin<Box<Sleep>>>,
+    /// It has produced, fetched or committed while this broker was isolated.
+    has_used_partition: bool,
 }
 
 /// Serves a connection until either side closes it. Where somebody has to log in, that is done by the `deadline`.
@@ -121,6 +127,7 @@ pub(crate) async fn run(
         Some(_) => broker.config().sasl.max_receive_size,
         None => broker.config().socket_request_max_bytes,
     });
+    let shared = vitals.clone();
     let mut connection = Connection {
         stream,
         run: ProduceRun::of_connection(info.clone()),
@@ -141,7 +148,10 @@ pub(crate) async fn run(
         postponed: None,
         entry,
         pause: None,
+        has_used_partition: false,
     };
+    // Declared after the connection, so it is dropped first.
+    let _lent = shared.socket.lend(connection.stream.descriptor());
     let closing = connection.serve_timed().await;
     connection.report(&closing);
 }
@@ -306,11 +316,10 @@ impl Connection {
         if self.entry.is_some() && self.info.login.as_ref().is_some_and(|login| login.detect_raw_token(&bytes)) {
             return self.take_raw_token(&bytes);
         }
-        // Unlike an authorization error, this sends clients to other brokers.
-        if self.broker.topics.is_stalled() && self.info.serving == Serving::Clients {
-            return Err(Closing::StaleMetadata);
-        }
         let frame = frame::parse_header(bytes, api::is_flexible)?;
+        if self.broker.topics.is_stalled() || self.broker.topics.view().client_access() != ClientAccess::Open {
+            self.check_stale_metadata(frame.api_key)?;
+        }
         let activity = &self.vitals.activity;
         activity.received(size_of::<i32>() + frame.size, self.broker.clock.coarse_ms());
         if activity.needs_header() {
@@ -344,6 +353,22 @@ impl Connection {
             return self.refuse_version(row, &frame, request);
         }
         self.handle(row, frame, request)
+    }
+
+    /// Unlike an error code, a closed connection sends a client to other brokers. An isolated broker may be the only one left, so
+    /// it closes a connection only when its client has used a partition, and then requests the leader again.
+    #[cold]
+    fn check_stale_metadata(&mut self, api_key: i16) -> Result<(), Closing> {
+        let topics = &self.broker.topics;
+        let is_closed = topics.is_stalled() || topics.view().client_access() == ClientAccess::Closed;
+        self.has_used_partition |=
+            matches!(api_key, ProduceRequest::KEY | FetchRequest::KEY | OffsetCommitRequest::KEY);
+        let returns = self.has_used_partition && matches!(api_key, MetadataRequest::KEY | FindCoordinatorRequest::KEY);
+        if self.info.serving == Serving::Clients && (is_closed || returns) {
+            Err(Closing::StaleMetadata)
+        } else {
+            Ok(())
+        }
     }
 
     /// Handles a request of a supported version.

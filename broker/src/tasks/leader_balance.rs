@@ -10,7 +10,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
-use crate::control_plane::handover;
+use crate::control_plane::{degraded, handover};
 use crate::spawn;
 use crate::topics::ChangeError;
 
@@ -59,11 +59,13 @@ fn written_otherwise(image: &Image) -> Vec<Record> {
 
 fn balance(broker: &Broker) {
     let defaults = election_defaults(&broker.config());
+    let skipped = degraded::controller::recently_unreachable(broker, &broker.topics.image());
+    let due = |image: &Image| leaders::balance_without(image, defaults, &skipped);
     // Without anything to do, which is the rule, no command is held up.
-    while !leaders::balance(&broker.topics.image(), defaults).is_empty() {
-        let prepared = handover::prepare(broker, |image| leaders::balance(image, defaults));
+    while !due(&broker.topics.image()).is_empty() {
+        let prepared = handover::prepare(broker, due);
         let changed = broker.topics.change(|catalog| {
-            let mut records = leaders::balance(catalog.image(), defaults);
+            let mut records = due(catalog.image());
             records.retain(|record| prepared.allows(catalog.image(), record));
             let count = records.len();
             (records, count)

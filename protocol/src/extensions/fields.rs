@@ -39,10 +39,13 @@ tagged_fields! {
         CONTROLLER: String = FIRST + 7, "The `host:port` of the controller in the broker's process.";
         HUNG: Vec<PartitionId> = FIRST + 8, "Those of `OFFLINE` whose disk only hangs.";
         WRITE_TIMES: Json<65_536> = FIRST + 9, "The last write time of each log directory, by its id (`DirTimes`).";
+        DELAYS: Json<65_536> = FIRST + 10, "How long the broker delays commits, and its degraded log directories (`DelayReport`).";
+        DEGRADED: Vec<PartitionId> = FIRST + 11, "The partitions on degraded log directories whose ISR the broker leaves.";
     }
     BrokerHeartbeatResponse in BrokerHeartbeat Response {
         OLD_METADATA_VERSION: u64 = FIRST + 3, "From earlier releases: as `METADATA_VERSION`, but for two seconds.";
         METADATA_VERSION: u64 = FIRST + 5, "The controller's version. The broker may rely on the response for one second.";
+        CLUSTER_DELAYS: Json = FIRST + 10, "The longest delay of the other brokers, and all degraded log directories (`DelayReport`).";
     }
     AlteredPartition in AlterPartition Request.topics.partitions {
         MIN_ISR: i32 = FIRST, "The `min.insync.replicas` by which the leader acknowledges.";
@@ -93,6 +96,7 @@ tagged_fields! {
     }
     FetchRequest in Fetch Request {
         POINTER_FORMAT: u16 = FIRST + 5, "The follower accepts `POINTERS` of this format.";
+        IS_DEGRADED: () = FIRST + 6, "The follower's log directory is degraded, so it joins only an ISR that is too small.";
     }
     // Only to followers. One of an earlier release ignores `START_OVER`, and appends the records.
     FetchedPartition in Fetch Response.responses.partitions {
@@ -136,6 +140,7 @@ tagged_fields! {
         FAILED_TASKS: Json = 12, "The background tasks that have failed since the node's startup (a list of `TaskReport`).";
         UNDELETION_OFF: () = 13, "Deleted topics are erased only because the cluster is not marked as new.";
         HEALING_OFF: () = 14, "This node has no `balancer.mode`, and the cluster is not marked as new.";
+        DEGRADED_DIRS: Json = 15, "The degraded log directories of all brokers (a list of `DegradedDirectory`).";
     }
     Tags in InitializeShareGroupState Request.topics.partitions, in ReadShareGroupState Request.topics.partitions,
         in ReadShareGroupState Response.results.partitions {

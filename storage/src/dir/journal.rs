@@ -70,6 +70,12 @@ impl LogDir {
         done
     }
 
+    /// The number of the journal's syncs so far. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn journal_frames(&self) -> u64 {
+        self.shared.journal.frames()
+    }
+
     /// Whether [`LogDir::tend_journal`] has something to do. Free to ask after every sync; `true` once for each reason.
     pub fn journal_needs_tending(&self) -> bool {
         self.shared.journal.needs_tending()

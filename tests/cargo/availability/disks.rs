@@ -129,7 +129,18 @@ impl Drop for Hang<'_> {
     }
 }
 
-/// The outage lasts a few heartbeats longer than `log.dir.io.timeout.ms`, whose default of 30 s exceeds the target.
+/// With default settings, the partitions with three replicas continue long before the directory is offline.
+#[test]
+fn one_disk_hangs_briefly() {
+    let volume = Volume::new(FileSystem::Ext4, 512);
+    let mut run = Setup::brokers(3).only_topics(|it| it.replicas == 3).disks(3, &[volume.path()]).start();
+    let hang = Hang::new(&volume);
+    run.expect_writes_without(&[3]);
+    drop(hang);
+    run.finish();
+}
+
+/// Partitions with two replicas wait a few heartbeats longer than `log.dir.io.timeout.ms`, whose default of 30 s exceeds the target.
 #[test]
 fn one_disk_hangs() {
     let volume = Volume::new(FileSystem::Ext4, 512);

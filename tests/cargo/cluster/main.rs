@@ -11,6 +11,7 @@ mod buffers;
 mod compaction;
 mod configs;
 mod coverage;
+mod degraded;
 mod discarded;
 mod diskless;
 mod failover;

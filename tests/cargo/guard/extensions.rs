@@ -11,6 +11,7 @@ use jackdaw_broker_core::controller::log_election::{LogEnd, Report, decode_repor
 use jackdaw_broker_core::controller::registration::Extras;
 use jackdaw_broker_core::metadata::write_times::DirTimes;
 use jackdaw_protocol::PartitionId;
+use jackdaw_protocol::delay_report::{DegradedDirectory, DelayReport};
 use jackdaw_protocol::extensions::fields::{self, Declaration, Extended, Field, Json, Packed, StructurePath};
 use jackdaw_protocol::extensions::values::*;
 use jackdaw_protocol::guard::shape::{self, Holds};
@@ -77,9 +78,9 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         .with_is_suspended(true)
         .with_topics(vec![TopicReport::default().with_name("t".into()).with_downloading(vec![3])]);
     let checked = compare_all! {
-        SUSPECTS, SUSPEND, OFFLINE, FULL, HUNG, WANTS_COMMITTED_ENDS, SUSPENDED, MISSING_LOGS, WANTS_LOCAL_LOGS => vec![P, Q];
+        SUSPECTS, SUSPEND, OFFLINE, FULL, HUNG, DEGRADED, WANTS_COMMITTED_ENDS, SUSPENDED, MISSING_LOGS, WANTS_LOCAL_LOGS => vec![P, Q];
         WANTS_ELECTIONS, WANTS_BALANCER, START_OVER, WANTS_STORE_REPORT, WANTS_LOG_FACTS, WANTS_SCHEMA_AUDIT, COPIED => ();
-        UNDELETION_OFF, HEALING_OFF => ();
+        UNDELETION_OFF, HEALING_OFF, IS_DEGRADED => ();
         METADATA_END, REPLICATED_OFFSET, REMOVAL_OFFSET, LOCAL_START, OLD_METADATA_VERSION, METADATA_VERSION, LOG_REPORTS_TERM,
             COPY_IDS_BASE, COPY_IDS_VERSION, REPLICA_COUNT, DELETION_HOLD, UNENFORCED_ACLS, ROLLED_BACK, POSSIBLE_LOSSES,
             CORRUPT_PARTITIONS => 4711;
@@ -112,6 +113,9 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         LOAD_REPORT => reencoded::<loads::Report, _>("LOAD_REPORT");
         SCHEMA_AUDIT => reencoded::<Box<RawValue>, _>("SCHEMA_AUDIT");
         FAILED_TASKS => reencoded::<Vec<TaskReport>, _>("FAILED_TASKS");
+        DELAYS => reencoded::<DelayReport, _>("DELAYS");
+        CLUSTER_DELAYS => reencoded::<DelayReport, _>("CLUSTER_DELAYS");
+        DEGRADED_DIRS => reencoded::<Vec<DegradedDirectory>, _>("DEGRADED_DIRS");
         ELECTIONS => reencoded::<Box<RawValue>, _>("ELECTIONS");
         BALANCER => reencoded::<Status, _>("BALANCER");
     };

@@ -65,6 +65,8 @@ struct Run {
     cluster: Cluster,
     down_since: BTreeMap<i32, Duration>,
     started_at: BTreeMap<i32, Duration>,
+    /// The time of the outages that have ended since each broker was last stable.
+    downtime: BTreeMap<i32, Duration>,
     /// The partitions of `orders` that a user is reassigning.
     requested: BTreeSet<i32>,
 }
@@ -72,12 +74,16 @@ struct Run {
 impl Run {
     fn stop(&mut self, id: i32) {
         self.down_since.entry(id).or_insert(self.cluster.now);
-        self.started_at.remove(&id);
+        if self.started_at.remove(&id).is_some_and(|at| self.cluster.now >= at + 5 * MINUTE) {
+            self.downtime.remove(&id);
+        }
         self.cluster.stop(id);
     }
 
     fn start(&mut self, id: i32) {
-        self.down_since.remove(&id);
+        if let Some(since) = self.down_since.remove(&id) {
+            *self.downtime.entry(id).or_default() += self.cluster.now - since;
+        }
         self.started_at.insert(id, self.cluster.now);
         self.cluster.start(id);
     }
@@ -142,9 +148,12 @@ impl Run {
             assert!(state.removing.is_empty() || old.leader >= 0, "a partition without a leader moves");
         }
         let now = self.cluster.now;
-        let is_lost = |id: &i32| self.down_since.get(id).is_some_and(|at| now >= *at + 15 * MINUTE);
         let is_stable =
             |id: &i32| before.is_active(*id) && self.started_at.get(id).is_none_or(|at| now >= *at + 5 * MINUTE);
+        let is_lost = |id: &i32| {
+            let outage = self.down_since.get(id).map_or(Duration::ZERO, |at| now - *at);
+            !is_stable(id) && outage + self.downtime.get(id).copied().unwrap_or_default() >= 15 * MINUTE
+        };
         for it in &change.started {
             let leader = before.topic(&it.topic).unwrap().partitions[it.index as usize].leader;
             let mut added = it.to.iter().filter(|id| !it.from.contains(id));
@@ -167,8 +176,8 @@ fn balancer_keeps_its_rules_through_failures_and_repairs_the_cluster_afterwards(
         cluster.create("zonal", 10, 2, &[("preferred.leader.racks", "1")]);
         cluster.create("single", 2, 1, &[]);
         cluster.create("pinned", 1, 3, &[("balancer.pinned", "true")]);
-        let (down_since, started_at, requested) = Default::default();
-        let mut run = Run { cluster, down_since, started_at, requested };
+        let (down_since, started_at, downtime, requested) = Default::default();
+        let mut run = Run { cluster, down_since, started_at, downtime, requested };
         moves += (0..300).map(|_| run.step()).sum::<usize>();
         run.down_since.clone().into_keys().for_each(|id| run.start(id));
         run.cluster.run(5);

@@ -49,6 +49,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     (finding::MEMORY_CHECK, memory::budgets, &[Source::Stats, Source::Budgets]),
     ("stored schemas", |facts| schemas::findings(&facts.schemas), &[Source::Stats, Source::Schemas]),
     ("background tasks", self_reports::failed_tasks, &[Source::Stats, Source::SelfReports]),
+    ("slow disks and nodes", self_reports::degraded_dirs, &[Source::Stats, Source::SelfReports]),
 ];
 
 fn object_store(facts: &Facts) -> Vec<Finding> {

@@ -93,6 +93,29 @@ pub fn loss_warnings(status: &Status) -> Vec<String> {
     affected.map(|node| format!("broker {} may have lost records; `jackdaw doctor` has the details", node.id)).collect()
 }
 
+/// A warning for a voter that was removed and not added again. It is no problem, because an operator may intend it. Internal.
+#[doc(hidden)]
+pub fn quorum_warnings(status: &Status) -> Vec<String> {
+    let is_voter = |node: &&Node| matches!(node.quorum, Some("leader" | "follower"));
+    let voters = status.nodes.iter().filter(is_voter).count();
+    let could_vote = |node: &&Node| node.stats.as_ref().is_some_and(|it| it.is_controller) && !is_voter(node);
+    let warning = |Node { id, .. }: &Node| {
+        format!(
+            "node {id} is a controller, but not one of the {voters} voters: run `jackdaw cluster add-voter`, or set its \
+             process.roles to broker"
+        )
+    };
+    let mut warnings: Vec<_> = status.nodes.iter().filter(could_vote).filter(|_| voters > 0).map(warning).collect();
+    // A dedicated controller that does not vote is not listed.
+    if warnings.is_empty() && voters % 2 == 0 && (1..status.nodes.len()).contains(&voters) {
+        warnings.push(format!(
+            "the quorum has {voters} voters, and tolerates no more failures than one of {}: run `jackdaw cluster add-voter`",
+            voters - 1
+        ));
+    }
+    warnings
+}
+
 /// What is unknown of the facts that [`problems`] examines. They do not include the statistics of nodes.
 pub fn unknown(status: &Status) -> Vec<Unknown> {
     let statistics: Vec<String> = status.nodes.iter().map(|node| nodes::subject(node.id)).collect();

@@ -46,6 +46,9 @@ pub struct NodeStats {
     /// The end of a hold on deletions that is in effect; negative if the controller has not set it yet.
     #[serde(skip)]
     pub(crate) deletion_hold_until_ms: Option<i64>,
+    /// Whether `process.roles` includes `controller`.
+    #[serde(skip)]
+    pub(crate) is_controller: bool,
     /// Whether its cluster is a restore drill.
     #[serde(skip)]
     pub(crate) is_drill: bool,
@@ -172,6 +175,7 @@ fn in_response(response: &DescribeNodeResponse) -> Result<NodeStats, ClientError
         unconfirmed_discards: response.unconfirmed_discards.iter().map(incident).collect(),
         strays: response.strays.iter().filter(|it| it.partitions > 0).cloned().collect(),
         deletion_hold_until_ms: response.field(fields::DELETION_HOLD),
+        is_controller: response.is_controller,
         is_drill: response.has_field(fields::DRILL),
         store_ignores_conditions: response.has_field(fields::IGNORED_CONDITIONS),
         unenforced_acls: response.field(fields::UNENFORCED_ACLS),

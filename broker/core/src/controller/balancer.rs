@@ -5,8 +5,9 @@
 //!
 //! - A move is an ordinary reassignment that replaces one replica. The old one is removed when the new one has joined the ISR.
 //! - A partition moves only while it has a leader with an intact log. Without a full ISR, only a lost replica is replaced.
-//! - A replica is lost when its broker has been down, or its log offline, for the timeout. It is rebuilt if its leader and the
-//!   target are stable, whatever the state of other brokers. All other moves wait until every broker is stable or lost.
+//! - A replica is lost when its broker has been down, or its log offline, for the timeout. The outages of a broker add up
+//!   until it is stable. The replica is rebuilt if its leader and the target are stable, whatever the state of other brokers.
+//!   All other moves wait until every broker is stable or lost.
 //! - The balancer cancels only its own moves, when their targets are lost, cordoned or full, or the lost replica is in the ISR again.
 
 mod brokers;
@@ -64,6 +65,11 @@ impl Balancer {
         self.brokers.observe(image, now);
     }
 
+    /// Notes the brokers that were replaced as leaders because their followers could not reach them. They are not stable.
+    pub fn observe_unreachable(&mut self, brokers: &BTreeSet<i32>, now: Duration) {
+        brokers.iter().for_each(|id| self.brokers.unsettle(*id, now));
+    }
+
     /// Notes the offline logs in the brokers' heartbeats, which only the active controller receives.
     pub fn observe_offline_logs(&mut self, image: &Image, offline: &Offline, now: Duration) {
         if self.offline_logs.observe(image, offline, now) {
@@ -78,6 +84,7 @@ impl Balancer {
 
     /// Plans the next moves.
     pub fn round(&mut self, image: &Image, loads: &Loads, settings: &Settings, now: Duration) -> (Decision, Status) {
+        self.brokers.stabilization = settings.stabilization;
         self.observe(image, now);
         self.note_ended_moves(image, settings, now);
         let lost_logs = self.offline_logs.lost(image, settings, now);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+use crate::degraded::step_down;
 use crate::metadata::election::{Election, Goal, is_enough, rules, settle};
 use crate::metadata::image::{Image, TopicImage};
 use crate::metadata::record::{ElectionDefaults, Record};
@@ -164,16 +165,9 @@ pub fn go_on_without_full(
 ) -> Option<Record> {
     let topic = image.topic_by_id(id)?;
     let partition = topic.partitions.get(usize::try_from(index).ok()?)?;
-    let others: Vec<i32> = partition.isr.iter().copied().filter(|replica| *replica != broker).collect();
     // Where the disks of all are full, each would hand it to the next for ever.
     let has_room = |replica: i32| partition.leader != broker || !full.contains(replica, id, index);
-    let may_lead = |replica: i32| replica != broker && image.is_active(replica) && has_room(replica);
     let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
-    let is_enough = is_enough(others.len(), min_isr, partition.replicas.len());
-    if !partition.isr.contains(&broker) || !is_enough || !others.iter().any(|replica| may_lead(*replica)) {
-        return None;
-    }
-    let goal = Goal { isr: Some(&others), ..Goal::elect(Election::Online, min_isr) };
-    let state = settle(partition, &goal, &may_lead)?.state();
-    Some(Record::PartitionChanged { id, partition: index, state })
+    is_enough(partition.isr.len().saturating_sub(1), min_isr, partition.replicas.len())
+        .then(|| step_down::without(image, topic, (index, partition), broker, min_isr, &has_room))?
 }

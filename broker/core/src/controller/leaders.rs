@@ -1,5 +1,7 @@
 //! Elections that were asked for, and those that fall due by themselves. Pure.
 
+use std::collections::BTreeSet;
+
 use super::disks::{OfflineReplica, go_on_without};
 use crate::metadata::election::{Election, Goal, least, rules, settle};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
@@ -95,8 +97,15 @@ pub(super) fn may_lead(image: &Image) -> impl Fn(i32) -> bool {
 
 /// Gives the preferred leaders their partitions back, where they are in sync (`auto.leader.rebalance.enable`).
 pub fn balance(image: &Image, defaults: ElectionDefaults) -> Vec<Record> {
+    balance_without(image, defaults, &BTreeSet::new())
+}
+
+/// [`balance`] that elects none of the `skipped` brokers. Internal.
+#[doc(hidden)]
+pub fn balance_without(image: &Image, defaults: ElectionDefaults, skipped: &BTreeSet<i32>) -> Vec<Record> {
     pass(image, Wanted::Preferred, defaults, |_, partition| {
-        let first = partition.replicas.first().filter(|first| partition.isr.contains(first));
+        let first =
+            partition.replicas.first().filter(|first| partition.isr.contains(first) && !skipped.contains(first));
         !is_settled(partition, Wanted::Preferred) && first.is_some_and(|first| may_lead(image)(*first))
     })
 }

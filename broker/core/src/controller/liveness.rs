@@ -5,8 +5,8 @@
 //! follow it: whom somebody misses is asked, and given up if it does not answer. Time is the monotonic clock's; a pause of this
 //! process itself, or of its disk, is held against nobody.
 //!
-//! Fencing a broker that is only busy makes it and the others busier. So one that returns in the same broker epoch gets the whole
-//! session timeout for a while.
+//! Fencing a broker that is only busy makes it and the others busier. So each time that one returns in the same broker epoch, its
+//! deadline doubles for a while, up to the session timeout.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub const SURE_FOR: Duration = Duration::from_secs(1);
 const MISSED_FOR: Duration = Duration::from_secs(3);
 /// How long it takes until followers miss a broker, and its first probe has failed.
 const FIRST_PROBE_FAILED: Duration = Duration::from_millis(1500);
-/// How long a broker that was wrongly suspected gets the whole session timeout.
+/// How long a broker that was wrongly suspected keeps its longer deadline.
 const BACKOFF: Duration = Duration::from_secs(300);
 /// Stands among those who miss a broker for the voters that elected another controller in its place.
 const VOTERS: i32 = -1;
@@ -114,14 +114,36 @@ impl Session {
     }
 }
 
+/// A broker that was fenced before its session timed out.
+#[derive(Clone, Copy)]
+struct Suspicion {
+    epoch: i64,
+    /// How many times in a row.
+    count: u32,
+    until: Duration,
+}
+
+#[derive(Default)]
+struct Suspicions(BTreeMap<i32, Suspicion>);
+
+impl Suspicions {
+    fn count(&self, now: Duration, broker: i32, epoch: i64) -> u32 {
+        self.0.get(&broker).filter(|it| it.epoch == epoch && now < it.until).map_or(0, |it| it.count)
+    }
+
+    fn add(&mut self, now: Duration, broker: i32, epoch: i64) {
+        let count = self.count(now, broker, epoch).saturating_add(1);
+        self.0.insert(broker, Suspicion { epoch, count, until: now + BACKOFF });
+    }
+}
+
 /// The sessions of all brokers that are not fenced.
 pub struct Liveness {
     session: Duration,
     /// `broker.unresponsive.timeout.ms`
     unresponsive_timeout: Duration,
     sessions: BTreeMap<i32, Session>,
-    /// The brokers that were fenced before their session timed out, each with its epoch then and the end of its backoff.
-    suspected: BTreeMap<i32, (i64, Duration)>,
+    suspected: Suspicions,
     looked: Duration,
 }
 
@@ -225,17 +247,16 @@ impl Liveness {
                 session.expected_since = None;
             }
             Dialed::Unknown => {
-                let was_suspected =
-                    self.suspected.get(&broker).is_some_and(|(then, until)| *then == epoch && now < *until);
-                let timeout =
-                    if was_suspected { self.unresponsive_timeout.max(self.session) } else { self.unresponsive_timeout };
+                let factor = 2_u32.saturating_pow(self.suspected.count(now, broker, epoch));
+                let longest = self.unresponsive_timeout.max(self.session);
+                let timeout = self.unresponsive_timeout.saturating_mul(factor).min(longest);
                 session.is_silent = true;
                 session.unresponsive_at.get_or_insert(now + timeout.saturating_sub(FIRST_PROBE_FAILED));
             }
             Dialed::Refused => {}
         }
         if session.is_lost(now) {
-            self.suspected.insert(broker, (epoch, now + BACKOFF));
+            self.suspected.add(now, broker, epoch);
         }
         if found == Dialed::Refused || session.is_lost(now) {
             self.sessions.remove(&broker);
@@ -295,7 +316,7 @@ impl Liveness {
         let patience = self.session;
         self.sessions.retain(|broker, session| {
             if session.is_lost(now) {
-                self.suspected.insert(*broker, (session.epoch, now + BACKOFF));
+                self.suspected.add(now, *broker, session.epoch);
             } else if now.saturating_sub(session.heard) < patience {
                 return true;
             }

@@ -46,3 +46,17 @@ fn a_broker_that_is_idle_slow_paused_or_without_a_controller_is_not_stalled() {
     assert!(!stalls(|second| (progress(second / 20, 0), Some(second))), "always behind");
     assert!(!stalls(|second| (progress(5, 0), (second % 500 == 0).then_some(6))), "no controller");
 }
+
+#[test]
+fn a_broker_is_in_doubt_while_its_metadata_neither_is_current_nor_advances() {
+    let first_doubt = |is_current, advances: bool, has_stepped_down| {
+        let mut watch = DoubtWatch::default();
+        let own = |ms| progress(7, if advances { ms } else { 0 });
+        (0..9_000)
+            .step_by(100)
+            .find(|ms| watch.check(Duration::from_millis(*ms), own(*ms), is_current, has_stepped_down))
+    };
+    assert_eq!(first_doubt(false, false, false), Some(1_500));
+    assert_eq!(first_doubt(false, false, true), Some(100));
+    assert_eq!([first_doubt(true, false, true), first_doubt(false, true, true)], [None, None]);
+}

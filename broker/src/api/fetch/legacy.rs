@@ -21,6 +21,7 @@ use crate::api::{Context, Served};
 use crate::clients::racks;
 use crate::net::{Outgoing, counted};
 use crate::partition::down_conversion::{self, Format};
+use crate::partition::fetch_set::FollowerFlags;
 use crate::partition::fetch_set::Round;
 use crate::partition::fetch_wait::{self, Progress, Wakeup};
 use crate::partition::traffic::Locality;
@@ -40,12 +41,12 @@ static CONVERTERS: LazyLock<Semaphore> =
 #[cold]
 pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: &Bytes, out: &mut Outgoing) -> Served {
     let version = ctx.api_version;
-    let mut request = match decode(BATCHES_SINCE, with_current_fields(version, body), &mut false) {
+    let mut request = match decode(BATCHES_SINCE, with_current_fields(version, body), &mut FollowerFlags::default()) {
         Ok(request) => request,
         Err(reason) => return Served::Close(format!("version {version}, read as version {BATCHES_SINCE}: {reason}")),
     };
     request.max_bytes = request.max_bytes.min(RESPONSE_BYTES);
-    let mut fetch = match Fetch::begin(&request, false, ctx) {
+    let mut fetch = match Fetch::begin(&request, FollowerFlags::default(), ctx) {
         Ok(fetch) => fetch,
         Err(error) => {
             let written = Response::session_error(version, error).write(correlation_id, version, out);

@@ -11,7 +11,7 @@ use jackdaw_tiered::diskless;
 use crate::api::Context;
 use crate::broker::Broker;
 use crate::partition::Partition;
-use crate::partition::fetch_set::Round;
+use crate::partition::fetch_set::{FollowerFlags, Round};
 
 /// The generation (`record_versions`) from which followers accept pointers.
 const POINTERS_SINCE: u16 = 6;
@@ -58,9 +58,11 @@ pub(super) fn is_electable(broker: &Broker, partition: &Partition, replica: i32)
     state.is_none_or(|state| state.isr.contains(&replica) || state.elr().contains(&replica))
 }
 
-/// Whether the request accepts this release's pointers instead of the records of diskless partitions.
-pub(super) fn accepts_pointers(request: &FetchRequest) -> bool {
-    request.field(fields::POINTER_FORMAT) == Some(diskless::FORMAT)
+pub(super) fn flags(request: &FetchRequest) -> FollowerFlags {
+    FollowerFlags {
+        accepts_pointers: request.field(fields::POINTER_FORMAT) == Some(diskless::FORMAT),
+        is_degraded: request.has_field(fields::IS_DEGRADED),
+    }
 }
 
 /// Counts the records of diskless partitions that a response carries itself.

@@ -515,3 +515,67 @@ fn high_watermark_does_not_wait_for_the_backlog_of_a_follower_that_was_recently_
     fetch(&mut leader, 2, 910, 910, 3);
     assert_eq!(leader.high_watermark(&around(3, 910, 900)), Some(910));
 }
+
+#[test]
+fn stalled_follower_outside_the_isr_holds_up_commits_only_for_the_stall_time() {
+    let mut leader = leader(&[1, 2]);
+    fetch(&mut leader, 3, 100, 100, 1);
+    fetch(&mut leader, 2, 120, 120, 2);
+    look(&mut leader, 2000, 3000, 100);
+    assert_eq!(leader.high_watermark(&around(3, 120, 100)), Some(100), "it is about to join");
+    look(&mut leader, 3200, 3200, 100);
+    assert_eq!(leader.high_watermark(&around(3, 120, 100)), Some(120));
+}
+
+/// Follower 3 is degraded and outside the ISR, and both followers have the 100 records of the log.
+fn leader_with_degraded_follower() -> Leader {
+    let mut leader = leader(&[1, 2]);
+    leader.set_degraded(3, true);
+    fetch(&mut leader, 2, 100, 100, 1);
+    fetch(&mut leader, 3, 100, 100, 1);
+    leader
+}
+
+#[test]
+fn degraded_follower_neither_joins_nor_delays_commits_until_it_is_healthy() {
+    let mut leader = leader_with_degraded_follower();
+    assert_eq!(leader.propose(&around(1, 100, 100)), None);
+    fetch(&mut leader, 2, 120, 120, 2);
+    assert_eq!(leader.high_watermark(&around(2, 120, 100)), Some(120));
+    leader.set_degraded(3, false);
+    fetch(&mut leader, 3, 120, 120, 3);
+    assert_eq!(leader.propose(&around(3, 120, 120)).unwrap().added, [3]);
+}
+
+#[test]
+fn degraded_follower_joins_at_once_when_another_replica_is_fenced() {
+    let mut leader = leader_with_degraded_follower();
+    leader.learned(8, &[1, 2, 3], &[1], at(2));
+    assert_eq!(leader.propose(&Surroundings { min_isr: 1, ..around(2, 100, 100) }).unwrap().added, [3]);
+}
+
+#[test]
+fn degraded_follower_replaces_one_that_is_stalled() {
+    let mut leader = leader_with_degraded_follower();
+    fetch(&mut leader, 3, 120, 120, 2);
+    let (ms, proposal) = look(&mut leader, 2000, 9000, 100).unwrap();
+    assert_eq!((ms, proposal.added, proposal.removed), (3200, vec![3], vec![2]));
+}
+
+#[test]
+fn requests_of_a_degraded_follower_skip_its_idle_partitions() {
+    let (mut leader, session) = (leader_with_degraded_follower(), Arc::default());
+    leader.join_session(3, &session);
+    assert!(leader.is_idle(3, &session));
+    leader.set_degraded(3, false);
+    assert!(!leader.is_idle(3, &session));
+}
+
+#[test]
+fn no_stalled_follower_leaves_early_if_slow_replicas_are_not_removed() {
+    let settings = jackdaw_broker_core::config::testing::config(&[("replica.slow.removal.enable", "false")]);
+    let (mut leader, _) = leader_with_session();
+    leader.set_stall_max(crate::partition::View::new(&settings, Arc::default()).stall_max());
+    fetch(&mut leader, 2, 120, 120, 2);
+    assert_eq!(look(&mut leader, 2000, 29_000, 100), None);
+}

@@ -422,7 +422,12 @@ impl LedPartition {
         max_bytes: usize,
         at_least_one: bool,
     ) -> Result<PartitionRead, ReadFailure> {
-        let consumer = ConsumerRead { read_committed: active.read_committed, may_use_follower: false, rack: None };
+        let consumer = ConsumerRead {
+            read_committed: active.read_committed,
+            may_use_follower: false,
+            rack: None,
+            is_isolated: false,
+        };
         let params = Params {
             fetch_offset: offset,
             log_start_offset: -1,

@@ -423,3 +423,25 @@ async fn a_leader_that_cannot_read_a_command_gives_way_to_one_that_can() {
         assert_eq!(leader.read(Ledger::len), known + 2, "seed {seed}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_resigns_has_a_successor_before_the_election_timeout() {
+    for seed in 0..20 {
+        let mut world = World::of(3, seed).await;
+        let (old, _) = world.leader().await;
+        world.pass(Duration::from_millis(500)).await;
+        assert!(world.node(old).resign());
+        world.pass(Duration::from_millis(900)).await;
+        let ready: Vec<_> = world.up().into_iter().filter(|id| world.node(*id).leadership().borrow().ready).collect();
+        assert!(ready.len() == 1 && ready != [old], "seed {seed}: {ready:?} after {old}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_the_majority_needs_does_not_resign() {
+    let mut world = World::of(3, 1).await;
+    let (old, _) = world.leader().await;
+    world.crash(old % 3 + 1);
+    world.pass(Duration::from_secs(2)).await;
+    assert!(!world.node(old).resign());
+}

@@ -105,3 +105,21 @@ fn broker_in_a_crash_loop_neither_blocks_a_rebuild_nor_is_its_target() {
     }
     assert_eq!([0, crashing].map(|id| replicas_on(&cluster.image(), id)), [0, before]);
 }
+
+#[test]
+fn broker_in_a_crash_loop_is_rebuilt_once_its_outages_add_up_to_the_timeout() {
+    let mut cluster = healed(&[HEAL, ("balancer.max.moves.per.broker", "500")]);
+    let mut crash = |times| {
+        for _ in 0..times {
+            cluster.stop(0);
+            cluster.round(2 * MINUTE);
+            cluster.start(0);
+            cluster.round(MINUTE);
+            cluster.replicate(1.0);
+        }
+        replicas_on(&cluster.image(), 0)
+    };
+    let before = crash(0);
+    assert_eq!(crash(7), before);
+    assert_eq!(crash(5), 0);
+}

@@ -1,8 +1,9 @@
-//! What brokers report about themselves only for the doctor: failed background tasks, and features that are off by default.
+//! What brokers report about themselves only for the doctor: failed background tasks, degraded log directories, and features that are off by default.
 
 use std::collections::BTreeMap;
 
 use jackdaw_client::{ClientError, human};
+use jackdaw_protocol::delay_report::DegradedDirectory;
 use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use jackdaw_protocol::task_report::TaskReport;
@@ -18,6 +19,8 @@ const RECENT_MS: u64 = 24 * 3_600_000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SelfReport {
     pub(super) failed_tasks: Vec<TaskReport>,
+    /// Those of all brokers, because a broker whose disk hangs may not respond.
+    pub(super) degraded_dirs: Vec<DegradedDirectory>,
     pub(super) is_undeletion_off: bool,
     pub(super) is_healing_off: bool,
 }
@@ -26,6 +29,7 @@ impl SelfReport {
     pub(super) fn of(response: &DescribeNodeResponse) -> SelfReport {
         SelfReport {
             failed_tasks: response.field(fields::FAILED_TASKS).and_then(|json| json.parse().ok()).unwrap_or_default(),
+            degraded_dirs: response.field(fields::DEGRADED_DIRS).and_then(|json| json.parse().ok()).unwrap_or_default(),
             is_undeletion_off: response.has_field(fields::UNDELETION_OFF),
             is_healing_off: response.has_field(fields::HEALING_OFF),
         }
@@ -67,6 +71,31 @@ fn failed_task(facts: &Facts, id: i32, task: &TaskReport) -> Option<Finding> {
     };
     let age = human::duration(i64::try_from(age_ms).unwrap_or(i64::MAX));
     Some(finding.with_evidence(format!("panics since the startup: {}; the last one {age} ago", task.failures)))
+}
+
+pub(super) fn degraded_dirs(facts: &Facts) -> Vec<Finding> {
+    let reported = facts.self_reports.values().flat_map(|report| &report.degraded_dirs);
+    let distinct: BTreeMap<_, _> = reported.map(|it| ((it.broker, &it.path), it)).collect();
+    distinct.into_values().map(degraded_dir).collect()
+}
+
+fn degraded_dir(dir: &DegradedDirectory) -> Finding {
+    let (cause, fix) = match dir.is_starved {
+        true => ("waits for CPU time", "Raise the node's CPU limit, or move other work off its host."),
+        false => ("syncs and appends", "Check the volume's throttling and the kernel's log, or replace the disk."),
+    };
+    let rejoins_in = human::duration(i64::try_from(dir.rejoins_in_ms).unwrap_or(i64::MAX));
+    let summary = format!("log directory {} of broker {} is degraded", dir.path, dir.broker);
+    Finding::new(Severity::Warning, "degraded-log-directory", summary)
+        .with_evidence(format!(
+            "its {cause} took {} ms, and the slowest other broker needed {} ms",
+            dir.delay_ms, dir.peers_delay_ms
+        ))
+        .with_consequence(
+            "Its replicas have left the ISRs that keep two others, and its leaders have handed over. Those partitions have one \
+             copy less.",
+        )
+        .with_fix(format!("{fix} The replicas rejoin by themselves after another {rejoins_in} without such delays."))
 }
 
 /// Only advice, because these defaults keep the behavior of the cluster's earlier release.

@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::{Partition, Topic, text};
+use jackdaw_protocol::delay_report::DegradedDirectory;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::DescribeNodeResponse;
 use jackdaw_protocol::misuse::AnyMisuse;
@@ -358,7 +359,8 @@ fn a_check_without_its_facts_is_unknown() {
             "ACL enforcement",
             "memory budgets",
             "stored schemas",
-            "background tasks"
+            "background tasks",
+            "slow disks and nodes"
         ]
     );
 }
@@ -405,4 +407,20 @@ fn a_task_that_has_restarted_is_found_for_a_day_and_a_stopped_one_until_the_rest
     assert_eq!(found(DAY - 1, false), ["task-failed"]);
     assert!(found(DAY, false).is_empty());
     assert_eq!(found(DAY, true), ["task-stopped"]);
+}
+
+#[test]
+fn a_degraded_directory_is_found_once_with_its_delay_however_many_brokers_report_it() {
+    let dir = DegradedDirectory {
+        broker: 2,
+        path: "/data".to_owned(),
+        delay_ms: 200,
+        peers_delay_ms: 3,
+        ..Default::default()
+    };
+    let report = SelfReport::of(&DescribeNodeResponse::default().with_field(fields::DEGRADED_DIRS, Json::of(&[dir])));
+    let findings = examine(&Facts { self_reports: [(0, report.clone()), (1, report)].into(), ..healthy() }).findings;
+    assert_eq!(findings.len(), 1);
+    let text = format!("{findings:?}");
+    assert!(["/data of broker 2", "200 ms", "3 ms", "left the ISRs"].iter().all(|it| text.contains(it)), "{text}");
 }

@@ -53,3 +53,20 @@ fn a_denied_request_does_not_mean_that_there_is_no_controller() {
     assert!(of(31).is_empty());
     assert_eq!(of(41), [ProblemKind::NoController]);
 }
+
+#[test]
+fn voter_that_was_never_added_again_gets_a_warning() {
+    let warnings = |nodes: &[(&'static str, bool)]| {
+        let node = |(id, &(role, is_controller)): (i32, &(&'static str, bool))| {
+            let stats = Some(NodeStats { is_controller, ..NodeStats::default() });
+            Node { id, quorum: Some(role), stats, ..Node::default() }
+        };
+        quorum_warnings(&Status { nodes: (1..).zip(nodes).map(node).collect(), ..Status::default() }).concat()
+    };
+    let (leader, follower) = (("leader", true), ("follower", true));
+    assert_eq!(warnings(&[leader, follower, follower, ("observer", false)]), "");
+    assert!(
+        warnings(&[leader, follower, ("observer", true)]).starts_with("node 3 is a controller, but not one of the 2")
+    );
+    assert!(warnings(&[leader, follower, ("observer", false)]).starts_with("the quorum has 2 voters"));
+}

@@ -40,7 +40,7 @@ impl Health {
     fn new(status: &Status) -> Health {
         let (problems, unknown) = (health::problems(status), health::unknown(status));
         let healthy = (!problems.is_empty() || unknown.is_empty()).then_some(problems.is_empty());
-        let warnings = health::loss_warnings(status);
+        let warnings = [health::loss_warnings(status), health::quorum_warnings(status)].concat();
         Health { healthy, problems, unknown, warnings, nodes: status.nodes.len(), partitions: status.partitions }
     }
 

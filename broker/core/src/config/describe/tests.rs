@@ -76,6 +76,7 @@ const OWN: &[&str] = &[
     "group.state.max.bytes",
     "log.check.compressed.records",
     "log.cleaner.replica.wait.ms",
+    "replica.slow.removal.enable",
     "replica.stall.time.max.ms",
     "log.discarded.max.disk.percent",
     "log.discarded.retention.ms",

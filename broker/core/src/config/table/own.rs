@@ -324,15 +324,25 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          full, producers that have been idle for five minutes are evicted, or else new ones get a retriable error.",
     ),
     row(
+        "replica.slow.removal.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Jackdaw only. Whether a replica that alone delays commits leaves the ISR, and a leader that does hands over: \
+         see replica.stall.time.max.ms. If false, a follower leaves only after replica.lag.time.max.ms, as in Kafka.",
+    ),
+    row(
         "replica.stall.time.max.ms",
         Long,
         Some("1200"),
         Check::Range(200, MAX_LONG),
         Medium,
         ReadOnly,
-        "Jackdaw only. How long a follower may make no progress while acks=all waits only for it, before it leaves \
-         the ISR. Progress on any partition of its fetch session counts. It applies only if at least two replicas, \
-         and min.insync.replicas, remain in the ISR; otherwise replica.lag.time.max.ms does.",
+        "Jackdaw only. How long a replica may alone delay commits before it leaves the ISR: a follower that makes no \
+         progress, or a log directory that is much slower than those of all other brokers. It applies only if at \
+         least two replicas, and min.insync.replicas, remain in the ISR; otherwise replica.lag.time.max.ms does.",
     ),
     row(
         "transaction.state.max.bytes",

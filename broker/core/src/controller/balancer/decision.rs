@@ -27,6 +27,8 @@ pub struct Decision {
     moves: Vec<Move>,
     /// The new replicas whose copies are cancelled.
     abandoned_targets: BTreeSet<Replica>,
+    /// The lost brokers. One in a crash loop is in an ISR now and then.
+    lost: BTreeSet<i32>,
     /// The next state, without the moves that start.
     state: State,
 }
@@ -60,7 +62,9 @@ impl Decision {
         let targets = state.moves.iter().map(|it| (it.partition, it.to));
         let abandoned_targets = targets.filter(|it| settings.may_move() && is_abandoned(it)).collect();
         let moves = plan.unwrap_or_default().moves;
-        Decision { planned_on: model.image.clone(), settings, moves, abandoned_targets, state }
+        let lost =
+            model.nodes.values().filter(|it| it.evacuation == Some(Reason::LostBroker)).map(|it| it.id).collect();
+        Decision { planned_on: model.image.clone(), settings, moves, abandoned_targets, lost, state }
     }
 
     /// The command for the current `image`; none if nothing changes, or if brokers or settings have changed since the plan.
@@ -79,7 +83,9 @@ impl Decision {
         let (mut records, mut next, mut started) = (Vec::new(), self.state.clone(), Vec::new());
         let cancel = |it: &mut StartedMove| {
             let topic = image.topic_by_id(it.partition.0);
-            let has_returned = it.reason.is_rebuild() && image.is_in_sync(it.from, it.partition.0, it.partition.1);
+            let has_returned = it.reason.is_rebuild()
+                && !self.lost.contains(&it.from)
+                && image.is_in_sync(it.from, it.partition.0, it.partition.1);
             let is_useless =
                 self.abandoned_targets.contains(&(it.partition, it.to)) || (has_returned && self.settings.may_move());
             let topic = topic.filter(|_| is_useless && it.is_in_progress(image));

@@ -259,10 +259,11 @@ fn unresponsive_timeout_delays_the_fencing() {
 }
 
 #[test]
-fn wrongly_suspected_broker_gets_its_whole_session_until_it_restarts_or_the_backoff_ends() {
+fn deadline_of_a_wrongly_suspected_broker_doubles_up_to_its_session_until_it_restarts_or_the_backoff_ends() {
     let mut liveness = two();
     assert_eq!(time_until_fenced(&mut liveness, 0, 100), 0);
-    assert_eq!(time_until_fenced(&mut liveness, 10_000, 100), 7500);
+    let later = [10_000, 20_000, 30_000, 45_000].map(|from| time_until_fenced(&mut liveness, from, 100));
+    assert_eq!(later, [1500, 4500, 7500, 7500]);
     assert_eq!(time_until_fenced(&mut liveness, 400_000, 100), 0);
     assert_eq!(time_until_fenced(&mut liveness, 410_000, 101), 0);
 }

@@ -1,0 +1,33 @@
+//! Lets another thread end a connection whose own task is blocked in a system call, such as a write to a disk that hangs.
+
+use std::os::fd::RawFd;
+
+use nix::sys::socket::{Shutdown, shutdown};
+use parking_lot::Mutex;
+
+/// The descriptor of a connection, while it is open. A duplicate would double the broker's descriptors.
+#[derive(Default)]
+pub(crate) struct SocketHandle(Mutex<Option<RawFd>>);
+
+/// Must be dropped before the socket, whose number may be reused afterwards.
+pub(crate) struct Lent<'a>(&'a SocketHandle);
+
+impl SocketHandle {
+    pub(crate) fn lend(&self, socket: RawFd) -> Lent<'_> {
+        *self.0.lock() = Some(socket);
+        Lent(self)
+    }
+
+    pub(crate) fn shut_down(&self) {
+        if let Some(socket) = &*self.0.lock() {
+            // It fails only if the connection has already ended.
+            let _ = shutdown(*socket, Shutdown::Both);
+        }
+    }
+}
+
+impl Drop for Lent<'_> {
+    fn drop(&mut self) {
+        *self.0.0.lock() = None;
+    }
+}
