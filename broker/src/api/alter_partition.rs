@@ -123,8 +123,11 @@ fn decide(
     AlterPartitionResponse::default().with_topics(topics.collect())
 }
 
+/// Whether its followers report the leader, and one of them can succeed it.
 fn is_unreachable(image: &Image, id: Uuid, asked: &Asked, unreachable: &BTreeMap<i32, BTreeSet<i32>>) -> bool {
-    locate(image, (id, asked.partition_index)).is_some_and(|(_, it)| step_down::is_unreachable(it, unreachable))
+    locate(image, (id, asked.partition_index)).is_some_and(|(_, it)| {
+        step_down::is_unreachable(it, unreachable) && it.isr.iter().any(|replica| !unreachable.contains_key(replica))
+    })
 }
 
 /// The records of the partitions whose leader a reassignment removes. A change of their ISR can complete it.

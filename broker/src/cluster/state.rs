@@ -39,6 +39,8 @@ pub struct Lifecycle {
     /// The version of the controller's metadata, by the last response that had it.
     pub(crate) controller_version: AtomicU64,
     pub(crate) delays: Mutex<Delays>,
+    /// It serves no clients, because it was replaced as a leader and cannot apply that change.
+    pub(crate) wants_fence: AtomicBool,
 }
 
 /// How long this broker and the others delay commits.
@@ -61,6 +63,7 @@ impl Default for Lifecycle {
             refused: watch::Sender::new(None),
             turn: AtomicUsize::new(0),
             controller_version: AtomicU64::new(0),
+            wants_fence: AtomicBool::new(false),
             delays: Mutex::default(),
         }
     }

@@ -27,7 +27,10 @@ use jackdaw_protocol::messages::BrokerHeartbeatResponse;
 use tokio::sync::watch;
 
 use crate::broker::Broker;
-use crate::partition::{Flusher, Partition};
+use crate::partition::Partition;
+
+/// How long a degraded leader waits for its followers. Producers are waiting meanwhile.
+pub(super) const HANDOVER_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -51,17 +54,13 @@ pub(super) fn leaving_replicas(broker: &Broker) -> Vec<Arc<Partition>> {
     if !broker.flushers().iter().any(|flusher| flusher.is_degraded()) {
         return Vec::new();
     }
-    replicas_that_can_leave(broker, Flusher::is_degraded)
-}
-
-fn replicas_that_can_leave(broker: &Broker, is_selected: impl Fn(&Flusher) -> bool) -> Vec<Arc<Partition>> {
     let (registry, node) = (broker.topics.registry(), broker.node_id());
     let defaults = least(&registry.image, election_defaults(&broker.config()));
     let mut replicas = Vec::new();
     for topic in registry.topics() {
         let can_leave = |replica: &&Arc<Partition>| {
             let partition = topic.image.partitions.get(replica.index() as usize);
-            is_selected(&replica.flusher())
+            replica.flusher().is_degraded()
                 && partition.is_some_and(|it| step_down::may_leave(&registry.image, &topic.image, it, node, defaults))
         };
         replicas.extend(topic.partitions().filter(can_leave).cloned());

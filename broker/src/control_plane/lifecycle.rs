@@ -221,7 +221,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         }
         let interval = Duration::from_millis(broker.config().broker_heartbeat_interval_ms);
         let (offline, offline_count) = offline_partitions(&broker);
-        let (leaving, leaving_count) = leaving_partitions(&broker);
+        let (leaving, leaving_count) = leaving_partitions(&broker).await;
         let said =
             heartbeat(&broker, broker.lifecycle.is_stopping(), &offline).with_nondefault(fields::DEGRADED, leaving);
         // A failed heartbeat starts the sweep again.
@@ -332,7 +332,7 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[PartitionId]) -> 
         .with_broker_id(BrokerId(broker.node_id()))
         .with_broker_epoch(broker.lifecycle.epoch())
         .with_current_metadata_offset(applied)
-        .with_want_fence(broker.topics.is_stalled())
+        .with_want_fence(broker.topics.is_stalled() || broker.lifecycle.wants_fence.load(Ordering::Relaxed))
         .with_want_shut_down(want_shut_down)
         .with_offline_log_dirs(failed.map(|dir| dir.directory_id()).collect())
         .with_field(fields::CORDONED, broker.topics.is_all_cordoned());
@@ -439,8 +439,12 @@ fn offline_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
 }
 
 /// The partitions of degraded directories whose ISR this broker leaves: those for the next heartbeat, and the number of all.
-fn leaving_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
-    let all: Vec<_> = degraded::leaving_replicas(broker).iter().map(|it| (it.topic_id(), it.index())).collect();
+/// Their leaders begin a handover first.
+async fn leaving_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
+    let replicas = degraded::leaving_replicas(broker);
+    let all: Vec<_> = replicas.iter().map(|it| (it.topic_id(), it.index())).collect();
+    // Followers that take longer have failed too, and acks=1 promises nothing in a failure.
+    let _ = tokio::time::timeout(degraded::HANDOVER_TIMEOUT, handover::begin(replicas)).await;
     let count = all.len();
     (named(all, NAMED_AT_ONCE, broker.lifecycle.turn.load(Ordering::Relaxed), |_| ()), count)
 }

@@ -26,7 +26,7 @@ use crate::tiering::reads::download::{self, Download, Polled};
 
 /// A consumer's response ends once it has this many bytes from the buffers of logs. Unlike slices of maps, they take memory until
 /// the client has read them.
-const MAX_COPIED_BYTES: usize = 1 << 20;
+pub(crate) const MAX_COPIED_BYTES: usize = 1 << 20;
 
 /// Compares shared values by address. It keeps the address from being reused, but does not keep the value alive.
 #[derive(Clone, Debug)]

@@ -388,7 +388,7 @@ impl Partition {
     /// Whether a sync of the log would hold up a commit that involves other brokers.
     pub(super) fn has_unsynced_replicated_records(&self) -> bool {
         let log = self.log();
-        log.durable_offset() < log.log_end_offset() && !matches!(self.role.load().kind, Kind::Alone)
+        self.on_disk_of(&log) < log.log_end_offset() && !matches!(self.role.load().kind, Kind::Alone)
     }
 
     /// Looks at the leader's state, if this broker leads others.

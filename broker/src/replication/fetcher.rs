@@ -93,6 +93,8 @@ pub(super) struct Fetcher {
     /// Some partition is out of the session and waits for something that sends no notice.
     has_deferred: bool,
     pause: Pause,
+    /// When the first of the failures that `pause` counts occurred.
+    failing_since: Option<Duration>,
     /// The random number of all backoffs, so that partitions that have failed together return in one request.
     jitter: u32,
     peer: Option<((String, u16), Peer)>,
@@ -138,6 +140,7 @@ impl Fetcher {
             log_starts: LogStarts::default(),
             has_deferred: false,
             pause: Pause::default(),
+            failing_since: None,
             jitter: rand::random(),
             peer: None,
             peer_checked_at: 0,
@@ -156,7 +159,7 @@ impl Fetcher {
         self.apply_changes();
         self.update_session().await;
         if self.replicas.is_empty() {
-            self.peer = None;
+            (self.peer, self.failing_since) = (None, None);
             self.broker.topics.view().miss(self.leader, false);
             return self.rest(None).await;
         }
@@ -180,6 +183,7 @@ impl Fetcher {
             Answered::Failed(error) => {
                 tracing::debug!(leader = self.leader, %error, "replica fetch from the leader failed");
                 self.peer = None;
+                self.report_broken_link(&error);
                 self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
             }
         }
@@ -439,6 +443,18 @@ impl Fetcher {
                 self.peer = None;
                 Answered::Interrupted
             }
+        }
+    }
+
+    /// Lets the controller know if connections to the leader keep failing, as behind a firewall that rejects them.
+    fn report_broken_link(&mut self, error: &PeerError) {
+        let now = self.broker.clock.monotonic();
+        let is_link =
+            matches!(error, PeerError::Refused { .. } | PeerError::Unreachable { .. } | PeerError::Closed { .. });
+        self.failing_since = self.failing_since.filter(|_| self.pause.failures > 0).or(Some(now));
+        let has_lasted = self.failing_since.is_some_and(|since| now >= since + limits::FOLLOWERS_ASK_WITHIN);
+        if is_link && has_lasted && self.broker.topics.view().miss(self.leader, true) {
+            self.broker.lifecycle.hurry();
         }
     }
 

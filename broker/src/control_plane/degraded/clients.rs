@@ -4,6 +4,7 @@
 //! its metadata with that of other brokers. Without a quorum nothing was replaced, and it keeps serving.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -23,6 +24,8 @@ const METADATA_VERSION: i16 = 12;
 const COMPARED: usize = 4;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A broker that stays closed must also hand over the partitions that it still leads, such as those on its other disks.
+const FENCE_AFTER: Duration = Duration::from_secs(1);
 /// How long a connection may take to send its last responses.
 const CLOSING_TIME: Duration = Duration::from_millis(100);
 
@@ -30,11 +33,16 @@ const CLOSING_TIME: Duration = Duration::from_millis(100);
 pub(super) async fn run(broker: &Broker, mut is_in_doubt: watch::Receiver<bool>) {
     // A failed task may have left it closed.
     set_access(broker, ClientAccess::Open).await;
+    request_fencing(broker, false);
     while is_in_doubt.wait_for(|it| *it).await.is_ok() {
         let peers = some_other_brokers(broker);
+        let mut closed_since = None;
         loop {
             let access = compare(broker, &peers).await;
             set_access(broker, access).await;
+            let now = broker.clock.monotonic();
+            closed_since = closed_since.or(Some(now)).filter(|_| access == ClientAccess::Closed);
+            request_fencing(broker, closed_since.is_some_and(|since| now >= since + FENCE_AFTER));
             tokio::time::sleep(POLL_INTERVAL).await;
             if access == ClientAccess::Open && !*is_in_doubt.borrow() {
                 break;
@@ -121,6 +129,12 @@ async fn set_access(broker: &Broker, access: ClientAccess) {
             broker.topics.view().fail_waits();
             disconnect(broker, "this broker was replaced as a leader").await;
         }
+    }
+}
+
+fn request_fencing(broker: &Broker, is_wanted: bool) {
+    if broker.lifecycle.wants_fence.swap(is_wanted, Ordering::Relaxed) != is_wanted {
+        broker.lifecycle.hurry();
     }
 }
 

@@ -77,9 +77,15 @@ fn replace(broker: &Broker, leaders: &BTreeMap<i32, BTreeSet<i32>>) {
     }
 }
 
-/// The brokers that automatic elections skip.
+/// The brokers that were replaced as leaders, and may still be unreachable.
 pub(crate) fn recently_unreachable(broker: &Broker, image: &Image) -> BTreeSet<i32> {
     broker.members.delays.lock().recently_replaced(image, broker.clock.monotonic())
+}
+
+/// The brokers that automatic elections skip. A degraded one is in the ISRs that are too small without it.
+pub(crate) fn unfit_to_lead(broker: &Broker, image: &Image) -> BTreeSet<i32> {
+    let degraded = broker.members.delays.lock().degraded(image);
+    &degraded | &recently_unreachable(broker, image)
 }
 
 /// Commits the records of `decide`, and returns their number. Takes the command lock only if there are any.

@@ -9,20 +9,17 @@ use jackdaw_broker_core::stall::DoubtWatch;
 use jackdaw_protocol::delay_report::{DegradedDirectory, DelayReport};
 use tokio::sync::watch;
 
-use super::{clients, leaving_replicas, replicas_that_can_leave};
+use super::{clients, leaving_replicas};
 use crate::broker::Broker;
-use crate::control_plane::handover;
 use crate::partition::Flusher;
 
-/// How long a degraded leader waits for its followers. Producers are waiting meanwhile.
-const HANDOVER_TIMEOUT: Duration = Duration::from_millis(300);
 /// The least time between two resignations, each of which costs an election.
 const RESIGNATION_PAUSE: Duration = Duration::from_secs(10);
 
 struct Directory {
     flusher: Arc<Flusher>,
     detector: Detector,
-    /// Clients were disconnected for the appends that are blocked now.
+    /// Clients were disconnected since it became degraded.
     has_disconnected: bool,
 }
 
@@ -38,7 +35,6 @@ struct Monitor<'a> {
 /// Sends whether this broker's metadata is in `doubt`. Never returns.
 pub(super) async fn run(broker: &Broker, doubt: watch::Sender<bool>) {
     let (mut monitor, mut metadata) = (Monitor::new(broker), DoubtWatch::default());
-    let is_enabled = broker.topics.view().removes_slow_replicas();
     loop {
         if broker.topics.image().brokers.len() < 2 && !monitor.has_degraded() {
             doubt.send_replace(false);
@@ -49,9 +45,7 @@ pub(super) async fn run(broker: &Broker, doubt: watch::Sender<bool>) {
         let (began, interval) = (broker.clock.monotonic(), SAMPLE_INTERVAL.mul_f64(rand::random_range(0.75..1.25)));
         tokio::time::sleep(interval).await;
         let now = broker.clock.monotonic();
-        if is_enabled {
-            monitor.check(now, now.saturating_sub(began + interval)).await;
-        }
+        monitor.check(now, now.saturating_sub(began + interval)).await;
         let own = broker.topics.progress();
         let is_current = !broker.topics.view().is_unanswered()
             && own.version >= broker.lifecycle.controller_version.load(Ordering::Relaxed);
@@ -79,6 +73,8 @@ impl<'a> Monitor<'a> {
 
     async fn check(&mut self, now: Duration, scheduling: Duration) {
         let (broker, peers) = (self.broker, self.broker.lifecycle.delays.lock().peers);
+        // Without the rule there is no verdict, but the other brokers still need this one's delay.
+        let peers = peers.filter(|_| broker.topics.view().removes_slow_replicas());
         for Directory { flusher, detector, .. } in &mut self.directories {
             detector.add(now, Sample { disk: flusher.sample_delay(), scheduling }, peers);
         }
@@ -89,7 +85,7 @@ impl<'a> Monitor<'a> {
         broker.lifecycle.delays.lock().own = Some(report);
         let mut has_news = detector::is_news(self.announced, delay);
         for directory in &mut self.directories {
-            has_news |= directory.apply_verdict(broker).await;
+            has_news |= directory.apply_verdict(broker);
             // The verdict needs the current delay of the others.
             has_news |= directory.detector.is_slow() && directory.detector.degraded().is_none();
             directory.release_blocked_producers(broker, self.stall_max).await;
@@ -131,7 +127,7 @@ impl<'a> Monitor<'a> {
 
 impl Directory {
     /// Passes a new verdict to the heartbeats and the fetchers. Returns whether there was one.
-    async fn apply_verdict(&self, broker: &Broker) -> bool {
+    fn apply_verdict(&self, broker: &Broker) -> bool {
         let (verdict, dir) = (self.detector.degraded(), self.flusher.dir().path().display().to_string());
         if verdict.is_some() == self.flusher.is_degraded() {
             return false;
@@ -144,9 +140,6 @@ impl Directory {
                 "this log directory alone delays commits (replica.stall.time.max.ms): its replicas leave their ISRs, and its \
                  leaders hand over"
             );
-            let replicas = replicas_that_can_leave(broker, |it| std::ptr::eq(it, &*self.flusher));
-            // Followers that take longer have failed too, and acks=1 promises nothing in a failure.
-            let _ = tokio::time::timeout(HANDOVER_TIMEOUT, handover::begin(replicas)).await;
         } else {
             tracing::info!(%dir, "this log directory is healthy again: its replicas rejoin their ISRs");
         }
@@ -161,6 +154,6 @@ impl Directory {
             self.has_disconnected = true;
             clients::disconnect(broker, "an append is blocked by a disk that hangs").await;
         }
-        self.has_disconnected &= is_blocked;
+        self.has_disconnected &= self.flusher.is_degraded();
     }
 }

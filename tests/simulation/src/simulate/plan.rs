@@ -280,7 +280,9 @@ impl Planner<'_> {
             Fault::PowerCut => Step::CutPower(crashing),
             Fault::ShutDown => Step::ShutDown(node),
             Fault::Pause => Step::Pause(node),
-            Fault::Partition => Step::Partition(node, nodes[1..pick(random, &[2, setup.nodes - 1, setup.nodes])].to_vec()),
+            Fault::Partition => {
+                Step::Partition(node, nodes[1..pick(random, &[2, setup.nodes - 1, setup.nodes])].to_vec())
+            }
             Fault::Disk(condition) => Step::Degrade { disk, condition },
             Fault::SwapDisk => Step::SwapDisk { disk },
             Fault::ReplaceDisk => Step::ReplaceDisk { disk },
