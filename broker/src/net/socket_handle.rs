@@ -31,3 +31,6 @@ impl Drop for Lent<'_> {
         *self.0.0.lock() = None;
     }
 }
+
+#[cfg(test)]
+mod tests;

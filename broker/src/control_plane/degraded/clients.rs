@@ -144,3 +144,6 @@ pub(super) async fn disconnect(broker: &Broker, reason: &'static str) {
     tokio::time::sleep(CLOSING_TIME).await;
     closing.iter().for_each(|vitals| vitals.socket.shut_down());
 }
+
+#[cfg(test)]
+mod tests;
