@@ -13,6 +13,11 @@ use crate::log_dirs::Dirs;
 const STORAGE_ERROR: i16 = 56;
 const PAGE: u64 = 4096;
 
+/// Without buffers, from which a fetch could get intact records that the segment has lost.
+fn start(dirs: &Dirs, names: &[&str]) -> Broker {
+    dirs.options(names).set("log.journal.buffer.bytes", "0").start()
+}
+
 /// Writes a batch for each of the sizes, and truncates the segment to `kept` bytes. Returns its log directory.
 fn write_and_truncate(broker: &Broker, dirs: &Dirs, topic: &str, sizes: &[usize], kept: u64) -> String {
     let mut client = broker.client();
@@ -39,7 +44,7 @@ fn unreadable_records_take_only_their_directory_offline_and_reach_no_consumer() 
         ("down-conversion", &[12_000], PAGE, 3),
     ];
     let dirs = Dirs::new();
-    let mut broker = dirs.start(&["a", "b", "c", "d", "e", "f"]);
+    let mut broker = start(&dirs, &["a", "b", "c", "d", "e", "f"]);
     let mut admin = broker.client();
     for topic in ["healthy"].into_iter().chain(cases.map(|(topic, ..)| topic)) {
         requests::create_topic(&mut admin, topic, 1);
@@ -74,7 +79,7 @@ fn unreadable_records_take_only_their_directory_offline_and_reach_no_consumer() 
 #[test]
 fn a_share_consumer_acquires_nothing_from_an_unreadable_segment() {
     let dirs = Dirs::new();
-    let mut broker = dirs.start(&["a", "b"]);
+    let mut broker = start(&dirs, &["a", "b"]);
     let mut admin = broker.client();
     requests::create_topic(&mut admin, "t", 1);
     broker.wait_for("the share state", || try_initialize(&mut admin, "g", "t", 1, 0));
