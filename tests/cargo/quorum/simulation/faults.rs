@@ -427,7 +427,7 @@ async fn a_leader_that_cannot_read_a_command_gives_way_to_one_that_can() {
 #[tokio::test(start_paused = true)]
 async fn leader_that_resigns_has_a_successor_before_the_election_timeout() {
     for seed in 0..20 {
-        let mut world = World::of(3, seed).await;
+        let world = World::of(3, seed).await;
         let (old, _) = world.leader().await;
         world.pass(Duration::from_millis(500)).await;
         assert!(world.node(old).resign());
