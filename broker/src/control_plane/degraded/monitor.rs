@@ -79,7 +79,7 @@ impl<'a> Monitor<'a> {
             detector.add(now, Sample { disk: flusher.sample_delay(), scheduling }, peers);
         }
         // First, because the controller must not write the change to a disk that hangs.
-        self.resign_if_slow(now);
+        self.resign_if_slow(now).await;
         let report = self.report(now);
         let delay = Duration::from_millis(report.delay_ms.unwrap_or(0));
         broker.lifecycle.delays.lock().own = Some(report);
@@ -96,12 +96,14 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    fn resign_if_slow(&mut self, now: Duration) {
+    async fn resign_if_slow(&mut self, now: Duration) {
         let is_slow = self.directories.iter().any(|it| it.detector.degraded().is_some() && it.detector.is_slow());
         if is_slow && now >= self.may_resign_at && self.broker.topics.quorum().as_voter().is_some_and(|it| it.resign())
         {
             self.may_resign_at = now + RESIGNATION_PAUSE;
             tracing::warn!("resigning as the active controller, because this node is much slower than the others");
+            // Until then, this node would handle its own next heartbeat, and wait for its disk.
+            let _ = self.broker.cluster.leadership().wait_for(|it| !it.ready).await.map(drop);
         }
     }
 
