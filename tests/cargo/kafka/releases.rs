@@ -24,7 +24,11 @@ fn sorted(text: &str) -> Vec<&str> {
 fn all_work(address: &str, topic: &str) {
     let run = |arguments: &[&str]| jackdaw(address, arguments, "");
     run(&["topic", "create", topic, "-p", "2", "-c", "retention.ms=600000000"]);
-    run(&["topic", "alter", topic, "-p", "3", "-c", "cleanup.policy=compact", "-d", "retention.ms"]);
+    let alter = ["topic", "alter", topic, "-p", "3", "-c", "cleanup.policy=compact", "-d", "retention.ms"];
+    let warnings = commands::run(Command::new(binary()).args(alter).args(["-b", address]), "").expect(0).err;
+    let is_of_deletion: Vec<_> =
+        warnings.lines().map(|it| it.ends_with("may delete existing records at once")).collect();
+    assert_eq!(is_of_deletion, [true, true], "{warnings}");
     records_work(address, topic, 3);
     let described: serde_json::Value = serde_json::from_str(&run(&["topic", "describe", topic, "--json"])).unwrap();
     assert_eq!(described[0]["configs"], serde_json::json!({"cleanup.policy": "compact"}));
