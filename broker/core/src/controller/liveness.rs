@@ -225,8 +225,11 @@ impl Liveness {
 
     /// Broker `by` has just said which brokers do not answer it; whether one of them is to be asked for that.
     pub fn missed(&mut self, now: Duration, by: i32, missed: &[i32]) -> bool {
+        // A probe takes the same link as a follower in this process, so it could not confirm that follower's report.
+        let is_local = self.sessions.get(&by).is_some_and(|it| !it.is_elsewhere());
         for (broker, session) in &mut self.sessions {
-            if missed.contains(broker) && session.is_elsewhere() {
+            let sends_heartbeats = session.connection.is_some() && now < session.heard + self.session / 3;
+            if missed.contains(broker) && session.is_elsewhere() && !(is_local && sends_heartbeats) {
                 session.missed_by.insert(by, now);
             } else {
                 session.missed_by.remove(&by);

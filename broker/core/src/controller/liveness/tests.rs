@@ -236,6 +236,17 @@ fn the_broker_of_this_process_is_asked_nothing() {
     assert_eq!(liveness.tick(at(500)), Due::default());
 }
 
+#[test]
+fn a_controller_that_cannot_connect_to_others_fences_no_broker_that_sends_heartbeats() {
+    let mut liveness = two();
+    liveness.heard(at(0), 3, 300, None);
+    assert!(!liveness.missed(at(500), 3, &[1, 2]));
+    liveness.heard(at(2000), 2, 200, Some(20));
+    assert_eq!(first_due(&mut liveness, 500, 3000), None);
+    assert!(liveness.missed(at(3000), 3, &[1, 2]));
+    assert_eq!(liveness.tick(at(3000)), asked(1, 100));
+}
+
 /// Broker 1 responds to nothing from `from` on. Returns how long after its first failed probe it is fenced.
 fn time_until_fenced(liveness: &mut Liveness, from: u64, epoch: i64) -> u64 {
     liveness.tick(at(from));
