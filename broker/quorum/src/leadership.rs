@@ -161,12 +161,8 @@ pub(crate) fn leave_to_those_who_follow<M: Machine>(inner: &Arc<Inner<M>>) {
 /// Gives up the lease, stops the heartbeats, and lets the other voters begin an election at once. Those of an earlier release
 /// begin after their timeout.
 pub(crate) fn resign<M: Machine>(inner: &Arc<Inner<M>>) -> bool {
-    const NO_VOTER: u64 = u64::MAX;
     let (membership, timeout) = (inner.effective(), inner.options.election_timeout);
-    if !inner.leadership.borrow().ready
-        || !inner.network.is_heard(NO_VOTER, &membership, timeout)
-        || inner.resigning.send_replace(true)
-    {
+    if !inner.leadership.borrow().ready || inner.is_alone() || inner.resigning.send_replace(true) {
         return false;
     }
     inner.raft.runtime_config().heartbeat(false);

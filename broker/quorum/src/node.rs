@@ -398,8 +398,8 @@ impl<M: Machine> Quorum<M> {
         leadership::seek_another(&self.inner, leader);
     }
 
-    /// Lets another voter lead, if the others that respond are a majority. Returns whether this leader has stepped down; it resumes
-    /// if none is elected. Waits neither for a disk nor for the election. Internal to Jackdaw.
+    /// Lets another voter lead, if there is one. Returns whether this leader has stepped down; it still votes, and resumes if none
+    /// is elected. Waits neither for a disk nor for the election. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn resign(&self) -> bool {
         leadership::resign(&self.inner)

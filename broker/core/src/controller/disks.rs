@@ -154,7 +154,8 @@ pub(super) fn full_records(
 }
 
 /// The partition without the replica of a broker whose disk is full, if enough others are in sync: with another leader,
-/// or with one follower less. The broker keeps the records that it has.
+/// or with one follower less. A leader commits nothing, so for it, replicas that can still catch up count too. The broker keeps
+/// the records that it has.
 pub fn go_on_without_full(
     image: &Image,
     full: &Full,
@@ -168,6 +169,9 @@ pub fn go_on_without_full(
     // Where the disks of all are full, each would hand it to the next for ever.
     let has_room = |replica: i32| partition.leader != broker || !full.contains(replica, id, index);
     let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
-    is_enough(partition.isr.len().saturating_sub(1), min_isr, partition.replicas.len())
+    let may_join = |it: i32| partition.leader == broker && image.is_active(it) && has_room(it);
+    let others =
+        partition.replicas.iter().filter(|it| **it != broker && (partition.isr.contains(it) || may_join(**it)));
+    is_enough(others.count(), min_isr, partition.replicas.len())
         .then(|| step_down::without(image, topic, (index, partition), broker, min_isr, &has_room))?
 }

@@ -13,8 +13,9 @@ use super::{clients, leaving_replicas};
 use crate::broker::Broker;
 use crate::partition::Flusher;
 
-/// The least time between two resignations, each of which costs an election.
+/// The least time between two resignations, each of which costs an election. It doubles while their cause lasts.
 const RESIGNATION_PAUSE: Duration = Duration::from_secs(10);
+const RESIGNATION_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct Directory {
     flusher: Arc<Flusher>,
@@ -30,6 +31,7 @@ struct Monitor<'a> {
     /// The delay of the last heartbeat that was sent early.
     announced: Duration,
     may_resign_at: Duration,
+    resignation_pause: Duration,
 }
 
 /// Sends whether this broker's metadata is in `doubt`. Never returns.
@@ -64,7 +66,14 @@ impl<'a> Monitor<'a> {
             has_disconnected: false,
         };
         let directories = broker.flushers().iter().map(directory).collect();
-        Monitor { broker, directories, stall_max, announced: Duration::ZERO, may_resign_at: Duration::ZERO }
+        Monitor {
+            broker,
+            directories,
+            stall_max,
+            announced: Duration::ZERO,
+            may_resign_at: Duration::ZERO,
+            resignation_pause: RESIGNATION_PAUSE,
+        }
     }
 
     fn has_degraded(&self) -> bool {
@@ -79,7 +88,7 @@ impl<'a> Monitor<'a> {
             detector.add(now, Sample { disk: flusher.sample_delay(), scheduling }, peers);
         }
         // First, because the controller must not write the change to a disk that hangs.
-        self.resign_if_slow(now).await;
+        self.resign_if_needed(now).await;
         let report = self.report(now);
         let delay = Duration::from_millis(report.delay_ms.unwrap_or(0));
         broker.lifecycle.delays.lock().own = Some(report);
@@ -96,15 +105,32 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    async fn resign_if_slow(&mut self, now: Duration) {
-        let is_slow = self.directories.iter().any(|it| it.detector.degraded().is_some() && it.detector.is_slow());
-        if is_slow && now >= self.may_resign_at && self.broker.topics.quorum().as_voter().is_some_and(|it| it.resign())
-        {
-            self.may_resign_at = now + RESIGNATION_PAUSE;
-            tracing::warn!("resigning as the active controller, because this node is much slower than the others");
+    async fn resign_if_needed(&mut self, now: Duration) {
+        let Some(reason) = self.reason_to_resign() else {
+            self.resignation_pause = RESIGNATION_PAUSE;
+            return;
+        };
+        if now >= self.may_resign_at && self.broker.topics.quorum().as_voter().is_some_and(|it| it.resign()) {
+            self.may_resign_at = now.saturating_add(self.resignation_pause);
+            self.resignation_pause = self.resignation_pause.saturating_mul(2);
+            tracing::warn!(reason, "resigning as the active controller");
             // Until then, this node would handle its own next heartbeat, and wait for its disk.
-            let _ = self.broker.cluster.leadership().wait_for(|it| !it.ready).await.map(drop);
+            let mut leadership = self.broker.cluster.leadership();
+            let _ = tokio::time::timeout(RESIGNATION_TIMEOUT, leadership.wait_for(|it| !it.ready)).await.map(drop);
         }
+    }
+
+    fn reason_to_resign(&self) -> Option<&'static str> {
+        if self.directories.iter().any(|it| it.detector.degraded().is_some() && it.detector.is_slow()) {
+            return Some("this node is much slower than the others");
+        }
+        // Partitions then need the fenced broker, which may only lack its link to this node.
+        let topics = &self.broker.topics;
+        let has_disk_fault = topics.may_miss_logs()
+            || self.directories.iter().any(|it| !it.flusher.is_available() || it.flusher.dir().is_full());
+        let has_fenced = || topics.image().brokers.iter().any(|(id, it)| *id != self.broker.node_id() && it.fenced);
+        (has_disk_fault && has_fenced())
+            .then_some("a disk of this node is full or has failed, and another controller may reach the fenced brokers")
     }
 
     fn report(&self, now: Duration) -> DelayReport {

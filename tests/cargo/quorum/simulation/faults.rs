@@ -438,10 +438,21 @@ async fn leader_that_resigns_has_a_successor_before_the_election_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leader_that_the_majority_needs_does_not_resign() {
-    let mut world = World::of(3, 1).await;
-    let (old, _) = world.leader().await;
-    world.crash(old % 3 + 1);
-    world.pass(Duration::from_secs(2)).await;
-    assert!(!world.node(old).resign());
+async fn leader_that_cannot_reach_a_voter_resigns_in_favor_of_the_one_between_them() {
+    for seed in 0..20 {
+        let world = World::of(3, seed).await;
+        let (old, _) = world.leader().await;
+        let (cut_off, between) = (old % 3 + 1, (old + 1) % 3 + 1);
+        world.net.lock().cut.extend([(old, cut_off), (cut_off, old)]);
+        world.pass(Duration::from_secs(3)).await;
+        assert!(world.node(old).resign());
+        world.pass(Duration::from_secs(3)).await;
+        assert_eq!(world.node(cut_off).leadership().borrow().leader, Some(between), "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_voter_does_not_resign() {
+    let world = World::of(1, 1).await;
+    assert!(!world.leader().await.1.resign());
 }

@@ -22,8 +22,10 @@ use crate::{Result, launcher, settings};
 /// The process of an operator's command.
 pub(crate) const COMMAND: usize = PROCESSES - 1;
 
-/// What a node logs of unsynced writes that make a log suspect: sectors or segments out of order, and committed records of `acks=1`.
-const UNSYNCED_WRITES: [&str; 3] = ["torn", "was never synced", "may have lost records topic=\"mixed-acks\""];
+/// What a node logs of unsynced writes that make a log suspect: sectors or segments out of order, committed records of `acks=1`, and
+/// a stray, after which the directory cannot distinguish an interrupted creation from a lost log.
+const UNSYNCED_WRITES: [&str; 4] =
+    ["torn", "was never synced", "may have lost records topic=\"mixed-acks\"", "taken back from a stray directory"];
 /// What the controller logs of a suspect replica, before its broker's id.
 const REMOVAL: &str = "whose records it may have lost broker=";
 /// What a node logs when it reports a possible loss.

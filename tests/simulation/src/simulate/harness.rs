@@ -103,11 +103,9 @@ impl Harness<'_, '_> {
         // After a disk fault, another node may have the only copy.
         let absent = if self.cluster.is_victim_degraded { self.setup.victim } else { node };
         if world(|world| world.network.is_partitioned[absent].contains(&true)) {
-            // The others are healed, so all cut links belong to this node. They belong to its peers too, so with a disk fault two
-            // nodes are faulty, which the model excludes.
-            if !self.cluster.is_victim_degraded {
-                self.expect_records(Some(absent), since).await?;
-            }
+            // The others are healed, so all cut links belong to this node, as the fault model requires. It may stay a replica or a
+            // leader, so only a complete partition shows that the others serve without it.
+            self.expect_records(Some(absent), since).await?;
             cluster::set_partitioned(absent, &self.nodes_without(Some(absent)), true);
         }
         self.expect_records(Some(absent), since).await?;

@@ -263,8 +263,12 @@ fn partitions_on_a_full_disk_go_on_without_it_where_enough_others_are_in_sync() 
     // With one more full disk there would be too few: a replica that waits for room has everything when there is some.
     let configs = [("min.insync.replicas".to_owned(), "2".to_owned())].into();
     apply(&mut catalog, &[Record::TopicConfigsChanged { id: TOPIC, configs }]);
-    let report = Beat { full: vec![(TOPIC, 0)], ..beat_of(2, epochs[1]) };
-    assert!(say(&mut catalog, &report).records.is_empty());
+    let (report, mut full) = (Beat { full: vec![(TOPIC, 0)], ..beat_of(2, epochs[1]) }, Full::default());
+    full.said(Duration::ZERO, 1, &report.full);
+    assert!(beat_among(catalog.image(), &Offline::default(), &full, &report, DEFAULTS).unwrap().records.is_empty());
+    // Broker 1 has room again, and may only be unable to reach this leader.
+    say(&mut catalog, &report);
+    assert_eq!((partition(&catalog, 0).leader, &*partition(&catalog, 0).isr), (3, [3].as_slice()));
 }
 
 #[test]
