@@ -137,7 +137,7 @@ fn one_disk_hangs_briefly() {
     let hang = Hang::new(&volume);
     run.expect_writes_without(&[3]);
     drop(hang);
-    run.finish();
+    run.finish_with(&Alarms { findings: &["degraded-log-directory"], errors: &[] });
 }
 
 /// Partitions with two replicas wait a few heartbeats longer than `log.dir.io.timeout.ms`, whose default of 30 s exceeds the target.
@@ -152,5 +152,5 @@ fn one_disk_hangs() {
     let hang = Hang::new(&volume);
     run.expect_writes_without(&[3]);
     drop(hang);
-    run.finish_with(&Alarms { findings: &[], errors: &["a disk operation hangs"] });
+    run.finish_with(&Alarms { findings: &["degraded-log-directory"], errors: &["a disk operation hangs"] });
 }
