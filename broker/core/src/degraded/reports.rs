@@ -75,10 +75,16 @@ impl Reports {
         self.replaced.extend(image.brokers.get(&broker).map(|it| (broker, (it.registration.epoch, now))));
     }
 
-    /// The brokers that automatic elections must skip, because they may still be unreachable.
+    /// The brokers that automatic elections must skip, because they may still be unreachable. One that was only paused still has
+    /// followers in other partitions, which do not report it.
     pub fn recently_replaced(&self, image: &Image, now: Duration) -> BTreeSet<i32> {
         let is_recent = |id, epoch, at| now < at + UNREACHABLE_PAUSE && image.broker_of_epoch(id, epoch).is_some();
-        self.replaced.iter().filter(|(id, (epoch, at))| is_recent(**id, *epoch, *at)).map(|(id, _)| *id).collect()
+        let is_reached = |id: i32| {
+            self.of_active(image).all(|(_, report)| report.is_none_or(|it| !it.missed.contains_key(&id)))
+                && image.topics().flat_map(|it| &it.partitions).any(|it| it.leader == id && it.isr.len() > 1)
+        };
+        let recent = self.replaced.iter().filter(|(id, (epoch, at))| is_recent(**id, *epoch, *at));
+        recent.map(|(id, _)| *id).filter(|id| !is_reached(*id)).collect()
     }
 }
 

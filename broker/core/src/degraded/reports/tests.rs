@@ -55,3 +55,14 @@ fn replaced_leader_is_skipped_for_ten_minutes() {
     reports.note_replaced(cluster.image(), 1, at(0));
     assert_eq!([599, 600].map(|now| reports.recently_replaced(cluster.image(), at(now)).len()), [1, 0]);
 }
+
+#[test]
+fn replaced_leader_is_not_skipped_while_followers_of_another_partition_reach_it() {
+    let (mut cluster, mut reports) = (Cluster::of(3), Reports::default());
+    cluster.topic("t", &[&[1, 2]]);
+    reports.note_replaced(cluster.image(), 1, at(0));
+    reports.add(at(0), (2, 2), None, &[1]);
+    assert_eq!(reports.recently_replaced(cluster.image(), at(1)), [1].into());
+    reports.add(at(2), (2, 2), None, &[]);
+    assert_eq!(reports.recently_replaced(cluster.image(), at(2)), [].into());
+}
