@@ -70,6 +70,11 @@ impl Topics {
         suspects::update(&self.hosting, image, is_registered);
     }
 
+    /// Whether a replica that may have lost records has yet to rejoin its ISR.
+    pub(crate) fn has_suspects(&self) -> bool {
+        !self.hosting.verdicts.suspects.lock().is_empty()
+    }
+
     pub(crate) fn missing_logs(&self) -> &MissingLogs {
         &self.hosting.verdicts.missing_logs
     }

@@ -127,10 +127,11 @@ impl<'a> Monitor<'a> {
         // Partitions then need the fenced broker, which may only lack its link to this node.
         let topics = &self.broker.topics;
         let has_disk_fault = topics.may_miss_logs()
+            || topics.has_suspects()
             || self.directories.iter().any(|it| !it.flusher.is_available() || it.flusher.dir().is_full());
         let has_fenced = || topics.image().brokers.iter().any(|(id, it)| *id != self.broker.node_id() && it.fenced);
         (has_disk_fault && has_fenced())
-            .then_some("a disk of this node is full or has failed, and another controller may reach the fenced brokers")
+            .then_some("a disk of this node is full, has failed or has lost logs, and another controller may reach the fenced brokers")
     }
 
     fn report(&self, now: Duration) -> DelayReport {
