@@ -172,6 +172,7 @@ pub fn go_on_without_full(
     let may_join = |it: i32| partition.leader == broker && image.is_active(it) && has_room(it);
     let others =
         partition.replicas.iter().filter(|it| **it != broker && (partition.isr.contains(it) || may_join(**it)));
-    is_enough(others.count(), min_isr, partition.replicas.len())
+    // Followers can still fetch the records of `acks=1` that only the leader has.
+    (partition.isr.len() > 1 && is_enough(others.count(), min_isr, partition.replicas.len()))
         .then(|| step_down::without(image, topic, (index, partition), broker, min_isr, &has_room))?
 }

@@ -12,8 +12,8 @@ use crate::metadata::record::{ElectionDefaults, Record};
 /// The most partitions of one metadata change.
 pub const AT_ONCE: usize = 1000;
 
-/// Removes `broker` from the ISR, if another of its members `may_lead`. The replica enters the ELR: the leader may crash before it
-/// has committed anything without it.
+/// Removes `broker` from the ISR, if another of its members `may_lead`, or of the ELR if there is none. The replica enters the ELR:
+/// the leader may crash before it has committed anything without it.
 pub(crate) fn without(
     image: &Image,
     topic: &TopicImage,
@@ -24,7 +24,8 @@ pub(crate) fn without(
 ) -> Option<Record> {
     let others: Vec<i32> = partition.isr.iter().copied().filter(|replica| *replica != broker).collect();
     let may_lead = |replica: i32| replica != broker && image.is_active(replica) && may_lead(replica);
-    if !partition.isr.contains(&broker) || !others.iter().any(|replica| may_lead(*replica)) {
+    let successors = if others.is_empty() { partition.elr() } else { &others };
+    if !partition.isr.contains(&broker) || !successors.iter().any(|replica| may_lead(*replica)) {
         return None;
     }
     let goal = Goal::elect(Election::Online, unconfirmed_min_isr(image, partition, min_isr));
@@ -72,6 +73,16 @@ pub fn is_unreachable(partition: &PartitionImage, unreachable: &BTreeMap<i32, BT
     partition.isr.len() > 1 && unreachable.get(&partition.leader).is_some_and(|by| followers.all(|it| by.contains(it)))
 }
 
+/// Whether the leader is alone in the ISR, and no running replica can join it.
+fn is_alone_and_unreachable(
+    image: &Image,
+    partition: &PartitionImage,
+    unreachable: &BTreeMap<i32, BTreeSet<i32>>,
+) -> bool {
+    let mut followers = partition.replicas.iter().filter(|it| **it != partition.leader && image.is_active(**it));
+    partition.isr.len() == 1 && unreachable.get(&partition.leader).is_some_and(|by| followers.all(|it| by.contains(it)))
+}
+
 /// Replaces the leaders that none of their followers can reach. They commit nothing, so any smaller ISR is better.
 pub fn without_unreachable(
     image: &Image,
@@ -80,7 +91,8 @@ pub fn without_unreachable(
 ) -> Vec<Record> {
     let defaults = least(image, defaults);
     let all = image.topics().flat_map(|topic| (0..).zip(&topic.partitions).map(move |it| (topic, it)));
-    let records = all.filter(|(_, (_, partition))| is_unreachable(partition, unreachable)).filter_map(|(topic, it)| {
+    let is_blocked = |it| is_unreachable(it, unreachable) || is_alone_and_unreachable(image, it, unreachable);
+    let records = all.filter(|(_, (_, partition))| is_blocked(partition)).filter_map(|(topic, it)| {
         let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
         without(image, topic, it, it.1.leader, min_isr, &|replica| !unreachable.contains_key(&replica))
     });

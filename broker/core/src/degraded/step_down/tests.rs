@@ -61,6 +61,20 @@ fn leader_is_replaced_only_where_none_of_its_followers_reaches_it() {
 }
 
 #[test]
+fn unreachable_leader_that_is_alone_in_the_isr_is_replaced_by_an_eligible_replica() {
+    let mut cluster = cluster(&[&[1, 2, 3]]);
+    cluster.configure("t", "min.insync.replicas", "2");
+    let id = cluster.image().topic("t").unwrap().id;
+    let mut state = cluster.image().topic("t").unwrap().partitions[0].state();
+    (state.isr, state.elr, state.partition_epoch) = (vec![1], vec![3], state.partition_epoch + 1);
+    cluster.apply(&Record::PartitionChanged { id, partition: 0, state });
+    assert_eq!(without_unreachable(cluster.image(), &[(1, [3, 4].into())].into(), DEFAULTS), [], "broker 2 can join");
+    assert_eq!(go_on_without_full(cluster.image(), &Full::default(), id, 0, 1, DEFAULTS), None);
+    let records = without_unreachable(cluster.image(), &[(1, [2, 3].into())].into(), DEFAULTS);
+    assert_eq!(after(&mut cluster, &records), [(3, vec![3], vec![1])]);
+}
+
+#[test]
 fn leader_with_a_full_disk_stays_eligible_until_its_successor_confirms_the_isr() {
     let mut cluster = cluster(&[&[1, 2, 3]]);
     let id = cluster.image().topic("t").unwrap().id;
