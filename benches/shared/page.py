@@ -162,7 +162,9 @@ def broker(results: Results) -> str:
     runs = {part: origin(results.get("remeasured", {}).get(part, results)) for part in parts}
     usual = mode(runs.values())
     lines = [*table(broker_samples(results)), *baselines(results), f"- {usual}."]
-    lines += [f"- Workload `{name}`: {run}." for name, run in runs.items() if run != usual]
+    for other in dict.fromkeys(run for run in runs.values() if run != usual):
+        names = "; ".join(f"`{name}`" for name, run in runs.items() if run == other)
+        lines.append(f"- Measured separately ({names}): {other}.")
     for name in dict.fromkeys(row.part for row in BROKER):
         for system, runs in results["runs"].get(name, {}).items():
             if failed := sum("failed" in run for run in runs):

@@ -82,7 +82,7 @@ class Sustained(unittest.TestCase):
     def test_a_cold_or_overloaded_system_is_named_below_the_equal_rates(self):
         step = {"p50_ms": [1], "p99_ms": [9], "delivered": [1500], "compiler_percent": [30]}
         table = report.table(results({1000: 10, 2000: 60}, 1) | {"equal": {"kafka": {"2000": step}}})
-        self.assertIn("`kafka` was not warm at 2,000 records/s", table)
+        self.assertIn("Kafka was not warm in 1 of its steps: JIT compilers took up to 30 %", table)
         self.assertIn("`kafka` did not keep up with 2,000 records/s", table)
 
     def test_a_ratio_compares_only_steps_of_the_same_round(self):

@@ -225,9 +225,11 @@ def conditions(results: Results) -> list[str]:
         lines.append(
             f"- From {min(shortened):,} records/s on, steps were shorter, so that their records fit on the disks."
         )
+    shares = [median(step["compiler_percent"]) for _, _, step in full_steps(results, ["equal"])]
+    if cold := [share for share in shares if share >= IDLE_COMPILER_PERCENT]:
+        compilers = f"JIT compilers took up to {max(cold):.0f} % of a core"
+        lines.append(f"- Kafka was not warm in {len(cold)} of its steps: {compilers}.")
     for key, rate, step in full_steps(results, ["equal"]):
-        if (share := median(step["compiler_percent"])) >= IDLE_COMPILER_PERCENT:
-            lines.append(f"- `{key}` was not warm at {rate_name(rate)}: JIT compilers took {share:.0f} % of a core.")
         if (delivered := median(step["delivered"])) < 0.95 * rate:
             lines.append(f"- `{key}` did not keep up with {rate_name(rate)}: it delivered {delivered:,.0f}.")
     if results["search"]:
