@@ -383,7 +383,8 @@ def apply():
     release = Release("apply", {"auth": {"secretName": "users"}, "apply": {"documents": TOPIC, "secretName": "files"}})
     api.put_secret("apply", "users", {"node": "one", "admin": "two"})
     user = TOPIC.replace("KafkaTopic", "KafkaUser").replace("partitions: 2", "authentication: {type: scram-sha-512}")
-    api.put_secret("apply", "files", {"users.yaml": user})
+    password = "{apiVersion: v1, kind: Secret, metadata: {name: notes}, stringData: {password: three}}"
+    api.put_secret("apply", "files", {"users.yaml": user, "password.yaml": password})
     succeeded(release.helm("install"))
     found = release.jackdaw("export")
     check("Helm returns when the topics and users exist", "replicas: 3" in found and "scram-sha-512" in found, found)

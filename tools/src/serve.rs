@@ -309,7 +309,7 @@ async fn serve(
     let (console_url, _supervisor) =
         console.and_then(|it| it.inspect_err(|error| tracing::error!("{error}")).ok()).unzip();
     let serving = async {
-        if let Err(error) = declarations.apply(&endpoints(&running)).await {
+        if let Err(error) = declarations.apply(&endpoints(&running), &running.broker).await {
             return format!("cannot apply the declared topics and users: {error}");
         }
         running.release_readiness();

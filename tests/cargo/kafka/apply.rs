@@ -7,6 +7,7 @@ use jackdaw_test_support::kafka::{CURRENT, Kafka};
 use jackdaw_test_support::{Options, broker, commands};
 
 const SHOP: &str = include_str!("../../../tools/tests/cli/apply/shop.yaml");
+const SECRET: &str = "--- {kind: Secret, metadata: {name: billing}, stringData: {password: hunter2}}";
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 fn run(address: SocketAddr, arguments: &str, input: &str) -> String {
@@ -23,7 +24,7 @@ fn a_second_plan_is_empty_and_exports_are_equal() {
         run(kafka.address(), "apply -", text);
         assert_eq!(run(kafka.address(), "apply -", text), "no changes\n");
         let exported = run(kafka.address(), "export", "");
-        run(ours.address(), "apply -", &exported);
+        run(ours.address(), "apply -", &format!("{exported}{SECRET}"));
         assert_eq!(run(ours.address(), "export", ""), exported);
         assert_eq!(run(ours.address(), "apply -", text), "no changes\n");
     }

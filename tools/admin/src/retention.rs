@@ -44,7 +44,8 @@ fn limit(value: &str) -> u64 {
 }
 
 /// Whether changing a config of a topic, or its default in a broker, may delete records. `before` is `None` if it is
-/// unknown. `after` is `None` for the default, whose value is unknown too.
+/// unknown. `after` is `None` for the default, whose value is unknown too. A limit that is no number deletes nothing,
+/// because brokers reject it.
 pub fn may_delete_records(key: &str, before: Option<&str>, after: Option<&str>) -> bool {
     let has_more = |list: &str, other: &str| {
         list.split(',').map(str::trim).any(|entry| !entry.is_empty() && !other.split(',').any(|it| it.trim() == entry))
@@ -59,7 +60,8 @@ pub fn may_delete_records(key: &str, before: Option<&str>, after: Option<&str>) 
         | "discarded.retention.ms"
         | "discarded.max.disk.percent"
         | "max.compaction.lag.ms"
-        | "min.compaction.lag.ms" => after.is_none_or(|after| limit(after) < before.map_or(u64::MAX, limit)),
+        | "min.compaction.lag.ms" => after
+            .is_none_or(|after| after.trim().parse::<i64>().is_ok() && limit(after) < before.map_or(u64::MAX, limit)),
         "cleanup.policy" => after.is_none_or(|after| has_more(after, before.unwrap_or_default())),
         "retention.hold.groups" => before.is_none_or(|before| has_more(before, after.unwrap_or_default())),
         "remote.storage.enable" => before.is_none_or(is_true) && !after.is_some_and(is_true),

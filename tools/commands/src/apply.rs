@@ -1,18 +1,24 @@
 //! `jackdaw apply`: brings topics, users, ACLs and quotas to the state that Strimzi's documents declare.
 //!
-//! Reading order: `yaml` and `declared` read the files, with the words of `schema`; `state` reads the cluster; `plan` compares
-//! the two; `send` validates and applies the plan. `export` prints a state as documents.
+//! Reading order: `documents` finds ours in the files, through `yaml` and `json`; `declared` and `secrets` read them, with the
+//! words of `schema`; `state` reads the cluster; `plan` compares the two; `send` validates and applies the plan. `export`
+//! prints a state as documents, and `variable` creates the topics of `KAFKA_CREATE_TOPICS`.
 //!
 //! - Nothing is changed until all files and the whole plan are validated.
-//! - No request deletes a topic or a credential, and no message has a password.
+//! - No request deletes a topic, and no message has a password.
+//! - `--allow-record-deletion` covers all topics, so it is advised only for changes that the brokers have validated.
 //! - Every attempt plans again, so one that failed or raced with another node can be repeated.
 
 mod declared;
+mod documents;
 pub mod export;
+mod json;
 mod plan;
 mod schema;
+mod secrets;
 mod send;
 mod state;
+pub mod variable;
 mod yaml;
 
 use std::collections::BTreeMap;
@@ -22,12 +28,15 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use jackdaw_client::{Client, Connection, Entrance, human};
+use jackdaw_protocol::messages::MetadataRequest;
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
 use jackdaw_terminal::report::Report;
 use jackdaw_terminal::runtime::{self, BoxedWork};
+use jackdaw_terminal::target;
 
 pub use self::declared::Declared;
-use self::plan::Plan;
+use self::declared::missing_password;
+use self::plan::{Passwords, Plan};
 use self::send::{Failure, Sender};
 use self::state::State;
 
@@ -41,12 +50,12 @@ const PROPAGATION_POLL: Duration = Duration::from_millis(100);
 
 /// Create and alter topics, users, ACLs and quotas as YAML files declare them
 ///
-/// Reads Strimzi's KafkaTopic and KafkaUser documents, and Secrets with passwords. Validates all changes, prints them,
-/// and applies them. A declared topic or user loses the configs, ACLs and quotas that its document lacks. Other topics
-/// and users are not changed, and none is deleted.
+/// Reads Strimzi's KafkaTopic and KafkaUser documents, and Secrets with passwords, and skips other kinds. Validates all
+/// changes, prints them, and applies them. A declared topic or user loses the configs, ACLs and quotas that its document
+/// lacks. Other topics and users are not changed, and none is deleted.
 #[derive(Debug, Args)]
 pub struct ApplyArgs {
-    /// YAML or JSON files; - is standard input
+    /// YAML or JSON files, or directories of them; - is standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Only validate and print the plan
@@ -86,10 +95,24 @@ pub fn warn(message: &str) {
 async fn execute(args: &ApplyArgs) -> Result<bool, CliError> {
     let (declared, entrance) = (Declared::read(&args.files)?, args.connect.entrance()?);
     declared.warnings.iter().for_each(|message| warn(message));
-    let (mut report, mut has_sent) = (Report::new(args.output), false);
+    let (mut report, mut has_sent, mut named) = (Report::new(args.output), false, String::new());
+    if args.update_passwords {
+        match declared.check_password_update() {
+            Ok(warnings) => warnings.iter().for_each(|message| warn(message)),
+            Err(messages) => {
+                messages.iter().for_each(|message| report.failed(message));
+                return Err(CliError::Failed("nothing was changed".to_owned()));
+            }
+        }
+    }
     let wait = Duration::from_millis(args.wait.map_or(0, i64::unsigned_abs));
     let attempt = async || {
         let client = Client::connect_by(&args.connect.bootstrap_server, entrance.clone()).await?;
+        let cluster = cluster_name(&client, &args.connect).await?;
+        if cluster != named {
+            output::complain(&output::visible(&cluster));
+            named = cluster;
+        }
         attempt(args, &client, &declared, &mut report, &mut has_sent).await
     };
     match retry(wait, warn, attempt).await {
@@ -103,6 +126,13 @@ async fn execute(args: &ApplyArgs) -> Result<bool, CliError> {
     }
 }
 
+async fn cluster_name(client: &Client, connect: &ConnectArgs) -> Result<String, Failure> {
+    let metadata = client.ask(&MetadataRequest::default().with_topics(Some(Vec::new()))).await?;
+    let id = metadata.cluster_id.map(|id| format!(" {}", id.as_str())).unwrap_or_default();
+    let profile = target::PROFILE.get().map(|it| format!(" (profile {})", it.name)).unwrap_or_default();
+    Ok(format!("cluster{id} at {}{profile}", connect.bootstrap_server.join(",")))
+}
+
 async fn attempt(
     args: &ApplyArgs,
     client: &Client,
@@ -111,30 +141,34 @@ async fn attempt(
     has_sent: &mut bool,
 ) -> Result<bool, Failure> {
     let controller = client.controller().await?;
-    let plan = read_plan(client, &controller, declared, args.update_passwords).await?;
+    let wanted = match (args.check, args.update_passwords) {
+        (true, _) => Passwords::Missing,
+        (_, true) => Passwords::Given,
+        _ => Passwords::MissingAndGiven,
+    };
+    let plan = read_plan(client, &controller, declared, wanted).await?;
     let (entries, mut sender) = (plan.entries(), Sender::new(&controller, declared, &plan));
-    let mut obstacles = plan.conflicts.clone();
-    for (_, message) in &plan.deletions {
-        match args.allow_record_deletion || args.dry_run || args.check {
-            true => warn(message),
-            false => obstacles.push(format!("{message}: pass --allow-record-deletion to accept that")),
-        }
-    }
     // A check needs neither Secrets nor the permission to alter anything.
     let mut secrets = BTreeMap::new();
     if !args.check {
-        if !obstacles.is_empty() {
-            return Err(Failure::permanent(obstacles));
+        if !plan.conflicts.is_empty() {
+            return Err(Failure::permanent(plan.conflicts.clone()));
         }
         sender.validate().await?;
+        if !(plan.deletions.is_empty() || args.allow_record_deletion || args.dry_run) {
+            let advice =
+                plan.deletions.iter().map(|(_, it)| format!("{it}: pass --allow-record-deletion to accept that"));
+            return Err(Failure::permanent(advice.collect()));
+        }
         secrets = passwords(declared, &plan, warn)?;
     }
+    plan.deletions.iter().for_each(|(_, message)| warn(message));
     let unprinted = |error: CliError| Failure::permanent(vec![error.to_string()]);
     entries.iter().try_for_each(|(line, entry)| report.done(line, entry)).map_err(unprinted)?;
-    for line in &obstacles {
+    for line in &plan.conflicts {
         report.done(line, serde_json::json!({"action": "conflict", "message": line})).map_err(unprinted)?;
     }
-    let count = entries.len() + obstacles.len();
+    let count = entries.len() + plan.conflicts.len();
     let changes = if count == 1 { "1 change".to_owned() } else { format!("{count} changes") };
     let summary = if count == 0 {
         "no changes".to_owned()
@@ -153,7 +187,7 @@ async fn attempt(
 /// Applies documents through the node at `address` alone, whose advertised addresses may be unreachable from here. Returns
 /// a line for each change.
 ///
-/// Conflicts and changes that may delete records are only warnings, so that an operator's change cannot prevent a restart.
+/// Conflicts and changes that may delete records or passwords are only warnings, so that an operator's change cannot prevent a restart.
 pub fn at_startup<'a>(
     declared: &'a Declared,
     address: String,
@@ -166,8 +200,8 @@ pub fn at_startup<'a>(
         let attempt = async || {
             let client = Client::connect_by(std::slice::from_ref(&address), entrance.clone()).await?.stay();
             let node = client.any().await?;
-            let mut plan = read_plan(&client, &node, declared, false).await?;
-            plan.skip_deletions();
+            let mut plan = read_plan(&client, &node, declared, Passwords::MissingAndGiven).await?;
+            let deletions = plan.take_deletions();
             let mut sender = Sender::new(&node, declared, &plan);
             sender.validate().await?;
             sender.apply(&passwords(declared, &plan, warn)?).await?;
@@ -176,15 +210,34 @@ pub fn at_startup<'a>(
                 wait_until_visible(&client, &node, declared, true).await?;
             }
             plan.conflicts.iter().for_each(|message| warn(message));
-            for (_, message) in &plan.deletions {
-                warn(&format!(
-                    "{message}, so its configs are unchanged: use `jackdaw apply` with --allow-record-deletion"
-                ));
+            for skipped in &deletions {
+                explain_skipped(&node, declared, skipped).await.iter().for_each(|message| warn(message));
             }
             Ok(lines)
         };
         retry(wait, warn, attempt).await.map_err(|failure| CliError::Failed(failure.messages.join("; ")))
     })
+}
+
+/// The warnings for a plan that a startup does not apply.
+async fn explain_skipped(node: &Connection, declared: &Declared, plan: &Plan<'_>) -> Vec<String> {
+    if let Err(failure) = Sender::new(node, declared, plan).validate().await {
+        return failure
+            .messages
+            .iter()
+            .map(|message| format!("the configs of a topic are unchanged: {message}"))
+            .collect();
+    }
+    let topics = plan.deletions.iter().map(|(_, message)| {
+        format!("{message}, so its configs are unchanged: use `jackdaw apply` with --allow-record-deletion")
+    });
+    let users = plan.removed_credentials.iter().map(|(name, mechanism)| {
+        format!(
+            "user {name} is declared with TLS, but still has a {} password: `jackdaw apply` removes it",
+            mechanism.name()
+        )
+    });
+    topics.chain(users).collect()
 }
 
 async fn retry<T>(
@@ -215,14 +268,14 @@ async fn read_plan<'a>(
     client: &Client,
     controller: &Connection,
     declared: &'a Declared,
-    update_passwords: bool,
+    passwords: Passwords,
 ) -> Result<Plan<'a>, Failure> {
     let state = State::read(client, controller, Some(declared)).await?;
     if let Some(user) = declared.users.values().find(|user| !user.acls.is_empty() && !state.has_authorizer) {
         let message = "the user has ACLs, but the cluster has no authorizer: set authorizer.class.name on its nodes";
         return Err(Failure::permanent(vec![user.at.message(message)]));
     }
-    Ok(Plan::new(declared, &state, update_passwords))
+    Ok(Plan::new(declared, &state, passwords))
 }
 
 /// The passwords of the credentials that a plan sets.
@@ -230,17 +283,15 @@ fn passwords<'a>(declared: &Declared, plan: &Plan<'a>, warn: fn(&str)) -> Result
     let mut passwords = BTreeMap::from_iter(plan.credentials.iter().map(|(name, ..)| (*name, String::new())));
     let mut kept = 0;
     for (name, user) in declared.users.iter().filter(|(_, user)| !user.mechanisms.is_empty()) {
-        let given = declared.password(name, user);
-        let Some(password) = passwords.get_mut(name.as_str()) else {
+        let given = declared.password(user);
+        if let Some(password) = passwords.get_mut(name.as_str()) {
+            let given = given.and_then(|it| it.ok_or_else(|| missing_password(name, user, "cannot authenticate")));
+            *password = given.map_err(|message| Failure::permanent(vec![message]))?;
+        } else if plan.without_password.contains(name.as_str()) {
+            warn(&missing_password(name, user, "gets no credential"));
+        } else {
             kept += usize::from(given != Ok(None));
-            continue;
-        };
-        *password = given.map_err(|message| Failure::permanent(vec![message]))?.unwrap_or_else(|| {
-            warn(&user.at.message(format!(
-                "user {name} has no Secret, so its password is random: set one with `jackdaw user add`"
-            )));
-            uuid::Uuid::new_v4().to_string()
-        });
+        }
     }
     if kept > 0 {
         warn(&format!(
@@ -259,10 +310,10 @@ async fn wait_until_visible(
 ) -> Result<(), Failure> {
     let started = Instant::now();
     loop {
-        let failure = match read_plan(client, controller, declared, false).await {
+        let failure = match read_plan(client, controller, declared, Passwords::MissingAndGiven).await {
             Ok(mut plan) => {
                 if skips_deletions {
-                    plan.skip_deletions();
+                    plan.take_deletions();
                 }
                 let Some((line, _)) = plan.entries().into_iter().next() else { return Ok(()) };
                 Failure::permanent(vec![format!("the cluster accepted a change, but does not show it: {line}")])

@@ -7,12 +7,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use jackdaw_broker::Broker;
+use jackdaw_client::topics::NewTopic;
 use jackdaw_client::{Entrance, host_in_address, read_entrance};
+use jackdaw_commands::apply::variable::{self, SEPARATOR, TOPICS};
 use jackdaw_commands::apply::{self, Declared};
 use jackdaw_terminal::output::CliError;
 
-const TOPICS: &str = "KAFKA_CREATE_TOPICS";
-const SEPARATOR: &str = "KAFKA_CREATE_TOPICS_SEPARATOR";
 const COMMAND_CONFIG: &str = "JACKDAW_COMMAND_CONFIG";
 /// How long the topics of the variable wait for enough brokers.
 const TOPICS_WAIT: Duration = Duration::from_secs(60);
@@ -27,7 +28,7 @@ pub(super) struct Endpoint {
 
 pub(super) struct Declarations {
     files: Option<Declared>,
-    topics: Option<Declared>,
+    topics: Vec<NewTopic>,
     command_config: Option<String>,
 }
 
@@ -36,47 +37,68 @@ impl Declarations {
     pub(super) fn read(files: &[String], env: &mut BTreeMap<String, String>) -> Result<Declarations, CliError> {
         let files = Vec::from_iter(files.iter().filter(|name| !name.is_empty()).map(PathBuf::from));
         let mut take = |name| env.remove(name).filter(|value| !value.is_empty());
-        // Compose files write a line break as a shell would. One always separates entries.
-        let separator = take(SEPARATOR).map_or(",".to_owned(), |it| it.replace("$'\\n'", ""));
-        let topics = take(TOPICS).map(|value| Declared::from_variable(TOPICS, &value, &separator));
+        let separator = take(SEPARATOR);
         Ok(Declarations {
             files: (!files.is_empty()).then(|| Declared::read(&files)).transpose()?,
-            topics: topics.and_then(|topics| topics.inspect_err(|error| log_topics_failure(error)).ok()),
+            topics: variable::parse(&take(TOPICS).unwrap_or_default(), separator.as_deref()),
             command_config: take(COMMAND_CONFIG),
         })
     }
 
     /// A node that is only a controller has no listener for clients, and leaves this to the brokers.
-    pub(super) async fn apply(&self, endpoints: &[Endpoint]) -> Result<(), CliError> {
+    pub(super) async fn apply(&self, endpoints: &[Endpoint], broker: &Broker) -> Result<(), CliError> {
         if endpoints.is_empty() {
             return Ok(());
         }
-        if let Some(files) = &self.files {
-            self.send(files, endpoints, Duration::MAX).await?;
+        let is_standalone = is_standalone(broker);
+        if let Some(mut files) = self.files.clone() {
+            if is_standalone && files.limit_replicas(1) {
+                tracing::warn!(
+                    "lowering the replicas and min.insync.replicas of the declared topics to 1: this broker is standalone"
+                );
+            }
+            let (address, entrance) = self.connection(endpoints)?;
+            let warn = |message: &str| tracing::warn!("{message}");
+            for line in apply::at_startup(&files, address, entrance, Duration::MAX, warn).await? {
+                tracing::info!("applied: {line}");
+            }
         }
-        if let Some(topics) = &self.topics {
-            self.send(topics, endpoints, TOPICS_WAIT)
-                .await
-                .unwrap_or_else(|error| log_topics_failure(&error.to_string()));
+        // Most other images ignore the variable, so compose files that work have values that cannot be applied.
+        if !self.topics.is_empty()
+            && let Err(error) = self.create_topics(endpoints, is_standalone).await
+        {
+            tracing::error!("cannot create all topics of {TOPICS}: {error}");
         }
         Ok(())
     }
 
-    async fn send(&self, declared: &Declared, endpoints: &[Endpoint], wait: Duration) -> Result<(), CliError> {
+    async fn create_topics(&self, endpoints: &[Endpoint], is_standalone: bool) -> Result<(), CliError> {
+        let mut topics = self.topics.clone();
+        for topic in &mut topics {
+            if is_standalone && variable::limit_to_one_replica(topic) {
+                tracing::warn!(
+                    "{TOPICS}: lowering the replicas of topic {} to 1: this broker is standalone",
+                    topic.name
+                );
+            }
+        }
+        let (address, entrance) = self.connection(endpoints)?;
+        variable::create(topics, address, entrance, TOPICS_WAIT).await
+    }
+
+    fn connection(&self, endpoints: &[Endpoint]) -> Result<(String, Entrance), CliError> {
         super::notify::status("starting: applying the declared topics and users");
         let entrance = self.command_config.as_ref().map(|path| read_entrance(Path::new(path)));
         let entrance = entrance.transpose().map_err(CliError::Usage)?.unwrap_or_default();
-        let address = own_address(endpoints, &entrance)?;
-        for line in apply::at_startup(declared, address, entrance, wait, |message| tracing::warn!("{message}")).await? {
-            tracing::info!("applied: {line}");
-        }
-        Ok(())
+        Ok((own_address(endpoints, &entrance)?, entrance))
     }
 }
 
-/// Most other images ignore the variable, so compose files that work have values that cannot be applied.
-fn log_topics_failure(error: &str) {
-    tracing::error!("cannot create the topics of {TOPICS}: {error}");
+/// Whether no other broker will come. The only controller of a new cluster is alone too at first, but it has a listener
+/// for the others. A single broker of Kafka has one as well, and is recognized by its one replica of the offsets.
+fn is_standalone(broker: &Broker) -> bool {
+    let config = broker.config();
+    broker.is_alone() && (config.controller_listeners.is_empty() || config.offsets_topic_replication_factor == 1)
 }
 
 /// The address of a listener with the client's security protocol.

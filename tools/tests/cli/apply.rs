@@ -1,5 +1,8 @@
 //! `jackdaw apply` and `export`, and the same files at the startup of `serve` and `dev`.
 
+mod startup;
+mod strimzi;
+
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::{ClusterOptions, Options, ports, scrape};
 use tempfile::NamedTempFile;
@@ -39,6 +42,14 @@ fn topic(name: &str, spec: &str) -> String {
     format!("--- {{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {{name: {name}}}, spec: {{{spec}}}}}\n")
 }
 
+fn user(name: &str, spec: &str) -> String {
+    topic(name, spec).replace("KafkaTopic", "KafkaUser")
+}
+
+fn secret(name: &str) -> String {
+    format!("--- {{apiVersion: v1, kind: Secret, metadata: {{name: {name}}}, stringData: {{password: hunter2}}}}\n")
+}
+
 #[track_caller]
 fn assert_has(text: &str, parts: &[&str]) {
     for part in parts {
@@ -56,7 +67,9 @@ fn an_export_that_is_applied_to_an_empty_cluster_is_exported_unchanged() {
     assert_has(&first.ok(&["quota", "list"]), &["CN=null"]);
     let exported = first.ok(&["export"]);
     assert_has(&exported, &["name: prices\nspec:\n  topicName: \"_Prices\"", "retention.ms: \"172800000\""]);
-    assert_has(&apply(&second, &[], &exported).expect(0).err, &["its password is random"]);
+    assert_has(&apply(&second, &[], &exported).expect(0).err, &["user billing has no password in the files"]);
+    assert_has(&apply(&second, &["--check"], &exported).expect(4).out, &["password of user billing"]);
+    assert_has(&apply(&second, &[], &(exported.clone() + &secret("billing"))).expect(0).out, &["applied 2 changes"]);
     assert_eq!(second.ok(&["export"]), exported);
     apply(&second, &["--check"], SHOP).expect(0);
 }
@@ -104,6 +117,43 @@ fn a_change_that_may_delete_records_needs_its_flag() {
 }
 
 #[test]
+fn a_typo_is_an_error_and_no_reason_to_allow_record_deletion() {
+    let cli = start(Options::new());
+    let with = |config: &str| topic("events", &format!("config: {{{config}}}"));
+    apply(&cli, &[], &with("retention.ms: 1h")).expect(0);
+    for typo in ["retention.ms: 1 wek", "retention.mss: 1h", "retention.ms: 1h, cleanup.policy: compcat"] {
+        let error = apply(&cli, &[], &with(typo)).expect(1).err;
+        assert!(error.contains("INVALID_CONFIG") && !error.contains("--allow-record-deletion"), "{error}");
+    }
+    assert!(!apply(&cli, &["--check"], &with("retention.ms: soon")).expect(4).err.contains("may delete"));
+}
+
+#[test]
+fn the_cluster_is_named_on_standard_error() {
+    let cli = Cli::new();
+    let status: Value = serde_json::from_str(&cli.ok(&["cluster", "status", "--json"])).unwrap();
+    let expected = format!("jackdaw: cluster {} at {}\n", status["cluster_id"].as_str().unwrap(), cli.broker.address());
+    assert_eq!(apply(&cli, &["--dry-run"], &topic("named", "")).expect(0).err, expected);
+}
+
+#[test]
+fn an_update_of_passwords_fails_if_it_misses_the_one_that_it_was_given() {
+    let cli = start(Options::new());
+    let [billing, audit] = ["billing", "audit"].map(|name| user(name, "authentication: {type: scram-sha-512}"));
+    let both = billing.clone() + &audit + &secret("audit");
+    apply(&cli, &[], &(both.clone() + &secret("billing"))).expect(0);
+    let misnamed = secret("billing-password");
+    for text in [billing.clone(), billing + &misnamed, both.clone() + &misnamed, misnamed] {
+        let ended = apply(&cli, &["--update-passwords"], &text).expect(1);
+        assert_has(&ended.err, &["billing", "nothing was changed"]);
+    }
+    let ended = apply(&cli, &["--update-passwords"], &both).expect(0);
+    assert_has(&(ended.err + &ended.out), &["user billing has no password", "password of user audit"]);
+    // A pipeline may always pass the flag.
+    apply(&cli, &["--update-passwords"], &topic("events", "")).expect(0);
+}
+
+#[test]
 fn an_invalid_file_changes_nothing_and_the_error_has_its_line() {
     let cli = start(with_authorizer());
     for (valid, invalid, message) in [
@@ -122,8 +172,13 @@ fn an_invalid_file_changes_nothing_and_the_error_has_its_line() {
         ("password: {", "password: hunter2 #", "-:30: put the password into a Secret"),
         ("{name: passwords}", "{name: other}", "-:30: the Secret passwords is missing"),
         ("[Read,", "[Reed,", "-:37: unsupported value `Reed`"),
-        ("192.0.2.1", "desk", "-:40: `desk` is neither"),
-        ("kind: List", "kind: Kafka", "-:43: unsupported kind"),
+        ("replicas: 1", "partitions: 30", "-:7: `partitions` is also on line 6"),
+        ("kind: List", "kind: Lsit", "-:43: unsupported kind `Lsit`: did you mean List?"),
+        ("kind: KafkaTopic", "kind: KafkaTopics", "-:2: unsupported kind"),
+        ("kind: KafkaTopic", "kind: Topic", "-:2: unsupported kind"),
+        ("kind: KafkaUser", "kind: kafkauser", "-:23: unsupported kind"),
+        ("kind: Secret", "kind: Secrets", "-:54: unsupported kind"),
+        ("strimzi.io/v1beta2", "strimzy.io/v1beta2", "-:11: unsupported value"),
         ("aHVudGVyMg==", "hunter2", "-:56: the value is not a password in Base64"),
         ("aHVudGVyMg==", "!hunter2 a", "-:56: unsupported YAML tag"),
     ] {
@@ -137,13 +192,13 @@ fn an_invalid_file_changes_nothing_and_the_error_has_its_line() {
 fn size_depth_and_aliases_are_bounded() {
     let cli = Cli::new();
     let chain = |width: usize| {
-        let lines = (1..100).map(|level| format!("- &a{level} [{}]\n", format!("*a{} ,", level - 1).repeat(width)));
+        let lines = (1..200).map(|level| format!("- &a{level} [{}]\n", format!("*a{} ,", level - 1).repeat(width)));
         format!("- &a0 x\n{}", String::from_iter(lines))
     };
     for (text, message) in [
         (" ".repeat(33 << 20), "larger than 32 MiB"),
-        ("- ".repeat(100_000), "deeper than 32"),
-        (chain(1), "deeper than 32"),
+        ("- ".repeat(100_000), "deeper than 100"),
+        (chain(1), "deeper than 100"),
         (chain(10), "aliases expanded"),
         ("&a [*a]".to_owned(), "refers to itself"),
         (topic(&"x".repeat(40_000), ""), "longer than 32767"),

@@ -15,6 +15,17 @@ use super::state::{self, State};
 use crate::acl::Shown;
 use crate::user::Mechanism;
 
+/// Which credentials a plan sets.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Passwords {
+    /// All that are missing, whether or not the files have their passwords.
+    Missing,
+    /// Those that are missing and whose passwords the files have.
+    MissingAndGiven,
+    /// All whose passwords the files have.
+    Given,
+}
+
 #[derive(Default)]
 pub(super) struct Plan<'a> {
     pub(super) new_topics: Vec<NewTopic>,
@@ -26,6 +37,9 @@ pub(super) struct Plan<'a> {
     pub(super) removed_acls: Vec<Acl>,
     /// Users with the mechanism and the iterations of a credential to set.
     pub(super) credentials: Vec<(&'a str, Mechanism, i32)>,
+    pub(super) removed_credentials: Vec<(&'a str, Mechanism)>,
+    /// The users that lack a declared credential, and whose password is in none of the files.
+    pub(super) without_password: BTreeSet<&'a str>,
     /// The differences that `apply` cannot remove.
     pub(super) conflicts: Vec<String>,
     /// The changes in `configs` that may delete records: the topic and a message.
@@ -49,11 +63,11 @@ impl<T: ToString> Change<T> {
 }
 
 impl<'a> Plan<'a> {
-    pub(super) fn new(declared: &'a Declared, state: &State, update_passwords: bool) -> Plan<'a> {
+    pub(super) fn new(declared: &'a Declared, state: &State, passwords: Passwords) -> Plan<'a> {
         let mut plan = Plan::default();
         for (name, wanted) in &declared.topics {
             match state.topics.get(name) {
-                Some(_) if declared.only_creates => {}
+                Some(_) if !wanted.has_spec => {}
                 Some(topic) => {
                     plan.compare_counts(name, wanted, topic);
                     plan.compare_configs(name, wanted, topic);
@@ -68,9 +82,10 @@ impl<'a> Plan<'a> {
         }
         let missing = state::User::default();
         for (name, wanted) in &declared.users {
-            let updates =
-                update_passwords && !wanted.mechanisms.is_empty() && declared.password(name, wanted) != Ok(None);
-            plan.compare_user(name, wanted, state.users.get(name).unwrap_or(&missing), updates);
+            let user = state.users.get(name).unwrap_or(&missing);
+            let has_password = passwords == Passwords::Missing || declared.password(wanted) != Ok(None);
+            plan.compare_credentials(name, wanted, user, has_password.then_some(passwords));
+            plan.compare_user(name, wanted, user);
         }
         plan
     }
@@ -116,17 +131,31 @@ impl<'a> Plan<'a> {
         self.configs.extend((!changes.is_empty()).then_some((name, changes)));
     }
 
-    fn compare_user(&mut self, name: &'a str, wanted: &declared::User, user: &state::User, updates_password: bool) {
+    /// `passwords` is `None` if this user's password is unknown.
+    fn compare_credentials(
+        &mut self,
+        name: &'a str,
+        wanted: &declared::User,
+        user: &state::User,
+        passwords: Option<Passwords>,
+    ) {
         for mechanism in Mechanism::ALL {
             match user.credentials.iter().find(|(known, _)| *known == mechanism) {
+                Some(_) if wanted.loses_credentials => self.removed_credentials.push((name, mechanism)),
                 // Also an undeclared mechanism, with which the old password would stay valid.
-                Some(&(_, iterations)) if updates_password => self.credentials.push((name, mechanism, iterations)),
-                None if wanted.mechanisms.contains(&mechanism) => {
-                    self.credentials.push((name, mechanism, MIN_ITERATIONS))
+                Some(&(_, iterations)) if passwords == Some(Passwords::Given) => {
+                    self.credentials.push((name, mechanism, iterations))
                 }
+                None if wanted.mechanisms.contains(&mechanism) => match passwords {
+                    Some(_) => self.credentials.push((name, mechanism, MIN_ITERATIONS)),
+                    None => self.without_password.extend([name]),
+                },
                 _ => {}
             }
         }
+    }
+
+    fn compare_user(&mut self, name: &'a str, wanted: &declared::User, user: &state::User) {
         self.new_acls.extend(wanted.acls.difference(&user.acls).cloned());
         self.removed_acls.extend(user.acls.difference(&wanted.acls).cloned());
         let keys = BTreeSet::from_iter(wanted.quotas.keys().chain(user.quotas.keys()));
@@ -139,23 +168,29 @@ impl<'a> Plan<'a> {
         self.quotas.extend((!changes.is_empty()).then_some((name, changes)));
     }
 
-    /// Keeps all configs of the topics that could lose records, because a part of their changes may be invalid alone.
-    pub(super) fn skip_deletions(&mut self) {
-        let topics = BTreeSet::from_iter(self.deletions.iter().map(|(name, _)| *name));
-        self.configs.retain(|(name, _)| !topics.contains(name));
+    /// Moves the changes that may delete records or passwords into plans of their own, one for each topic and one for all users.
+    /// A topic's configs move together, because a part of their changes may be invalid alone.
+    pub(super) fn take_deletions(&mut self) -> Vec<Plan<'a>> {
+        let mut taken =
+            vec![Plan { removed_credentials: std::mem::take(&mut self.removed_credentials), ..Plan::default() }];
+        for (name, changes) in std::mem::take(&mut self.configs) {
+            let deletions = Vec::from_iter(self.deletions.extract_if(.., |(topic, _)| *topic == name));
+            if deletions.is_empty() {
+                self.configs.push((name, changes));
+            } else {
+                taken.push(Plan { configs: vec![(name, changes)], deletions, ..Plan::default() });
+            }
+        }
+        taken
     }
 
     /// Each change as a line and as JSON, in the order in which they are applied.
     pub(super) fn entries(&self) -> Vec<(String, Value)> {
         let mut entries = Vec::new();
-        for NewTopic { name, partitions, replication_factor: replicas, configs, .. } in &self.new_topics {
-            let mut words = vec![format!("create topic {name}")];
-            words.extend(partitions.map(|count| format!("partitions={count}")));
-            words.extend(replicas.map(|count| format!("replicas={count}")));
-            words.extend(configs.iter().map(|(key, value)| format!("{key}={value}")));
+        for topic @ NewTopic { name, partitions, replication_factor: replicas, configs, .. } in &self.new_topics {
             let configs = Value::from_iter(configs.iter().cloned());
             let entry = json!({"action": "create_topic", "topic": name, "partitions": partitions, "replicas": replicas, "configs": configs});
-            entries.push((words.join(" "), entry));
+            entries.push((creation_line(topic), entry));
         }
         for (name, it) in self.configs.iter().flat_map(|(name, all)| all.iter().map(move |it| (name, it))) {
             let entry = json!({"action": "alter_config", "topic": name, "key": it.key, "from": it.from, "to": it.to});
@@ -177,8 +212,20 @@ impl<'a> Plan<'a> {
             let entry = json!({"action": "set_password", "user": name, "mechanism": mechanism.name()});
             entries.push((format!("set the {} password of user {name}", mechanism.name()), entry));
         }
+        for (name, mechanism) in &self.removed_credentials {
+            let entry = json!({"action": "remove_password", "user": name, "mechanism": mechanism.name()});
+            entries.push((format!("remove the {} password of user {name}", mechanism.name()), entry));
+        }
         entries
     }
+}
+
+pub(super) fn creation_line(topic: &NewTopic) -> String {
+    let mut words = vec![format!("create topic {}", topic.name)];
+    words.extend(topic.partitions.map(|count| format!("partitions={count}")));
+    words.extend(topic.replication_factor.map(|count| format!("replicas={count}")));
+    words.extend(topic.configs.iter().map(|(key, value)| format!("{key}={value}")));
+    words.join(" ")
 }
 
 /// Brokers return a value in its canonical form: `0.5` for `0.50`, `true` for `True`, and lists without spaces.

@@ -1,8 +1,6 @@
 //! The words of Strimzi's documents, and which parts of a cluster they can express.
 
-use std::net::IpAddr;
-
-use jackdaw_security::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use jackdaw_security::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 
 pub(super) const API_VERSION: &str = "kafka.strimzi.io/v1";
 /// The annotation that lists a user's SCRAM mechanisms, because Strimzi has only SCRAM-SHA-512.
@@ -10,6 +8,7 @@ pub(super) const MECHANISMS: &str = "jackdaw/scram-mechanisms";
 /// What precedes the name of a TLS user in its principal.
 pub(super) const TLS_PREFIX: &str = "CN=";
 
+pub(super) const MIN_ISR: &str = "min.insync.replicas";
 pub(super) const REGISTRY_MANAGED: &str = "schema.registry.managed";
 /// The topic configs that reassignments and the Schema Registry set. They are neither exported nor reset.
 pub(super) const AUTOMATIC_CONFIGS: [&str; 3] =
@@ -49,15 +48,10 @@ pub(super) fn word<T: PartialEq>(words: &[(&'static str, T)], value: T) -> Optio
     words.iter().find(|(_, meaning)| *meaning == value).map(|(word, _)| *word)
 }
 
-pub(super) fn is_host(text: &str) -> bool {
-    text == WILDCARD || text.parse::<IpAddr>().is_ok()
-}
-
 /// Whether a `KafkaUser` can have this ACL.
 pub(super) fn can_express(acl: &Acl) -> bool {
     acl.principal.kind == "User"
         && !acl.principal.name.is_empty()
         && word(RESOURCES, acl.resource_type).is_some()
         && word(OPERATIONS, acl.operation).is_some()
-        && is_host(&acl.host)
 }

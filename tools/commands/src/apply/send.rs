@@ -35,8 +35,13 @@ impl Failure {
         Failure { messages, is_permanent: true }
     }
 
+    /// Whether waiting for brokers can help.
+    pub(super) fn is_temporary(error: &ClientError) -> bool {
+        error.is_retriable() || error.code() == Some(ResponseError::InvalidReplicationFactor)
+    }
+
     fn add(&mut self, error: &ClientError) {
-        self.is_permanent |= !error.is_retriable() && error.code() != Some(ResponseError::InvalidReplicationFactor);
+        self.is_permanent |= !Failure::is_temporary(error);
         self.messages.push(error.to_string());
     }
 }
@@ -83,6 +88,11 @@ impl<'a> Sender<'a> {
                 for it in self.controller.send(&request).await?.results {
                     self.check_user(&it.user, it.error_code, it.error_message.as_deref());
                 }
+            }
+        }
+        for &(name, mechanism) in &self.plan.removed_credentials {
+            for it in self.controller.send(&user::deletion_request(name, mechanism)).await?.results {
+                self.check_user(&it.user, it.error_code, it.error_message.as_deref());
             }
         }
         self.result()

@@ -1,15 +1,18 @@
 //! YAML as a tree of bounded size, whose nodes know their file and line.
 //!
 //! Scalars stay text, so `no` and `1.10` are names. Errors about a node's shape do not repeat its value, which may be a password.
+//! An ambiguous value is an error only when it is read, so a document of another kind may have one.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Display};
 use std::rc::Rc;
 
-use saphyr_parser::{Event, Parser, ScalarStyle};
+use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
+
+use super::json;
 
 const MAX_BYTES: usize = 32 << 20;
-const MAX_DEPTH: usize = 32;
+const MAX_DEPTH: usize = 100;
 /// The most values in a file, with its aliases expanded.
 const MAX_VALUES: usize = 2_000_000;
 /// A scalar counts once more for each so many bytes.
@@ -42,9 +45,20 @@ pub(super) struct Node {
     pub(super) at: Location,
     value: Rc<Value>,
     depth: usize,
+    /// Whether this is a scalar without quotes or a tag.
+    is_plain: bool,
 }
 
+impl PartialEq for Node {
+    fn eq(&self, other: &Node) -> bool {
+        self.value == other.value
+    }
+}
+
+#[derive(PartialEq)]
 enum Value {
+    /// The error that reading this value returns.
+    Invalid(String),
     Null,
     Text(String),
     List(Vec<Node>),
@@ -52,8 +66,15 @@ enum Value {
 }
 
 impl Node {
-    pub(super) fn text(&self) -> Result<&str, String> {
+    fn value(&self) -> Result<&Value, String> {
         match &*self.value {
+            Value::Invalid(message) => Err(message.clone()),
+            value => Ok(value),
+        }
+    }
+
+    pub(super) fn text(&self) -> Result<&str, String> {
+        match self.value()? {
             Value::Text(text) if text.len() <= MAX_TEXT_BYTES => Ok(text),
             Value::Text(_) => Err(self.at.message(format!("the value is longer than {MAX_TEXT_BYTES} bytes"))),
             Value::Null => Err(self.at.message("the value is missing; write \"\" for an empty one")),
@@ -61,8 +82,14 @@ impl Node {
         }
     }
 
+    /// The text, with an unquoted number or boolean as kubectl reads it: `86400000` for Helm's `8.64e+07`, `true` for `yes`.
+    pub(super) fn typed_text(&self) -> Result<String, String> {
+        let text = self.text()?;
+        Ok(self.is_plain.then(|| canonical(text)).flatten().unwrap_or_else(|| text.to_owned()))
+    }
+
     pub(super) fn list(&self) -> Result<&[Node], String> {
-        match &*self.value {
+        match self.value()? {
             Value::List(items) => Ok(items),
             _ => Err(self.at.message("expected a list, such as [a, b]")),
         }
@@ -74,7 +101,7 @@ impl Node {
     }
 
     pub(super) fn map(&self) -> Result<&BTreeMap<String, Node>, String> {
-        match &*self.value {
+        match self.value()? {
             Value::Map(entries) => Ok(entries),
             _ => Err(self.at.message("expected a mapping, with lines such as `key: value`")),
         }
@@ -83,6 +110,11 @@ impl Node {
     /// A field of a mapping. As in Kubernetes, a null field is missing.
     pub(super) fn get(&self, name: &str) -> Result<Option<&Node>, String> {
         Ok(self.map()?.get(name).filter(|node| !matches!(*node.value, Value::Null)))
+    }
+
+    /// A field of a field, and so on.
+    pub(super) fn find(&self, path: &[&str]) -> Result<Option<&Node>, String> {
+        path.iter().try_fold(Some(self), |node, name| node.map_or(Ok(None), |node| node.get(name)))
     }
 
     pub(super) fn required(&self, name: &str) -> Result<&Node, String> {
@@ -109,11 +141,30 @@ impl Node {
     }
 }
 
+/// A boolean of YAML 1.1, or a whole number that is not in decimal digits alone.
+fn canonical(text: &str) -> Option<String> {
+    match text.to_ascii_lowercase().as_str() {
+        "y" | "yes" | "on" => return Some("true".to_owned()),
+        "n" | "no" | "off" => return Some("false".to_owned()),
+        _ => {}
+    }
+    let digits = text.replace('_', "");
+    let integer = digits.parse::<i64>().ok().or_else(|| match digits.strip_prefix("0x") {
+        Some(hex) => i64::from_str_radix(hex, 16).ok(),
+        // Helm rounds the largest integer up to 2^63, which the cast undoes.
+        None => {
+            digits.parse::<f64>().ok().filter(|it| it.fract() == 0.0 && it.abs() <= i64::MAX as f64).map(|it| it as i64)
+        }
+    });
+    integer.filter(|_| !text.starts_with('_')).map(|it| it.to_string())
+}
+
 /// A list or a mapping whose end has not been read.
 struct Open {
     at: Location,
     anchor: usize,
     values_before: usize,
+    invalid: Option<Value>,
     children: Vec<Node>,
 }
 
@@ -124,6 +175,7 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Vec<Node>, String> {
     }
     // Each of several concatenated files may have a byte order mark.
     let (file, text) = (Rc::<str>::from(file), text.replace("\n\u{feff}", "\n"));
+    let (is_json, text) = json::as_yaml_list(&text).map_or((false, text), |list| (true, list));
     let location = |line| Location { file: Rc::clone(&file), line };
     let (mut documents, mut open, mut values) = (Vec::new(), Vec::<Open>::new(), 0);
     let mut anchors = HashMap::<usize, (Node, usize)>::new();
@@ -132,31 +184,32 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Vec<Node>, String> {
             event.map_err(|it| location(it.marker().line()).message(format!("invalid YAML: {}", it.info())))?;
         let at = location(span.start.line());
         let (node, anchor, values_before) = match event {
-            Event::Scalar(.., Some(tag)) | Event::SequenceStart(_, Some(tag)) | Event::MappingStart(_, Some(tag))
-                if !tag.is_yaml_core_schema() || matches!(tag.suffix.as_str(), "binary" | "null") =>
-            {
-                return Err(at.message("unsupported YAML tag: quote a value that begins with `!`"));
-            }
-            Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
+            Event::SequenceStart(anchor, tag) | Event::MappingStart(anchor, tag) => {
                 check_depth(open.len() + 1, &at)?;
-                open.push(Open { at, anchor, values_before: values, children: Vec::new() });
+                let invalid = unsupported(tag.as_deref(), &at);
+                open.push(Open { at, anchor, values_before: values, invalid, children: Vec::new() });
                 values += 1;
                 continue;
             }
             Event::SequenceEnd | Event::MappingEnd => {
-                let Some(Open { at, anchor, values_before, children }) = open.pop() else { continue };
+                let Some(Open { at, anchor, values_before, invalid, children }) = open.pop() else { continue };
                 let depth = 1 + children.iter().map(|child| child.depth).max().unwrap_or(0);
-                let value = if event == Event::MappingEnd { mapping(&children)? } else { Value::List(children) };
-                (Node { at, value: Rc::new(value), depth }, anchor, values_before)
+                let value = match invalid {
+                    Some(invalid) => invalid,
+                    None if event == Event::MappingEnd => mapping(&children).unwrap_or_else(Value::Invalid),
+                    None => Value::List(children),
+                };
+                (Node { at, value: Rc::new(value), depth, is_plain: false }, anchor, values_before)
             }
             Event::Scalar(text, style, anchor, tag) => {
                 let count = 1 + text.len() / BYTES_PER_VALUE;
                 values += count;
-                let is_null = style == ScalarStyle::Plain
-                    && tag.is_none()
-                    && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
-                let value = if is_null { Value::Null } else { Value::Text(text.into_owned()) };
-                (Node { at, value: Rc::new(value), depth: 0 }, anchor, values - count)
+                let is_plain = style == ScalarStyle::Plain && tag.is_none();
+                let value = match &*text {
+                    "" | "~" | "null" | "Null" | "NULL" if is_plain => Value::Null,
+                    _ => unsupported(tag.as_deref(), &at).unwrap_or_else(|| Value::Text(text.into_owned())),
+                };
+                (Node { at, value: Rc::new(value), depth: 0, is_plain }, anchor, values - count)
             }
             Event::Alias(anchor) => {
                 let (node, count) = anchors.get(&anchor).ok_or_else(|| at.message("the alias refers to itself"))?;
@@ -177,8 +230,16 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Vec<Node>, String> {
         }
         open.last_mut().map_or(&mut documents, |parent| &mut parent.children).push(node);
     }
+    if is_json {
+        documents = documents.iter().flat_map(Node::one_or_more).cloned().collect();
+    }
     documents.retain(|node| !matches!(*node.value, Value::Null));
     Ok(documents)
+}
+
+fn unsupported(tag: Option<&Tag>, at: &Location) -> Option<Value> {
+    tag.filter(|tag| !tag.is_yaml_core_schema() || matches!(tag.suffix.as_str(), "binary" | "null"))
+        .map(|_| Value::Invalid(at.message("unsupported YAML tag: quote a value that begins with `!`")))
 }
 
 fn check_depth(depth: usize, at: &Location) -> Result<(), String> {
@@ -190,15 +251,17 @@ fn check_depth(depth: usize, at: &Location) -> Result<(), String> {
 }
 
 /// Pairs keys with values, and resolves the merge key `<<`.
+///
+/// kubectl takes the last of a key's different values. That would hide a missing `---` or `-`, and so drop a topic or an ACL.
 fn mapping(children: &[Node]) -> Result<Value, String> {
-    let mut entries = BTreeMap::new();
+    let mut entries = BTreeMap::<String, Node>::new();
     for [key, value] in children.as_chunks().0 {
         let name = key.text()?;
-        if let Some(first) = entries.insert(name.to_owned(), Node { at: key.at.clone(), ..value.clone() }) {
+        let first = entries.entry(name.to_owned()).or_insert_with(|| Node { at: key.at.clone(), ..value.clone() });
+        if !Rc::ptr_eq(&first.value, &value.value) && *first != *value {
             let line = first.at.line;
-            return Err(key
-                .at
-                .message(format!("`{name}` is also on line {line}: remove one, or put `---` between documents")));
+            let message = format!("`{name}` is also on line {line}: remove one, or put `---` between documents");
+            first.value = Rc::new(Value::Invalid(key.at.message(message)));
         }
     }
     for merged in entries.remove("<<").iter().flat_map(Node::one_or_more) {
