@@ -42,6 +42,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::budget::{Claim, LogThrottle, Shares};
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::config::group::backoff::RedeliveryBackoff;
 use jackdaw_broker_core::metadata::features::{DEAD_LETTERS_LEVEL, SHARE_VERSION};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::share::partition::Limits;
@@ -80,14 +81,15 @@ pub(crate) struct ShareLeader {
 
 /// The current settings of a share group.
 pub(crate) fn settings(config: &Config, image: &Image, group: &str) -> Settings {
-    let config = config.share_groups.of_group(image.group_configs.get(group));
+    let overrides = image.group_configs.get(group);
+    let config = config.share_groups.of_group(overrides);
     let limits = Limits {
         delivery_count: config.delivery_count_limit,
         record_locks: config.partition_max_record_locks.into(),
         lock_duration_ms: u64::try_from(config.record_lock_duration_ms).unwrap_or(0),
         has_dead_letters: config.dead_letter_topic.is_some() && SHARE_VERSION.level(image) >= DEAD_LETTERS_LEVEL,
     };
-    Settings { limits, config }
+    Settings { limits, config, backoff: overrides.and_then(RedeliveryBackoff::of_group) }
 }
 
 impl ShareLeader {

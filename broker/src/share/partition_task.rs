@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use jackdaw_broker_core::config::group::ShareOffsetReset;
-use jackdaw_broker_core::config::group::backoff::RedeliveryBackoff;
 use jackdaw_broker_core::share::partition::{SharePartition, Update};
 use jackdaw_broker_core::share::state::{DeliveryState, StateError, StateWrite};
 use tokio::time::sleep;
@@ -65,10 +64,6 @@ fn is_outdated(error: &StateError) -> bool {
 impl Task {
     fn settings(&self) -> Settings {
         share::leader::settings(&self.broker.config(), &self.broker.topics.glance().image, &self.led.key.group)
-    }
-
-    fn backoff(&self) -> Option<RedeliveryBackoff> {
-        RedeliveryBackoff::of_group(self.broker.topics.glance().image.group_configs.get(&*self.led.key.group)?)
     }
 
     /// Returns the error for the waiting members, if the state cannot be loaded.
@@ -184,7 +179,7 @@ impl Task {
             Call::Write(update, waiters) => {
                 let releases = update.batches.iter().any(|batch| batch.state == DeliveryState::Available);
                 let result = self.write(state_epoch, update).await;
-                if releases && let Some(backoff) = self.backoff() {
+                if releases && let Some(backoff) = self.settings().backoff {
                     self.led.delay_released(backoff, self.broker.clock.monotonic().as_millis() as u64);
                 }
                 match &result {

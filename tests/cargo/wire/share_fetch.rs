@@ -344,3 +344,20 @@ fn a_waiting_fetch_gets_a_released_record_after_its_backoff() {
         assert!((pause_ms - 1..WAIT_MS).contains(&elapsed_ms), "{elapsed_ms} ms");
     }
 }
+
+#[test]
+fn a_waiting_member_gets_the_records_far_after_a_paused_one() {
+    let mut queue =
+        Queue::new(&[("share.redelivery.backoff.ms", "300000"), ("share.partition.max.record.locks", "100")]);
+    for records in [100, 100, 5] {
+        queue.produce(records);
+    }
+    let mut a = queue.consumer();
+    assert_eq!(a.fetch(500), [(0, 99, 1)]);
+    assert_eq!(a.acknowledge(0, 0, &[RELEASE]), 0);
+    assert_eq!(a.acknowledge(1, 99, &[ACCEPT]), 0);
+    assert_eq!(a.fetch(500), [(100, 199, 1)]);
+    let (mut b, sent) = queue.waiting_consumer();
+    assert_eq!(a.acknowledge(100, 199, &[ACCEPT]), 0);
+    assert_eq!(b.receive(sent), [(200, 204, 1)]);
+}

@@ -1,7 +1,8 @@
 //! A share partition on its leader: which records of one partition a share group has acquired or finished.
 //!
 //! The offsets from the start offset to the end offset are the *window*, kept as ranges of equal state. Records at and
-//! above the end offset were never delivered.
+//! above the end offset were never delivered. As in Kafka, the window's size is limited. A paused record would hold its start
+//! for minutes, so for a group with a backoff the limit applies to the unfinished records instead.
 //!
 //! Acquisitions are not stored. Every other change is: until its write completes, a range can neither be acquired nor
 //! passed by the start offset. One write is in flight at a time, and the next one carries all changes since.
@@ -75,6 +76,7 @@ pub struct SharePartition {
     stored_start_offset: i64,
     /// The start offset of the write in flight.
     writing: Option<i64>,
+    has_backoff: bool,
 }
 
 impl Limits {
@@ -107,7 +109,13 @@ impl SharePartition {
             window.extend_to(batch.last_offset.saturating_add(1), state, batch.delivery_count);
         }
         window.drop_finished();
-        SharePartition { window, log_start_offset: 0, stored_start_offset: start_offset, writing: None }
+        SharePartition {
+            window,
+            log_start_offset: 0,
+            stored_start_offset: start_offset,
+            writing: None,
+            has_backoff: false,
+        }
     }
 
     /// All records below this offset are finished.
@@ -150,6 +158,12 @@ impl SharePartition {
             _ => range.lock().map(|lock| lock.expires_ms),
         };
         self.window.iter().filter_map(expiry).min()
+    }
+
+    /// Sets whether the group pauses released records. If so, finished records do not count for [`Limits::record_locks`].
+    #[doc(hidden)]
+    pub fn set_has_backoff(&mut self, has_backoff: bool) {
+        self.has_backoff = has_backoff;
     }
 
     /// Starts the backoff of the records that the write in flight releases. Like a lock, it is not stored.

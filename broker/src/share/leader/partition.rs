@@ -40,6 +40,7 @@ const IDLE_MS: u64 = 60_000;
 pub(crate) struct Settings {
     pub(crate) limits: Limits,
     pub(crate) config: ShareGroupConfig,
+    pub(crate) backoff: Option<RedeliveryBackoff>,
 }
 
 /// Why a share partition did not serve a request.
@@ -182,6 +183,7 @@ impl Active {
     /// Applies the group's settings and the log start offset.
     fn refresh(&mut self, settings: &Settings) {
         (self.limits, self.read_committed) = (settings.limits, settings.config.read_committed);
+        self.state.set_has_backoff(settings.backoff.is_some());
         self.state.set_log_start_offset(self.partition.log().log_start_offset());
     }
 

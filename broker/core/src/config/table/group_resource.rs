@@ -157,7 +157,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         Medium,
         ClusterWide,
-        "The longest pause before a released record is delivered again.",
+        "Jackdaw only. The longest pause before a released record is delivered again.",
     )
     .needs(ShareGroups),
     row(
@@ -167,7 +167,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,
-        "The first pause before a released record is delivered again; it doubles with each delivery. 0 disables it.",
+        "Jackdaw only. The first pause before a released record is delivered again. It doubles each time; 0 disables it.",
     )
     .needs(ShareGroups),
     row(

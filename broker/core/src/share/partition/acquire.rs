@@ -2,8 +2,12 @@
 
 use std::num::NonZeroU32;
 
-use super::ranges::{Lock, Range, State};
+use super::ranges::{Lock, Range, State, Store};
 use super::{Limits, Owner, SharePartition};
+
+/// No record is added to a window with this many ranges. Kafka's largest window can have as many, so this bounds the cost of
+/// each operation, and the share coordinator's state, at what they are without a backoff.
+const MAX_RANGES: i64 = 10_000;
 
 /// A record batch that was read from the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,7 +112,15 @@ impl SharePartition {
 
     /// A batch that begins at or above this offset does not enter the window.
     fn window_limit(&self, limits: &Limits) -> i64 {
-        self.window.start().saturating_add(limits.record_locks)
+        let by_distance = self.window.start().saturating_add(limits.record_locks);
+        if !self.has_backoff {
+            return by_distance;
+        }
+        // An acknowledgement is undone if its write fails.
+        let is_unfinished = |range: &&Range| !range.state.is_finished() || range.store != Store::Clean;
+        let unfinished: i64 = self.window.iter().filter(is_unfinished).map(Range::records).sum();
+        let capacity = (limits.record_locks - unfinished).min(MAX_RANGES - self.window.iter().len() as i64);
+        by_distance.max(self.window.end().saturating_add(capacity))
     }
 
     /// Chooses records from the batches that a read at [`SharePartition::next_offset`] returned.

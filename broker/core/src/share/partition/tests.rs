@@ -294,6 +294,44 @@ fn the_backoff_doubles_up_to_its_maximum_and_does_not_delay_archiving() {
     assert_eq!(leader.state.start_offset(), 1);
 }
 
+/// A group with a backoff, whose first record is paused. Each record of the log is a batch.
+fn with_a_paused_record(records: i64) -> Leader {
+    let mut leader = leader(&(0..records).map(|offset| (offset, offset)).collect::<Vec<_>>());
+    leader.state.set_has_backoff(true);
+    leader.fetch(A, 1);
+    leader.ack(A, 0, 0, &[RELEASE]).unwrap();
+    write_with_backoff(&mut leader, true);
+    leader
+}
+
+#[test]
+fn a_paused_record_takes_one_lock_and_does_not_stop_its_partition() {
+    let mut leader = with_a_paused_record(1000);
+    for first in (1..900).step_by(99) {
+        assert_eq!(leader.fetch(A, 500), [(first, first + 98, 1)]);
+        assert_eq!(leader.fetch(B, 500), []);
+        leader.ack(A, first, first + 98, &[ACCEPT]).unwrap();
+        assert_eq!(leader.fetch(B, 500), [], "the acknowledgement is not stored yet");
+        assert_eq!(leader.write().delivery_complete_count as i64, first + 98);
+    }
+    leader.state.expire_locks(100, &leader.limits);
+    assert_eq!(leader.fetch(B, 1), [(0, 0, 2)]);
+    assert_eq!(leader.ack_durably(B, 0, 0, ACCEPT).start_offset, 991);
+}
+
+#[test]
+fn the_ranges_after_a_paused_record_are_bounded() {
+    let mut leader = with_a_paused_record(11_000);
+    let mut end = 1;
+    while let [(first, last, 1)] = leader.fetch(A, 500)[..] {
+        let types: Vec<i8> = (first..=last).map(|offset| if offset % 2 == 0 { ACCEPT } else { REJECT }).collect();
+        leader.ack(A, first, last, &types).unwrap();
+        leader.write();
+        end = last + 1;
+    }
+    assert_eq!(end, 10_000);
+}
+
 #[test]
 fn a_backoff_blocks_neither_a_rollback_nor_later_records_nor_retention() {
     let mut leader = leader(&[(0, 0), (1, 1)]);
