@@ -18,11 +18,14 @@
 //! 10. [`crc`]: the batch checksum. [`log_facts`]: the log statistics that Jackdaw's tools can request.
 //!     [`misuse`]: the kinds of client misuse that a node reports. [`mirror_state`], [`pattern`]: the states and the
 //!     name patterns of mirrors. `backoff` (internal): the pauses between retries. `otlp` (internal): client telemetry.
+//!     `address` (internal): `HOST:PORT`.
 //!
 //! Request handling is in `jackdaw-broker`, and record storage in `jackdaw-storage`.
 
 #![deny(missing_docs)]
 
+#[doc(hidden)]
+pub mod address;
 #[doc(hidden)]
 pub mod backoff;
 pub mod codec;

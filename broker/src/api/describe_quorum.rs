@@ -111,12 +111,11 @@ fn high_watermark(status: &Status) -> i64 {
 
 fn nodes(status: &Status, listener: &str) -> Vec<Node> {
     let node = |(id, member): (&u64, &MemberStatus)| {
-        let (host, port) = member.member.address.rsplit_once(':')?;
-        let host = host.trim_start_matches('[').trim_end_matches(']');
+        let (host, port) = jackdaw_protocol::address::split(&member.member.address)?;
         let listener = Listener::default()
             .with_name(StrBytes::from_string(listener.to_owned()))
             .with_host(StrBytes::from_string(host.to_owned()))
-            .with_port(port.parse().ok()?);
+            .with_port(port);
         Some(Node::default().with_node_id(BrokerId(i32::try_from(*id).ok()?)).with_listeners(vec![listener]))
     };
     status.members.iter().filter(|(_, member)| member.member.voter).filter_map(node).collect()

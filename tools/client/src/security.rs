@@ -47,7 +47,9 @@ pub(crate) async fn authenticate(
     login: &Login,
 ) -> Result<Option<Instant>, SaslError> {
     let started = Instant::now();
-    Ok(sasl::authenticate(transport, host_of(address), login, read_file).await?.map(|delay| started + delay))
+    Ok(sasl::authenticate(transport, jackdaw_protocol::address::host(address), login, read_file)
+        .await?
+        .map(|delay| started + delay))
 }
 
 /// A lost connection is retriable, and a rejection is not.
@@ -83,10 +85,6 @@ fn explain_rejection(error: LoginError) -> String {
     }
 }
 
-fn host_of(address: &str) -> &str {
-    address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
-}
-
 async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), ClientError> {
     let failed = |error: io::Error| ClientError::connect(address, &error);
     let stream = crate::dial::connect(address).await.map_err(failed)?;
@@ -100,7 +98,7 @@ async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), Cl
         return Ok((Box::new(read), Box::new(write)));
     };
     let insecure = |reason: String| ClientError::Insecure { address: address.to_owned(), reason };
-    let host = host_of(address);
+    let host = jackdaw_protocol::address::host(address);
     let name =
         ServerName::try_from(host.to_owned()).map_err(|_| insecure(format!("{host:?} is not a valid host name")))?;
     let stream = TlsConnector::from(tls.config.clone()).connect(name, stream).await;

@@ -278,8 +278,12 @@ impl Config {
     /// `log.discarded.retention.ms` and `log.discarded.max.disk.percent`. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn discard_limits(&self) -> Limits {
-        let disk_percent = u8::try_from(self.values.int("log.discarded.max.disk.percent")).unwrap_or(100);
-        Limits { retention_ms: self.values.long("log.discarded.retention.ms"), disk_percent }
+        const PERCENT: &str = "log.discarded.max.disk.percent";
+        Limits {
+            retention_ms: self.values.long("log.discarded.retention.ms"),
+            disk_percent: u8::try_from(self.values.int(PERCENT)).unwrap_or(100),
+            includes_deleted_topics: self.values.given(PERCENT).is_some(),
+        }
     }
 
     /// Where metrics are served, host and port; none means nowhere.
@@ -306,9 +310,7 @@ fn log_dirs(values: &Values) -> Vec<PathBuf> {
 
 /// `HOST:PORT`, IPv6 addresses in brackets.
 pub(super) fn metrics_listener(value: &str) -> Option<(String, u16)> {
-    let (host, port) = value.trim().rsplit_once(':')?;
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    Some((host.to_owned(), port.parse().ok()?))
+    jackdaw_protocol::address::split(value.trim()).map(|(host, port)| (host.to_owned(), port))
 }
 
 fn per_ip_overrides(values: &Values) -> Vec<(String, usize)> {

@@ -26,11 +26,7 @@ pub struct Voter {
 
 /// `host:port`, an IPv6 address in brackets; none where it is neither, or the port 0.
 pub fn host_and_port(address: &str) -> Option<(&str, u16)> {
-    let (host, port) = address.rsplit_once(':')?;
-    let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-    let port = port.parse().ok().filter(|port| *port > 0)?;
-    let host = bare.unwrap_or(host);
-    (!host.is_empty() && (bare.is_some() || !host.contains(':'))).then_some((host, port))
+    jackdaw_protocol::address::split_remote(address).filter(|(host, _)| address.starts_with('[') || !host.contains(':'))
 }
 
 pub(super) fn voter(text: &str) -> Option<Voter> {
@@ -226,9 +222,7 @@ fn check_zookeeper(values: &Values, errors: &mut Vec<ConfigError>) {
     const ZOOKEEPER: &str = "zookeeper.connect";
     let is_given = |key: &&str| values.given(key).is_some_and(|value| !value.is_empty());
     let Some(connect) = values.given(ZOOKEEPER).filter(|connect| !connect.is_empty()) else { return };
-    let is_here = |server: &str| {
-        matches!(server.rsplit_once(':').map_or(server, |(host, _)| host), "localhost" | "127.0.0.1" | "[::1]")
-    };
+    let is_here = |server: &str| matches!(jackdaw_protocol::address::host(server), "localhost" | "127.0.0.1" | "::1");
     let servers = connect.split('/').next().unwrap_or_default();
     let is_single =
         definition::list(servers).into_iter().all(is_here) && matches!(values.given("node.id"), None | Some("0"));

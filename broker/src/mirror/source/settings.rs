@@ -84,10 +84,7 @@ pub(super) fn check_size(servers: usize, properties: &BTreeMap<String, String>) 
 /// Parses entries of the form `host:port`. An IPv6 address is in brackets.
 pub(super) fn addresses(servers: &[String]) -> Result<Vec<(String, u16)>, SourceError> {
     let parse = |server: &str| {
-        let address = server.rsplit_once(':').and_then(|(host, port)| {
-            let (host, port) = (host.trim_matches(['[', ']']), port.parse::<u16>().ok()?);
-            (!host.is_empty() && port != 0).then(|| (host.to_owned(), port))
-        });
+        let address = jackdaw_protocol::address::split_remote(server).map(|(host, port)| (host.to_owned(), port));
         address.ok_or_else(|| SourceError::Settings(format!("the source address {server:?} is not HOST:PORT")))
     };
     let servers = servers.iter().flat_map(|list| list.split(',')).map(str::trim).filter(|server| !server.is_empty());

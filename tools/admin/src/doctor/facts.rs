@@ -174,7 +174,7 @@ impl Facts {
     /// The command that restarts a Jackdaw broker. It names the host, because restarting another node may stop the cluster.
     pub(super) fn restart_command(&self, id: i32) -> Option<String> {
         let node = self.status.nodes.iter().find(|node| node.id == id && node.stats.is_some())?;
-        let host = node.address.as_ref()?.rsplit_once(':')?.0.trim_matches(['[', ']']);
+        let host = jackdaw_protocol::address::host(node.address.as_ref()?);
         Some(format!("ssh -t {} sudo systemctl restart jackdaw", escape::last_argument(host)))
     }
 

@@ -275,11 +275,11 @@ impl Admin {
 
     /// Adds a node with whatever directory it has.
     pub(super) async fn add_voter(&mut self, id: i32, address: &str) -> Result<(), ClientError> {
-        let (host, port) = address.rsplit_once(':').unwrap_or((address, "0"));
+        let (host, port) = jackdaw_protocol::address::split(address).unwrap_or((address, 0));
         let listener = add_raft_voter_request::Listener::default()
             .with_name(StrBytes::from_static_str("CONTROLLER"))
             .with_host(text(host))
-            .with_port(port.parse().unwrap_or(0));
+            .with_port(port);
         let request = AddRaftVoterRequest::default()
             .with_cluster_id(None)
             .with_timeout_ms(3_000)

@@ -21,7 +21,7 @@ pub struct AddVoterArgs {
     #[arg(value_name = "NODE")]
     id: i32,
     /// Address of its controller listener
-    #[arg(value_name = "HOST:PORT", value_parser = host_and_port)]
+    #[arg(value_name = "HOST:PORT", value_parser = controller_address)]
     address: (String, u16),
     /// Name of its controller listener
     #[arg(long, default_value = "CONTROLLER")]
@@ -48,10 +48,9 @@ pub struct RemoveVoterArgs {
 }
 
 /// Parses `HOST:PORT`. The host of an IPv6 address loses its brackets.
-pub fn host_and_port(text: &str) -> Result<(String, u16), String> {
-    let (host, port) = text.rsplit_once(':').ok_or_else(|| format!("{text:?} is not HOST:PORT"))?;
-    let port = port.parse().map_err(|_| format!("{port:?} is not a port"))?;
-    Ok((host.trim_start_matches('[').trim_end_matches(']').to_owned(), port))
+fn controller_address(text: &str) -> Result<(String, u16), String> {
+    let address = jackdaw_protocol::address::split(text).map(|(host, port)| (host.to_owned(), port));
+    address.ok_or_else(|| format!("{text:?} is not HOST:PORT, with a port from 0 to 65535"))
 }
 
 /// Parses a directory id, as Kafka prints it or as a UUID.

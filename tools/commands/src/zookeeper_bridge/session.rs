@@ -42,9 +42,9 @@ impl Ensemble {
         let (servers, chroot) = text.split_at(text.find('/').unwrap_or(text.len()));
         let chroot = chroot.strip_suffix('/').unwrap_or(chroot);
         for server in servers.split(',') {
-            let (host, port) = server.rsplit_once(':').filter(|_| !server.ends_with(']')).unwrap_or((server, "2181"));
-            if host.is_empty() || host.contains(char::is_whitespace) || !port.parse::<u16>().is_ok_and(|port| port > 0)
-            {
+            let has_port = server.contains(':') && !server.ends_with(']');
+            let host = if has_port { jackdaw_protocol::address::split_remote(server).unzip().0 } else { Some(server) };
+            if host.is_none_or(|host| host.is_empty() || host.contains(char::is_whitespace)) {
                 return Err(format!("{server:?} is not HOST:PORT"));
             }
         }

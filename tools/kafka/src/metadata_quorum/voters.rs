@@ -5,7 +5,7 @@ use std::path::Path;
 
 use jackdaw_admin::topics::id_text;
 use jackdaw_client::{read_properties, text};
-use jackdaw_commands::cluster::quorum::{directory_id, host_and_port, send_add_voter, send_remove_voter};
+use jackdaw_commands::cluster::quorum::{directory_id, send_add_voter, send_remove_voter};
 use jackdaw_protocol::messages::add_raft_voter_request::Listener;
 use jackdaw_protocol::messages::{AddRaftVoterRequest, RemoveRaftVoterRequest};
 use jackdaw_terminal::input_file;
@@ -80,10 +80,10 @@ impl Config<'_> {
         let listener = |name: &str| {
             let all = self.list("advertised.listeners").chain(self.list("listeners"));
             let found = all.filter_map(|it| it.split_once("://")).find(|(known, _)| known.eq_ignore_ascii_case(name));
-            let address = found.and_then(|(_, address)| host_and_port(address).ok());
+            let address = found.and_then(|(_, address)| jackdaw_protocol::address::split(address));
             let expected = || self.invalid("listeners", &format!("a list that includes {name}://HOST:PORT"));
             let (host, port) = address.ok_or_else(expected)?;
-            let host = if host.is_empty() { "localhost" } else { &host };
+            let host = if host.is_empty() { "localhost" } else { host };
             Ok(Listener::default().with_name(text(&name.to_uppercase())).with_host(text(host)).with_port(port))
         };
         if self.list("controller.listener.names").next().is_none() {

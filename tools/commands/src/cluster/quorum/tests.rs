@@ -10,6 +10,6 @@ fn directory_ids_are_read_as_kafka_writes_them_and_as_uuids() {
 
 #[test]
 fn addresses_of_controllers_need_a_port() {
-    assert_eq!(host_and_port("[::1]:9093"), Ok(("::1".to_owned(), 9093)));
-    assert!(host_and_port("host").is_err() && host_and_port("host:x").is_err());
+    assert_eq!(controller_address("[::1]:9093"), Ok(("::1".to_owned(), 9093)));
+    assert!(controller_address("host").is_err() && controller_address("host:x").is_err());
 }
