@@ -1,24 +1,17 @@
-//! A minimal HTTP client: one request for each connection, without redirects or proxies.
+//! The requests to an OAuth server, each on a connection of its own.
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1;
+use http_body_util::Full;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::http::request::Builder;
-use hyper::{Request, StatusCode, Uri};
-use hyper_util::rt::TokioIo;
+use hyper::{Request, Uri};
 use jackdaw_security::sasl::client_credentials::TokenEndpoint;
 use jackdaw_security::sasl::oauth::{MAX_RESPONSE_BYTES, REQUEST_TIMEOUT};
 use jackdaw_security::tls::{self, Settings};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::ServerName;
 
-pub(crate) struct Response {
-    pub(crate) status: StatusCode,
-    pub(crate) body: Bytes,
-}
+pub(crate) use crate::connection::Response;
+use crate::connection::{self, Connection, HttpError};
 
 /// Downloads the document at an `http` or `https` URL.
 ///
@@ -50,42 +43,22 @@ async fn send(url: &str, tls: &Settings, request: Builder, body: Bytes) -> Resul
 }
 
 async fn connect_and_send(uri: &Uri, settings: &Settings, request: Request<Full<Bytes>>) -> Result<Response, String> {
-    let host = uri.host().ok_or("the URL has no host")?.trim_matches(['[', ']']);
+    uri.host().ok_or("the URL has no host")?;
     let is_secure = uri.scheme_str() == Some("https");
-    let port = uri.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
-    let stream = TcpStream::connect((host, port)).await.map_err(|error| error.to_string())?;
-    if !is_secure {
-        return exchange(stream, request).await;
+    let address = connection::address(uri, is_secure);
+    let socket = TcpStream::connect(&address).await.map_err(|error| error.to_string())?;
+    let mut tls = None;
+    if is_secure {
+        // This may decrypt a key, and read the system's CAs.
+        let settings = settings.clone();
+        let dialer = tokio::task::spawn_blocking(move || settings.dialer().map_err(|error| error.to_string()));
+        tls = Some(dialer.await.map_err(|error| error.to_string())??.config);
     }
-    // This may decrypt a key, and read the system's CAs.
-    let settings = settings.clone();
-    let dialer = tokio::task::spawn_blocking(move || settings.dialer().map_err(|error| error.to_string()));
-    let dialer = dialer.await.map_err(|error| error.to_string())??;
-    let name = ServerName::try_from(host.to_owned()).map_err(|_| format!("{host} is not a valid host name"))?;
-    let stream = TlsConnector::from(dialer.config).connect(name, stream).await.map_err(|error| {
-        let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
-        cause.map_or_else(|| error.to_string(), tls::explain)
-    })?;
-    exchange(stream, request).await
+    let mut connection = Connection::open(socket, &address, tls).await.map_err(|error| explain(&error))?;
+    connection.send(request, MAX_RESPONSE_BYTES).await.map_err(|error| explain(&error))
 }
 
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    request: Request<Full<Bytes>>,
-) -> Result<Response, String> {
-    let describe = |error: hyper::Error| error.to_string();
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(describe)?;
-    let response = async {
-        let response = sender.send_request(request).await.map_err(describe)?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
-        Ok(Response { status, body: body.map_err(|error| error.to_string())?.to_bytes() })
-    };
-    tokio::pin!(response, connection);
-    tokio::select! {
-        biased;
-        response = &mut response => response,
-        // The connection may end with the last byte of the response.
-        _ = &mut connection => response.await,
-    }
+fn explain(error: &HttpError) -> String {
+    let cause = if let HttpError::Tls(error) = error { error.get_ref() } else { None };
+    cause.and_then(|cause| cause.downcast_ref()).map_or_else(|| error.to_string(), tls::explain)
 }

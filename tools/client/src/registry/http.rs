@@ -1,5 +1,4 @@
-//! One request to a registry, retried at each of its URLs in turn. Redirects are not followed, so credentials reach only
-//! the configured hosts.
+//! One request to a registry, retried at each of its URLs in turn.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,18 +6,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
-use hyper::client::conn::http1::{self, SendRequest};
+use http_body_util::Full;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
 use hyper::{Method, Request, StatusCode};
-use hyper_util::rt::TokioIo;
+use jackdaw_oauth::connection::{self, Connection, HttpError, Response};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::Value;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::{self, pki_types::ServerName};
+use tokio_rustls::rustls;
 
 use super::error::RegistryError;
 use super::settings::{Endpoint, Settings};
@@ -32,11 +28,6 @@ const MIN_BACKOFF: Duration = Duration::from_millis(50);
 const MAX_BACKOFF: Duration = Duration::from_secs(1);
 /// An older idle connection is not reused, because a firewall may have dropped it silently.
 const MAX_IDLE: Duration = Duration::from_secs(2);
-
-type Connection = SendRequest<Full<Bytes>>;
-
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 pub(super) struct Transport {
     settings: Settings,
@@ -109,21 +100,15 @@ impl Transport {
             Some(connection) => connection,
             None => connect(endpoint).await?,
         };
-        let (head, body) = connection.send_request(request).await.map_err(|error| broken(&error))?.into_parts();
-        let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(|error| {
-            match error.is::<LengthLimitError>() {
-                true => Failure::Final(RegistryError::Malformed(format!("it exceeds {MAX_RESPONSE_BYTES} bytes"))),
-                false => Failure::Retriable(error.to_string()),
-            }
-        })?;
+        let Response { status, body } = connection.send(request, MAX_RESPONSE_BYTES).await.map_err(failure)?;
         *self.idle.lock() = Some((connection, index, Instant::now()));
         self.preferred.store(index, Ordering::Relaxed);
-        if head.status.is_success() { Ok(body.to_bytes()) } else { Err(rejection(head.status, &body.to_bytes())) }
+        if status.is_success() { Ok(body) } else { Err(rejection(status, &body)) }
     }
 
     async fn reusable(&self, index: usize) -> Option<Connection> {
         let (mut connection, endpoint, since) = self.idle.lock().take()?;
-        (endpoint == index && since.elapsed() < MAX_IDLE && connection.ready().await.is_ok()).then_some(connection)
+        (endpoint == index && since.elapsed() < MAX_IDLE && connection.is_usable().await).then_some(connection)
     }
 
     async fn request(
@@ -150,22 +135,20 @@ impl Transport {
 }
 
 async fn connect(Endpoint { url, tls, .. }: &Endpoint) -> Result<Connection, Failure> {
-    let (host, port) = (url.host().unwrap_or_default(), url.port_u16().unwrap_or(if tls.is_some() { 443 } else { 80 }));
-    let stream = dial::connect(&format!("{host}:{port}")).await.map_err(|error| io_failure(&error))?;
-    stream.set_nodelay(true).map_err(|error| io_failure(&error))?;
-    let stream: Box<dyn Stream> = match tls {
-        None => Box::new(stream),
-        Some(tls) => {
-            let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
-            let name = name.map_err(|_| Failure::Unusable(format!("{host:?} is not a valid host name")))?;
-            let stream = TlsConnector::from(tls.config.clone()).connect(name, stream).await;
-            Box::new(stream.map_err(|error| io_failure(&error))?)
-        }
-    };
-    let (connection, driver) = http1::handshake(TokioIo::new(stream)).await.map_err(|error| broken(&error))?;
-    // It ends when the connection is dropped, and its errors reach the request.
-    tokio::spawn(driver);
-    Ok(connection)
+    let address = connection::address(url, tls.is_some());
+    let socket = dial::connect(&address).await.map_err(|error| io_failure(&error))?;
+    socket.set_nodelay(true).map_err(|error| io_failure(&error))?;
+    Connection::open(socket, &address, tls.as_ref().map(|tls| tls.config.clone())).await.map_err(failure)
+}
+
+fn failure(error: HttpError) -> Failure {
+    match error {
+        HttpError::HostName(_) => Failure::Unusable(error.to_string()),
+        HttpError::Tls(error) => io_failure(&error),
+        HttpError::Exchange(error) => broken(&error),
+        HttpError::TooLarge(limit) => Failure::Final(RegistryError::Malformed(format!("it exceeds {limit} bytes"))),
+        HttpError::Body(reason) => Failure::Retriable(reason),
+    }
 }
 
 fn io_failure(error: &std::io::Error) -> Failure {
