@@ -21,6 +21,8 @@ mod anomalies;
 pub mod entry;
 mod exercised;
 mod history;
+#[doc(hidden)]
+pub mod ledger;
 mod quiet_periods;
 mod read;
 mod render;

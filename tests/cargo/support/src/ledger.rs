@@ -1,10 +1,11 @@
 //! A producer that remembers what was acknowledged, and compares it with what is there later.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use jackdaw_checker::ledger::{self, Records};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
 use rand::rngs::StdRng;
@@ -52,8 +53,8 @@ pub struct Ledger {
     id: Option<(i64, i16)>,
     next: u64,
     unanswered: VecDeque<Numbers>,
-    /// Offset of each acknowledged number.
-    acknowledged: BTreeMap<u64, i64>,
+    /// The key of each is its number.
+    acknowledged: Records,
     random: StdRng,
 }
 
@@ -61,7 +62,7 @@ impl Ledger {
     /// For one partition; with the id and epoch of an idempotent producer.
     pub fn new(topic: &'static str, partition: i32, id: Option<(i64, i16)>) -> Ledger {
         let random = StdRng::seed_from_u64(partition as u64);
-        Ledger { topic, partition, id, next: 0, unanswered: VecDeque::new(), acknowledged: BTreeMap::new(), random }
+        Ledger { topic, partition, id, next: 0, unanswered: VecDeque::new(), acknowledged: Records::new(), random }
     }
 
     /// Produces until the broker is gone, or answers that its disk is; counts what it acknowledged. Answers that arrive after
@@ -143,8 +144,12 @@ impl Ledger {
 
     fn acknowledge(&mut self, numbers: Numbers, offset: i64) {
         for i in 0..numbers.count {
-            self.acknowledged.insert(numbers.first + i, offset + i as i64);
+            self.acknowledged.insert(self.entry(numbers.first + i, offset + i as i64));
         }
+    }
+
+    fn entry(&self, number: u64, offset: i64) -> ledger::Record {
+        ledger::Record { topic: self.topic, partition: self.partition, offset, key: number, is_tombstone: false }
     }
 
     fn fresh(&mut self) -> Numbers {
@@ -185,7 +190,6 @@ impl Ledger {
     fn compare(&self, records: &[Record]) {
         let partition = self.partition;
         let number = |record: &Record| record.text().split(' ').next().unwrap().parse::<u64>().unwrap();
-        let mut found = BTreeMap::new();
         for pair in records.windows(2) {
             assert_eq!(pair[0].offset + 1, pair[1].offset, "{DATA_LOSS} partition {partition} has a gap");
             assert!(
@@ -194,21 +198,15 @@ impl Ledger {
                 pair[1]
             );
         }
-        for record in records {
-            found.insert(number(record), record.offset);
-        }
-        for (number, offset) in &self.acknowledged {
-            assert_eq!(
-                found.get(number),
-                Some(offset),
-                "{DATA_LOSS} partition {partition}: acknowledged record {number}"
-            );
+        let found: Records = records.iter().map(|record| self.entry(number(record), record.offset)).collect();
+        if let Err(lost) = ledger::expect_none(self.acknowledged.difference(&found)) {
+            panic!("{DATA_LOSS} acknowledged records are missing or at other offsets: {lost}");
         }
         if self.id.is_some() {
             // Every number was sent again until it was acknowledged, in order: no hole can be left below the last.
             assert_eq!(
                 found.len() as u64,
-                found.last_key_value().map_or(0, |(last, _)| last + 1),
+                found.last().map_or(0, |last| last.key + 1),
                 "{DATA_LOSS} partition {partition}"
             );
         }

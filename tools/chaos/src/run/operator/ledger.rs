@@ -6,24 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use jackdaw_checker::ledger::expect_none;
+pub(crate) use jackdaw_checker::ledger::{Record, Records};
+
 use crate::run::report::loss;
 
 /// The index of one of the two clusters.
 pub(super) type Site = usize;
 pub(super) const SITE_NAMES: [&str; 2] = ["a", "b"];
-
-/// A record at its position. Mirrors, restores and imports all preserve offsets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Record {
-    pub(crate) topic: &'static str,
-    pub(crate) partition: i32,
-    pub(crate) offset: i64,
-    /// Unique in a sequence, except that a tombstone or a new value has the key of the record that it replaces.
-    pub(crate) key: u64,
-    pub(crate) is_tombstone: bool,
-}
-
-pub(crate) type Records = BTreeSet<Record>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -150,20 +140,8 @@ impl Ledger {
 }
 
 fn forbid<'a>(kind: Kind, site: Site, what: &str, records: impl Iterator<Item = &'a Record>) -> Result<(), Violation> {
-    let mut ranges: BTreeMap<(&str, i32), (usize, i64, i64)> = BTreeMap::new();
-    for record in records {
-        let range = ranges.entry((record.topic, record.partition)).or_insert((0, record.offset, 0));
-        *range = (range.0 + 1, range.1, record.offset);
-    }
-    if ranges.is_empty() {
-        return Ok(());
-    }
-    let ranges: Vec<String> = (ranges.iter())
-        .map(|((topic, partition), (count, first, last))| {
-            format!("{count} of {topic}-{partition} at offsets {first} to {last}")
-        })
-        .collect();
-    Err(Violation { kind, message: format!("cluster {}: {what}: {}", SITE_NAMES[site], ranges.join(", ")) })
+    let violation = |ranges| Violation { kind, message: format!("cluster {}: {what}: {ranges}", SITE_NAMES[site]) };
+    expect_none(records).map_err(violation)
 }
 
 #[cfg(test)]
