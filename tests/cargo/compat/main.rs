@@ -2,8 +2,8 @@
 //!
 //! If it fails after a move or a rename, add the old path to the crate's `compat` module.
 //!
-//! `tests/cargo/tidy/surface.rs` reads the same two lists. It checks the members too, and that no documented name is left
-//! out. An entry has all paths of a module, and then its items, each with its members:
+//! `tests/cargo/tidy/surface.rs` reads the same two lists. It checks the members and `signatures.txt` too, and that no
+//! documented name is left out. An entry has all paths of a module, and then its items, each with its members:
 //!
 //! ```text
 //! krate::module, krate::alias { function, Struct(.field method), Enum(Variant Variant.0) }

@@ -1,4 +1,5 @@
-//! Every public name of release `9ea89c88`, including hidden ones. Only a release adds to this list, and nothing is removed.
+//! Every documented public name of release 0.2.0, and every public name of 0.1.0 (`9ea89c88`), including hidden ones.
+//! Only a release adds to this list, and nothing is removed.
 
 listed! {
     jackdaw { run }
@@ -1190,4 +1191,6 @@ listed! {
     jackdaw_tiered::sweep { Committed(Deleted Partition Partition.generation Partition.leader_epoch Partition.view
         Unknown), Inventory(scan take), Scan(.unreadable backlog sweep), Swept(Deleted Deleted.0 Fenced Fenced.0
         NoCheckpoint) }
+
+    jackdaw_broker_core::metadata::mirrors, jackdaw_broker::metadata::mirrors { Mirror(.source_brokers) }
 }

@@ -1,15 +1,18 @@
-//! The public surface of the released crates keeps every released name, and grows only by what `compat/added.rs` lists.
+//! The public surface of the released crates keeps every released name and signature, and grows only by what `compat/added.rs` lists.
 //!
-//! It compares names, not signatures or trait implementations. Crates with `publish = false` are internal, and count
+//! It does not compare trait implementations. Crates with `publish = false` are internal, and count
 //! only where a released crate re-exports them.
 
 mod definitions;
 mod exports;
 mod list;
 mod macros;
+mod signatures;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::Command;
 
 use crate::tree::{files, top};
 use definitions::Definitions;
@@ -18,6 +21,7 @@ use list::List;
 
 const RELEASED: &str = "tests/cargo/compat/released.rs";
 const ADDED: &str = "tests/cargo/compat/added.rs";
+const SIGNATURES: &str = "tests/cargo/compat/signatures.txt";
 
 /// The text of each file, by its path in the repository.
 type Files = BTreeMap<String, String>;
@@ -30,8 +34,8 @@ fn package_value<'a>(manifest: &'a str, key: &str) -> Option<&'a str> {
     Some(value.split('#').next()?.trim().trim_matches('"'))
 }
 
-fn findings(files: &Files) -> Vec<String> {
-    let (released, added) = (list::parse(&files[RELEASED]), list::parse(&files[ADDED]));
+/// The surface of the crates that `released` names, and the findings about their manifests and macros.
+fn read_surface(files: &Files, released: &List) -> (Surface, Vec<String>) {
     let crates: BTreeSet<&str> = released.keys().filter_map(|path| path.split("::").next()).collect();
     let (mut findings, mut sources) = (Vec::new(), BTreeMap::new());
     for (path, text) in files {
@@ -49,10 +53,16 @@ fn findings(files: &Files) -> Vec<String> {
             format!("{name}!: may define public items: describe them in tests/cargo/tidy/surface/macros.rs")
         }),
     );
-    let surface = Surface { definitions, paths };
+    (Surface { definitions, paths }, findings)
+}
+
+fn findings(files: &Files) -> Vec<String> {
+    let (released, added) = (list::parse(&files[RELEASED]), list::parse(&files[ADDED]));
+    let (surface, mut findings) = read_surface(files, &released);
     let gone = |list| surface.missing(list).into_iter();
     findings.extend(gone(&released).map(|name| format!("{name}: released, but missing: keep it in `compat`")));
     findings.extend(gone(&added).map(|name| format!("{name}: missing: remove it from {ADDED}")));
+    findings.extend(surface.changed_signatures(&files[SIGNATURES]));
     findings.extend(surface.unlisted(&released, &added));
     findings.extend(surface.new_exhaustive_types(&released, &added));
     findings
@@ -119,9 +129,25 @@ impl Surface {
     }
 }
 
+fn read_files(root: &Path, paths: impl Iterator<Item = String>) -> Files {
+    let paths = paths.filter(|path| path.ends_with(".rs") || path.ends_with("Cargo.toml") || path == SIGNATURES);
+    paths.map(|path| (path.clone(), std::fs::read_to_string(root.join(path)).unwrap())).collect()
+}
+
+/// Writes the signatures that the released names have in a checkout of the release.
+fn record_signatures(checkout: &Path) {
+    let listed = Command::new("git").arg("-C").arg(checkout).arg("ls-files").output().unwrap();
+    assert!(listed.status.success(), "{} is not a Git checkout", checkout.display());
+    let files = read_files(checkout, String::from_utf8(listed.stdout).unwrap().lines().map(str::to_owned));
+    let released = list::parse(&std::fs::read_to_string(top().join(RELEASED)).unwrap());
+    let lines = read_surface(&files, &released).0.signatures(&released);
+    std::fs::write(top().join(SIGNATURES), Vec::from_iter(lines).join("\n") + "\n").unwrap();
+}
+
 #[test]
 fn the_public_surface_is_the_listed_one() {
-    let paths = files().into_iter().filter(|path| path.ends_with(".rs") || path.ends_with("Cargo.toml"));
-    let files = paths.map(|path| (path.clone(), std::fs::read_to_string(top().join(path)).unwrap())).collect();
-    crate::assert_tidy(findings(&files));
+    if let Some(checkout) = std::env::var_os("JACKDAW_RELEASE_CHECKOUT") {
+        record_signatures(Path::new(&checkout));
+    }
+    crate::assert_tidy(findings(&read_files(&top(), files().into_iter())));
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use syn::{Attribute, Fields, Ident, ImplItem, Item, TraitItem, Type, UseTree, Visibility};
 
-use super::{Files, macros};
+use super::{Files, macros, signatures};
 use crate::tree::names;
 
 /// An index into [`Definitions::all`].
@@ -31,6 +31,7 @@ pub(super) struct Definition {
     pub(super) is_exhaustive: bool,
     /// The path that a type alias stands for.
     pub(super) alias: Option<Vec<String>>,
+    pub(super) signature: String,
     pub(super) members: BTreeMap<String, Member>,
     pub(super) children: Vec<Id>,
     pub(super) imports: Vec<Import>,
@@ -41,6 +42,7 @@ pub(super) struct Member {
     pub(super) is_hidden: bool,
     /// Another crate must name it to build, match or implement its owner.
     pub(super) is_required: bool,
+    pub(super) signature: String,
 }
 
 /// One name of a `use`.
@@ -157,13 +159,19 @@ fn definition(item: &Item) -> Option<Definition> {
         is_hidden: is_hidden(attributes),
         is_exhaustive,
         alias: if let Item::Type(alias) = item { type_path(&alias.ty) } else { None },
+        signature: signatures::of_item(item),
         members: members(item, is_exhaustive).into_iter().collect(),
         ..Definition::default()
     })
 }
 
-fn member(name: &dyn ToString, attributes: &[&[Attribute]], is_required: bool) -> Option<(String, Member)> {
-    let member = Member { is_hidden: attributes.iter().copied().any(is_hidden), is_required };
+fn member(
+    name: &dyn ToString,
+    signature: String,
+    attributes: &[&[Attribute]],
+    is_required: bool,
+) -> Option<(String, Member)> {
+    let member = Member { is_hidden: attributes.iter().copied().any(is_hidden), is_required, signature };
     (!attributes.iter().copied().any(is_for_tests)).then(|| (name.to_string(), member))
 }
 
@@ -173,21 +181,32 @@ fn members(item: &Item, is_exhaustive: bool) -> Vec<(String, Member)> {
         Item::Struct(item) => {
             let is_required = is_exhaustive && item.fields.iter().all(|field| is_public(&field.vis));
             let public = named(&item.fields).filter(|(_, field)| is_public(&field.vis));
-            members.extend(public.filter_map(|(name, field)| member(&name, &[&field.attrs], is_required)));
+            members.extend(
+                public.filter_map(|(name, field)| {
+                    member(&name, signatures::text(&field.ty), &[&field.attrs], is_required)
+                }),
+            );
         }
         Item::Enum(item) => {
             for syn::Variant { ident, attrs, fields, .. } in &item.variants {
-                members.extend(member(ident, &[attrs], is_exhaustive));
+                members.extend(member(ident, String::new(), &[attrs], is_exhaustive));
                 let is_required = !has(attrs, "non_exhaustive") && !is_hidden(attrs);
                 for (name, field) in named(fields) {
-                    members.extend(member(&format!("{ident}{name}"), &[attrs, &field.attrs], is_required));
+                    members.extend(member(
+                        &format!("{ident}{name}"),
+                        signatures::text(&field.ty),
+                        &[attrs, &field.attrs],
+                        is_required,
+                    ));
                 }
             }
         }
         Item::Trait(item) => members.extend(item.items.iter().filter_map(|item| match item {
-            TraitItem::Fn(it) => member(&it.sig.ident, &[&it.attrs], it.default.is_none()),
-            TraitItem::Const(it) => member(&it.ident, &[&it.attrs], it.default.is_none()),
-            TraitItem::Type(it) => member(&it.ident, &[&it.attrs], true),
+            TraitItem::Fn(it) => {
+                member(&it.sig.ident, signatures::of_function(&it.sig), &[&it.attrs], it.default.is_none())
+            }
+            TraitItem::Const(it) => member(&it.ident, signatures::text(&it.ty), &[&it.attrs], it.default.is_none()),
+            TraitItem::Type(it) => member(&it.ident, signatures::text(&it.bounds), &[&it.attrs], true),
             _ => None,
         })),
         _ => {}
@@ -203,8 +222,12 @@ fn named(fields: &Fields) -> impl Iterator<Item = (String, &syn::Field)> {
 
 fn impl_members(block: &syn::ItemImpl) -> Vec<(String, Member)> {
     let public = |item: &ImplItem| match item {
-        ImplItem::Fn(it) if is_public(&it.vis) => member(&it.sig.ident, &[&block.attrs, &it.attrs], false),
-        ImplItem::Const(it) if is_public(&it.vis) => member(&it.ident, &[&block.attrs, &it.attrs], false),
+        ImplItem::Fn(it) if is_public(&it.vis) => {
+            member(&it.sig.ident, signatures::of_function(&it.sig), &[&block.attrs, &it.attrs], false)
+        }
+        ImplItem::Const(it) if is_public(&it.vis) => {
+            member(&it.ident, signatures::text(&it.ty), &[&block.attrs, &it.attrs], false)
+        }
         _ => None,
     };
     block.items.iter().filter_map(public).collect()

@@ -1,6 +1,7 @@
 //! The public items that macros generate from their arguments. Methods that a macro always adds, such as the builder of
 //! each field of a message, are left out.
 
+use quote::ToTokens;
 use syn::parse::ParseStream;
 use syn::token::Brace;
 use syn::{Attribute, Ident, Item, ItemMacro, Result, Token, Type, Visibility, braced};
@@ -61,9 +62,9 @@ fn messages(input: ParseStream) -> Result<String> {
         text += &format!(" struct {} {{", input.parse::<Ident>()?);
         let fields = next_block(input)?;
         while !fields.is_empty() {
-            text += &format!("{} pub {}: (),", attribute(&fields)?, fields.parse::<Ident>()?);
+            text += &format!("{} pub {}: ", attribute(&fields)?, fields.parse::<Ident>()?);
             fields.parse::<Token![:]>()?;
-            fields.parse::<Type>()?;
+            text += &format!("{},", fields.parse::<Type>()?.to_token_stream());
             skip_past(&fields, ',')?;
         }
         text += "}";

@@ -1,10 +1,10 @@
 //! Changes to a small released crate, and what the check reports for each.
 
-use super::{ADDED, Files, RELEASED, findings};
+use super::{ADDED, Files, RELEASED, SIGNATURES, findings};
 
 const LOG: &str = "
     pub struct Log { pub start: i64, end: i64 }
-    impl Log { pub fn read() {} }
+    impl Log { pub fn read(path: &Path) -> Option<u8> {} }
     pub enum Error { Full { bytes: u64 } }
     pub trait Disk { fn sync(); }";
 
@@ -17,6 +17,10 @@ fn assert_findings(changed: &[(&str, &str)], expected: &[&str]) {
         ("a/src/log.rs", LOG),
         (RELEASED, "listed! { a { log } a::log { Disk(sync), Error(Full Full.bytes), Log(.start read) } }"),
         (ADDED, "listed! {}"),
+        (
+            SIGNATURES,
+            "a::log::Error(Full.bytes)\tu64\na::log::Log(.start)\ti64\na::log::Log(read)\tfn(&Path)->Option<u8>",
+        ),
     ];
     let mut files = Files::new();
     files.extend(released.iter().chain(changed).map(|(path, text)| (path.to_string(), text.to_string())));
@@ -66,6 +70,20 @@ fn a_change_to_a_released_type_is_found() {
         ("pub enum", "enum", "a::log::Error: released, but missing"),
     ] {
         assert_findings(&[("a/src/log.rs", &LOG.replace(old, new))], &[finding]);
+    }
+}
+
+#[test]
+fn a_changed_signature_is_found_but_not_a_parameter_name_or_a_module_path() {
+    for (old, new, findings) in [
+        ("start: i64", "start: u64", &["a::log::Log(.start): was `i64`, and is `u64`"][..]),
+        ("bytes: u64", "bytes: usize", &["a::log::Error(Full.bytes): was `u64`"]),
+        ("path: &Path", "&self, path: &Path", &["a::log::Log(read): was `fn(&Path)->Option<u8>`"]),
+        ("Option<u8>", "Option<i8>", &["a::log::Log(read): was"]),
+        ("pub fn", "pub async fn", &["a::log::Log(read): was"]),
+        ("path: &Path", "file: &std::path::Path,", &[]),
+    ] {
+        assert_findings(&[("a/src/log.rs", &LOG.replace(old, new))], findings);
     }
 }
 
