@@ -56,6 +56,9 @@
 //!   corrupt. A corrupt log is not in the ISR.
 //! - A replica is an eligible leader replica (ELR) if it has every acknowledged record. The smallest
 //!   `min.insync.replicas` that any leader uses decides this (`broker/core/src/metadata/election.rs`).
+//! - A partition gets its settings before its role. If one publication raises `min.insync.replicas` and makes a replica eligible,
+//!   the higher minimum thus applies before the smaller ISR does.
+//! - A truncation takes the lock that a flush holds throughout, so no sync that began before it counts for the records after it.
 //! - A report of a log counts only in its broker epoch and leader epoch, and a log that is not reported is never taken
 //!   for an empty one.
 //! - A broker leads and coordinates nothing before its own registration is applied. A crash may have lost the end of a

@@ -8,6 +8,9 @@
 //! larger of the two sets where that is the safe side: for the high watermark, all of both (the "maximal ISR" of
 //! KIP-497); for `min.insync.replicas`, the committed one.
 //!
+//! A follower joins only if it has reached the last computed high watermark, even one that is not in effect yet, and the start of
+//! this leader epoch, which covers what an earlier leader computed.
+//!
 //! A replica that the controller has removed is still eligible. So the leader first *confirms* the smaller ISR, with a proposal
 //! that need not change it, and commits nothing until then.
 

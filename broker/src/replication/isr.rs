@@ -1,5 +1,10 @@
 //! Asks the controller for the changes of in-sync replicas that partitions of this broker propose: many in one AlterPartition,
 //! one request at a time.
+//!
+//! One race remains, as in Kafka. A request to add a follower is delayed, and its retry is rejected because the follower is fenced.
+//! If the follower returns in the same broker epoch before the first request arrives, it joins without the records committed since,
+//! until its next fetch. A loss also needs the failure of the whole remaining ISR within that time. An empty change after each
+//! rejection would close the race, because it makes the first request stale.
 
 use std::collections::HashMap;
 use std::sync::Arc;

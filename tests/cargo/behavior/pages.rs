@@ -21,7 +21,6 @@ use crate::reference::NOTICE;
 /// The beginning of what is not typed as it stands, what is typed in its place, if anything, and why. A command ends with a line break.
 const NOT_HERE: &[(&str, &str, &str)] = &[
     ("cargo run", "", "builds, which takes a checkout: tests/packages/run types it"),
-    ("cargo build", "", "the same"),
     ("cargo install", "", "the same"),
     ("packaging/make", "", "the same"),
     ("apt install", "", "the same"),
@@ -109,9 +108,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
 const MEANWHILE: &[(&str, &str, &str)] = &[
     ("README.md", "Kill the broker (`kill -9`", "again jackdaw-data"),
     ("docs/reference/data-formats.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
-    ("docs/reference/failover.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
-    ("docs/reference/startup-checks.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
-    ("docs/reference/storage.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
+    ("docs/compaction.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/topic-backups.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/durability.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     (

@@ -1,4 +1,7 @@
 //! What a group is charged with in the budget, which principal it counts for, and how much it may grow.
+//!
+//! A running application must be able to rebalance and to commit, so it may overdraw its share a little. All groups together may
+//! overdraw by a quarter of the free memory, or by 16 MiB if they were loaded above the limit.
 
 use std::cell::Cell;
 use std::sync::Arc;

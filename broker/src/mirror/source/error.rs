@@ -14,7 +14,10 @@ pub(crate) enum SourceError {
     #[error(transparent)]
     Peer(#[from] PeerError),
     /// The broker shares no version of an API with this client.
-    #[error("{address} does not support {api} version {needed}; the source must run Kafka 2.8 or later")]
+    #[error(
+        "{address} does not support {api} version {needed}; the source must serve the API versions of Kafka 2.8 or later. \
+         For other brokers, such as Redpanda 24.3, use MirrorMaker 2 (docs/migrate.md#move-from-redpanda)"
+    )]
     Unsupported { address: String, api: &'static str, needed: i16 },
     /// The broker belongs to another cluster than the one that the mirror was created from.
     #[error("{address} belongs to cluster {found:?}, but the source of this mirror is cluster {expected:?}")]
