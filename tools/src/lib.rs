@@ -1,19 +1,21 @@
 //! The command line of the `jackdaw` binary: the list of its commands, and those that need the broker's code.
 //!
 //! Reading order: this file, `serve`, `dev`; then `cluster`, `log` and `kafka_tools`, which add the commands that work on a
-//! node's metadata. `profile` completes a command line, and `rpk` explains one that fails to parse. All other commands are in
-//! the internal crates under `tools/`.
+//! node's metadata. `spellings` rewrites a command line, `profile` completes it, and `rpk` explains one that fails to parse.
+//! `help` groups the commands. All other commands are in the internal crates under `tools/`.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
 mod cluster;
 mod dev;
+mod help;
 mod kafka_tools;
 mod log;
 mod profile;
 mod rpk;
 mod serve;
 mod shell;
+mod spellings;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -79,12 +81,13 @@ enum Command {
 /// The definition of the command line, for tests of suggested commands.
 #[doc(hidden)]
 pub fn command() -> clap::Command {
-    Cli::command().mut_subcommands(profile::select::add_option)
+    help::group_commands(Cli::command().mut_subcommands(profile::select::add_option))
 }
 
 /// Parses the arguments, with the options of their profile. Exits for a syntax error, or after printing help.
-fn parse(mut arguments: Vec<OsString>) -> Result<Command, output::CliError> {
+fn parse(arguments: Vec<OsString>) -> Result<Command, output::CliError> {
     let mut root = command();
+    let mut arguments = spellings::normalize(&root, arguments);
     let mut matches = root.try_get_matches_from_mut(&arguments).unwrap_or_else(|error| {
         let words: Vec<&str> = arguments.iter().skip(1).filter_map(|word| word.to_str()).collect();
         rpk::with_hint(error, &command(), &words).exit()
@@ -119,7 +122,7 @@ pub fn run() -> ExitCode {
     if let Some(code) = jackdaw_kafka_tools::dispatch(&arguments, kafka_tools::TOOLS) {
         return code;
     }
-    let command_line = match parse(produce::like_kcat(arguments.into_iter())) {
+    let command_line = match parse(arguments) {
         Ok(parsed) => parsed,
         Err(error) => return output::finish(Err(error)),
     };

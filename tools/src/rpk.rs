@@ -10,7 +10,6 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("cluster config", &["config"]),
     ("cluster info", &["cluster status"]),
     ("cluster logdirs", &["log-dir list"]),
-    ("cluster maintenance", &["broker drain"]),
     ("cluster metadata", &["cluster status"]),
     ("cluster partitions", &["topic describe", "topic reassign", "cluster balancer"]),
     ("cluster quotas", &["quota"]),
@@ -32,6 +31,10 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("version", &["--version"]),
 ];
 
+/// rpk's maintenance mode moves only leadership, so `broker drain` is not its equivalent.
+const MAINTENANCE: &str =
+    "stop the broker with SIGTERM, which moves its leaderships first; a restart needs no other step";
+
 /// An option of rpk, and the equivalents.
 const OPTIONS: &[(&str, &[&str])] = &[
     ("-X", &["bootstrap-server", "command-config"]),
@@ -40,27 +43,29 @@ const OPTIONS: &[(&str, &[&str])] = &[
     ("--num", &["max-messages"]),
     ("--replicas", &["replication-factor"]),
     ("--topic-config", &["config"]),
+    ("--use-schema-registry", &["decode"]),
 ];
 
 /// Replaces clap's guesses if the error is about one of rpk's spellings. `words` are the arguments after the program's name.
 pub(crate) fn with_hint(mut error: Error, root: &clap::Command, words: &[&str]) -> Error {
-    let found = equivalents(&error, root, words).unwrap_or_default();
-    if !found.is_empty() {
+    if let Some(hint) = hint(&error, root, words) {
         error.remove(ContextKind::SuggestedSubcommand);
         error.remove(ContextKind::SuggestedArg);
-        let hint = format!("use {}", found.join(" or "));
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![hint.into()]));
     }
     error
 }
 
-fn equivalents(error: &Error, root: &clap::Command, words: &[&str]) -> Option<Vec<String>> {
-    match error.kind() {
+fn hint(error: &Error, root: &clap::Command, words: &[&str]) -> Option<String> {
+    let equivalents: Vec<String> = match error.kind() {
         ErrorKind::InvalidSubcommand => {
             let (first, word) = (*words.first()?, error.get(ContextKind::InvalidSubcommand)?.to_string());
             let spelling = if first == word { word } else { format!("{first} {word}") };
+            if spelling == "cluster maintenance" {
+                return Some(MAINTENANCE.to_owned());
+            }
             let (_, commands) = COMMANDS.iter().find(|(name, _)| *name == spelling)?;
-            Some(commands.iter().map(|command| format!("'jackdaw {command}'")).collect())
+            commands.iter().map(|command| format!("'jackdaw {command}'")).collect()
         }
         ErrorKind::UnknownArgument => {
             let spelling = error.get(ContextKind::InvalidArg)?.to_string();
@@ -69,8 +74,9 @@ fn equivalents(error: &Error, root: &clap::Command, words: &[&str]) -> Option<Ve
             let subcommand = words[1..].iter().find_map(|word| group.find_subcommand(word));
             let arguments = [group].into_iter().chain(subcommand).flat_map(clap::Command::get_arguments);
             let names = arguments.filter_map(clap::Arg::get_long).filter(|name| options.iter().any(|it| it == name));
-            Some(names.map(|name| format!("'--{name}'")).collect())
+            names.map(|name| format!("'--{name}'")).collect()
         }
-        _ => None,
-    }
+        _ => return None,
+    };
+    (!equivalents.is_empty()).then(|| format!("use {}", equivalents.join(" or ")))
 }

@@ -34,9 +34,11 @@ pub(crate) fn help_texts(command: &[&str]) -> Vec<(String, String)> {
     assert!(output.status.success(), "{command:?}: {output:?}");
     let text = String::from_utf8(output.stdout).unwrap();
     let mut all = vec![([&["jackdaw"][..], command].concat().join(" "), text.clone())];
-    let (_, list) = text.split_once("\nCommands:\n").unwrap_or_default();
+    // The top-level help has a list for each task.
+    let is_list = |heading: &str| heading == "Commands" || command.is_empty() && heading != "Options";
+    let lists = text.split("\n\n").filter_map(|it| it.split_once(":\n")).filter(|(heading, _)| is_list(heading));
     // A line with a deeper indentation continues a description, and yields an empty name.
-    let lines = list.lines().take_while(|line| !line.is_empty()).filter_map(|line| line.strip_prefix("  "));
+    let lines = lists.flat_map(|(_, list)| list.lines()).filter_map(|line| line.strip_prefix("  "));
     for name in lines.filter_map(|line| line.split(' ').next()).filter(|name| !["", "help"].contains(name)) {
         all.extend(help_texts(&[command, &[name][..]].concat()));
     }

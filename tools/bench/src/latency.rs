@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use hdrhistogram::Histogram;
 use jackdaw_protocol::messages::{FetchRequest, ProduceRequest};
 use jackdaw_protocol::records::Header;
+use jackdaw_terminal::duration::Unit;
 use serde_json::{Value, json};
 
 use crate::args::{BatchShape, Observe, Target};
@@ -40,7 +41,7 @@ pub(crate) struct LatencyArgs {
     #[arg(long, default_value_t = 2_000)]
     warmup: u64,
     /// Pause between records, long enough for the consumer's next Fetch request to reach the broker.
-    #[arg(long, default_value_t = 0, value_name = "MICROSECONDS")]
+    #[arg(long, default_value_t = 0, value_name = "MICROSECONDS", value_parser = Unit::Microseconds.whole::<u64>(0..=u64::MAX))]
     interval: u64,
     /// Required acknowledgments: 1 (the leader) or all.
     #[arg(long, default_value = "1", value_parser = ["1", "all", "-1"])]

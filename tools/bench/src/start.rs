@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use jackdaw_terminal::duration::Unit;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -29,16 +30,16 @@ pub(crate) struct StartArgs {
     #[arg(long, value_name = "FILE", env = "JACKDAW_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
     /// How long to measure the idle broker with one idle client connected.
-    #[arg(long, default_value_t = 10, value_name = "SECONDS")]
+    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = Unit::Seconds.whole::<u64>(0..=u64::MAX))]
     idle: u64,
     /// How long to measure it afterwards with no client connected.
-    #[arg(long, default_value_t = 0, value_name = "SECONDS")]
+    #[arg(long, default_value_t = 0, value_name = "SECONDS", value_parser = Unit::Seconds.whole::<u64>(0..=u64::MAX))]
     idle_alone: u64,
     /// Number of connections to open, use once and leave idle, to measure the cost of each.
     #[arg(long, default_value_t = 0, value_name = "CONNECTIONS")]
     idle_connections: usize,
     /// Fail if the broker has not responded within this time.
-    #[arg(long, default_value_t = 60, value_name = "SECONDS")]
+    #[arg(long, default_value_t = 60, value_name = "SECONDS", value_parser = Unit::Seconds.whole::<u64>(0..=u64::MAX))]
     within: u64,
     #[command(flatten)]
     observe: Observe,

@@ -6,6 +6,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use jackdaw_terminal::duration::Unit;
 use jackdaw_terminal::output;
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 use serde_json::{Map, json};
@@ -18,10 +19,10 @@ pub(crate) struct StoreArgs {
     #[arg(long, value_name = "FILE")]
     settings: PathBuf,
     /// Delay of every request.
-    #[arg(long, default_value_t = 0, value_name = "MS")]
+    #[arg(long, default_value_t = 0, value_name = "MS", value_parser = Unit::Milliseconds.whole::<u64>(0..=u64::MAX))]
     delay: u64,
     /// Delay of uploads, instead of --delay.
-    #[arg(long, value_name = "MS")]
+    #[arg(long, value_name = "MS", value_parser = Unit::Milliseconds.whole::<u64>(0..=u64::MAX))]
     put_delay: Option<u64>,
     /// Read commands from standard input, and exit at its end.
     #[arg(long)]

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use jackdaw_checker::{Finding, Kind, Limits, Report, Summary, Weight};
+use jackdaw_terminal::duration::Unit;
 use jackdaw_terminal::output::{self, CliError, OutputArgs};
 
 /// Check a client history for the anomalies of Jepsen's Kafka workload, and a few more
@@ -25,11 +26,11 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "N", default_value_t = Limits::default().shown_max)]
     limit: usize,
     /// Fail if a poll missed records that had been acknowledged for longer than this [default: only report the worst lag]
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i64).range(0..=i64::MAX / NANOS_PER_MILLI))]
+    #[arg(long, value_name = "MS", value_parser = Unit::Milliseconds.whole::<i64>(0..=(i64::MAX / NANOS_PER_MILLI) as u64))]
     max_lag_ms: Option<i64>,
     /// Fail if a last stable offset stalled below the high watermark for longer than this. Allow for the producers' transaction
     /// timeout plus the time that the coordinator needs to detect it [default: 75000]
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i64).range(0..=i64::MAX / NANOS_PER_MILLI))]
+    #[arg(long, value_name = "MS", value_parser = Unit::Milliseconds.whole::<i64>(0..=(i64::MAX / NANOS_PER_MILLI) as u64))]
     max_lso_wait_ms: Option<i64>,
     #[command(flatten)]
     output: OutputArgs,

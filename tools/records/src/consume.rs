@@ -65,8 +65,8 @@ pub struct ConsumeArgs {
     /// Reject the printed records instead of accepting them, which sends them to the group's dead-letter topic, if any
     #[arg(long, requires = "share_group", conflicts_with = "group")]
     reject: bool,
-    /// Read this partition only; may be repeated
-    #[arg(short, long)]
+    /// Read only these partitions, such as 0,1; may be repeated
+    #[arg(short, long, value_delimiter = ',')]
     partition: Vec<i32>,
     /// Exit at the current end of the partitions
     #[arg(short, long)]

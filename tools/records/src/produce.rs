@@ -11,7 +11,6 @@ mod sender;
 mod text;
 pub mod transaction;
 
-use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufReader, IsTerminal};
 use std::os::fd::AsFd;
@@ -25,6 +24,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use jackdaw_client::{Client, ClientError, Topic, registry};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::Codec;
+use jackdaw_terminal::duration::Unit;
 use jackdaw_terminal::output::{self, CliError, ConnectArgs};
 use jackdaw_terminal::registry::ClientConfig;
 use jackdaw_terminal::runtime;
@@ -32,7 +32,7 @@ use tokio::sync::mpsc;
 
 use batches::Settings;
 use encode::EncodeArgs;
-use input::{Chunk, Layout, Schemas};
+use input::{Chunk, Layout, RecordOptions, Schemas};
 use text::Text;
 
 const READ_BUFFER: usize = 256 << 10;
@@ -61,6 +61,12 @@ pub struct ProduceArgs {
         conflicts_with = "json"
     )]
     key_delimiter: Option<String>,
+    /// The key of each record whose line has none
+    #[arg(short, long, allow_negative_numbers = true)]
+    key: Option<String>,
+    /// Add this header to each record; may be repeated. The name ends at the first : or =
+    #[arg(short = 'H', long, value_name = "NAME:VALUE", value_parser = header)]
+    header: Vec<(String, String)>,
     /// Parse each line as a JSON object
     #[arg(long)]
     json: bool,
@@ -80,11 +86,11 @@ pub struct ProduceArgs {
     #[arg(long, default_value_t = 256 << 10, value_name = "BYTES")]
     batch_bytes: usize,
     /// How long to wait for more records before sending a batch (linger.ms)
-    #[arg(long, default_value_t = 10, value_name = "MS")]
-    linger_ms: u64,
-    /// Delivery timeout of a record, including retries
-    #[arg(long, default_value_t = 30, value_name = "SECONDS")]
-    timeout: u64,
+    #[arg(long, default_value = "10", value_name = "MS", value_parser = |text: &str| Unit::Milliseconds.parse(text))]
+    linger_ms: Duration,
+    /// Delivery timeout of a record, including retries, such as 30 or 2m
+    #[arg(long, default_value = "30", value_name = "SECONDS", value_parser = |text: &str| Unit::Seconds.parse(text))]
+    timeout: Duration,
     #[command(flatten)]
     schemas: EncodeArgs,
 }
@@ -110,18 +116,10 @@ impl Compression {
     }
 }
 
-/// kcat takes the delimiter of keys right behind its option (`-K:`), where ours needs an equals sign between them.
-pub fn like_kcat(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
-    let mut arguments: Vec<OsString> = arguments.collect();
-    if arguments.get(1).is_some_and(|command| command == "produce") {
-        for argument in &mut arguments[2..] {
-            let delimiter = argument.to_str().and_then(|text| text.strip_prefix("-K"));
-            if let Some(delimiter) = delimiter.filter(|text| !text.is_empty() && !text.starts_with('=')) {
-                *argument = format!("-K={delimiter}").into();
-            }
-        }
-    }
-    arguments
+/// Parses rpk's `NAME:VALUE`, or kcat's `NAME=VALUE`.
+fn header(text: &str) -> Result<(String, String), String> {
+    let (name, value) = text.split_once([':', '=']).ok_or("write NAME:VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 /// Parses the `acks` of a producer.
@@ -141,8 +139,10 @@ pub fn run(args: ProduceArgs) -> ExitCode {
 
 async fn execute(args: ProduceArgs) -> Result<(), CliError> {
     let source = Source::open(args.file.as_ref())?;
-    if args.schemas.has_key_schema() && !args.json && args.key_delimiter.is_none() {
-        return Err(CliError::Usage("a key schema needs lines with keys: pass --key-delimiter or --json".to_owned()));
+    if args.schemas.has_key_schema() && !args.json && args.key_delimiter.is_none() && args.key.is_none() {
+        return Err(CliError::Usage(
+            "a key schema needs records with keys: pass --key, --key-delimiter or --json".to_owned(),
+        ));
     }
     let config = ClientConfig::read(args.connect.command_config.as_deref())?;
     let codecs = args.schemas.codecs(&config).await?;
@@ -156,8 +156,8 @@ async fn execute(args: ProduceArgs) -> Result<(), CliError> {
         acks: args.acks,
         codec: args.compression.codec(),
         batch_bytes: args.batch_bytes,
-        linger: Duration::from_millis(args.linger_ms),
-        timeout: Duration::from_secs(args.timeout),
+        linger: args.linger_ms,
+        timeout: args.timeout,
         partition: args.partition,
         sticky_bytes: 0,
         is_synchronous: false,
@@ -166,7 +166,8 @@ async fn execute(args: ProduceArgs) -> Result<(), CliError> {
     };
     let progress = source.progress();
     let is_typed = source.file.is_terminal();
-    let chunks = source.read(layout, args.empty_is_null, codecs);
+    let options = RecordOptions { key: args.key, headers: args.header, empty_is_null: args.empty_is_null };
+    let chunks = source.read(layout, options, codecs);
     let written = batches::write(&client, topic, settings, chunks, &progress).await?;
     if !is_typed {
         written.check_complete()?;
@@ -236,7 +237,7 @@ impl Source {
     fn read(
         self,
         layout: Layout,
-        empty_is_null: bool,
+        options: RecordOptions,
         [key, value]: [Option<registry::Codec>; 2],
     ) -> mpsc::Receiver<Result<Chunk, CliError>> {
         let (sender, mut raw) = mpsc::channel(8);
@@ -245,7 +246,7 @@ impl Source {
         std::thread::spawn(move || {
             let input = BufReader::with_capacity(READ_BUFFER, Text::new(file));
             let schemas = Schemas { key: key.as_ref(), value: value.as_ref() };
-            input::read_lines(input, &layout, empty_is_null, schemas, &sender);
+            input::read_lines(input, &layout, &options, schemas, &sender);
         });
         tokio::spawn(async move {
             while let Some(chunk) = raw.recv().await {

@@ -29,7 +29,9 @@ pub(crate) fn add_option(command: Command) -> Command {
         return command;
     }
     let help = "Saved connection settings; empty for none [default: the one that `jackdaw profile use` selected]";
-    command.arg(Arg::new(PROFILE).long(PROFILE).value_name("NAME").env(VARIABLE).global(true).help(help))
+    command.arg(
+        Arg::new(PROFILE).long(PROFILE).value_name("NAME").env(VARIABLE).global(true).help(help).help_heading(None),
+    )
 }
 
 /// The options to insert after the name of the command that has these matches. Also publishes the profile.

@@ -3,15 +3,17 @@
 //! Reading order: `output` (options, errors and tables), `runtime` (how a command runs), `report` (the results of a change),
 //! `stop` (signals), `timestamp` (times in the wrong unit), `secrets` (values that are not shown), `input_file` and
 //! `schema_file` (files that users pass), `registry` (the options for a Schema Registry), `target` (the profile and the
-//! cluster of a command).
+//! cluster of a command), `duration` (options with a default unit), `record_data` (integers and keys in records).
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![doc(hidden)]
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
+pub mod duration;
 pub mod input_file;
 pub mod output;
+pub mod record_data;
 pub mod registry;
 pub mod report;
 pub mod runtime;

@@ -9,6 +9,7 @@ use clap::parser::ValueSource;
 use jackdaw_client::Entrance;
 use jackdaw_client::registry::{Registry, RegistryError, Settings, URL_PROPERTY, URL_VARIABLE};
 
+use crate::duration::Unit;
 use crate::output::CliError;
 use crate::target::{self, PROFILE, Profile};
 
@@ -20,8 +21,16 @@ pub struct RegistryArgs {
     #[arg(long, value_name = "URL", global = true)]
     schema_registry: Option<String>,
     /// Timeout of a request to the Schema Registry, including retries
-    #[arg(long, value_name = "SECONDS", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..), global = true)]
-    schema_registry_timeout: u32,
+    #[arg(long, value_name = "SECONDS", default_value = "20", value_parser = timeout, global = true)]
+    schema_registry_timeout: Duration,
+}
+
+fn timeout(text: &str) -> Result<Duration, String> {
+    match Unit::Seconds.parse(text)? {
+        Duration::ZERO => Err("it must be above 0".to_owned()),
+        // A deadline that is further away would overflow.
+        timeout => Ok(timeout.min(Duration::from_secs(u32::MAX.into()))),
+    }
 }
 
 /// The content of `--command-config`, which serves both Kafka and the registry. It is read once, because it may be a pipe.
@@ -50,7 +59,7 @@ impl RegistryArgs {
         let settings = Settings::new(&urls, &properties, entrance.login.as_ref(), &read).map_err(CliError::Usage)?;
         let profile = PROFILE.get().filter(|it| has_registry(it, &urls));
         target::set(&format!("Schema Registry {}", settings.public_urls()), profile);
-        Ok(Registry::new(settings, Duration::from_secs(self.schema_registry_timeout.into())))
+        Ok(Registry::new(settings, self.schema_registry_timeout))
     }
 }
 

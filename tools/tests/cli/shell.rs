@@ -31,6 +31,7 @@ fn spellings_of_rpk_get_a_hint() {
         ("topic consume orders", "use 'jackdaw consume'"),
         ("topic --json produce orders", "use 'jackdaw produce'"),
         ("cluster info", "use 'jackdaw cluster status'"),
+        ("cluster maintenance enable 1", "stop the broker with SIGTERM"),
         ("version", "use 'jackdaw --version'"),
         ("security acl list", "use 'jackdaw acl' or 'jackdaw user'"),
         ("topic list -X brokers=one", "use '--bootstrap-server' or '--command-config'"),
@@ -40,4 +41,19 @@ fn spellings_of_rpk_get_a_hint() {
         assert!(error(line).contains(hint), "{line}: {}", error(line));
     }
     assert!(!error("topic list --replicas 3").contains("--replication-factor"));
+}
+
+#[test]
+fn the_help_lists_each_command_once_and_the_everyday_ones_first() {
+    let help = commands::run(Command::new(binary()).arg("help"), "").expect(0).out;
+    let (_, lists) = help.split_once("<COMMAND>\n\nEveryday use:\n").unwrap();
+    let entries = lists.split("\nOptions:").next().unwrap().lines().filter_map(|line| line.strip_prefix("  "));
+    let mut listed: Vec<&str> =
+        entries.filter_map(|line| line.split(' ').next()).filter(|name| !name.is_empty()).collect();
+    assert_eq!(listed[..4], ["dev", "topic", "produce", "consume"]);
+    let root = jackdaw::command();
+    let mut all: Vec<&str> = root.get_subcommands().map(clap::Command::get_name).collect();
+    listed.sort_unstable();
+    all.sort_unstable();
+    assert_eq!(listed, all);
 }

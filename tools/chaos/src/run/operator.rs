@@ -27,6 +27,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use jackdaw_terminal::duration::Unit;
 use jackdaw_terminal::output;
 use serde_json::json;
 
@@ -67,7 +68,7 @@ pub(super) struct OperatorArgs {
     #[arg(long, requires = "operator", conflicts_with_all = ["seed", "seeds"], value_delimiter = ',', value_name = "STEP")]
     steps: Vec<Step>,
     /// With --operator: how long to search for a shorter sequence that repeats a failure
-    #[arg(long, requires = "operator", value_name = "SECONDS", default_value_t = 600)]
+    #[arg(long, requires = "operator", value_name = "SECONDS", default_value_t = 600, value_parser = Unit::Seconds.whole::<u64>(0..=u64::MAX))]
     shrink_for: u64,
 }
 

@@ -2,6 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use jackdaw_protocol::records::Codec;
+use jackdaw_terminal::duration::Unit;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -93,7 +94,7 @@ pub(super) struct Fixed {
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(i32).range(1_048_576..))]
     segment_size: Option<i32>,
     /// broker.session.timeout.ms; replica.lag.time.max.ms is set to 1.5 times this
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1_000..=60_000))]
+    #[arg(long, value_name = "MS", value_parser = Unit::Milliseconds.whole::<u32>(1_000..=60_000))]
     session: Option<u32>,
     /// Number of built-in transactional producers; 0 disables all transactions
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=16))]

@@ -24,7 +24,7 @@ pub enum Start {
 /// Reads `N`, `-N`, `beginning` or `end`.
 pub fn parse_offset(text: &str) -> Result<Start, String> {
     match text {
-        "beginning" | "earliest" => return Ok(Start::Beginning),
+        "beginning" | "start" | "earliest" => return Ok(Start::Beginning),
         "end" | "latest" => return Ok(Start::End),
         _ => {}
     }

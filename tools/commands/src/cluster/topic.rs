@@ -22,8 +22,8 @@ pub(crate) struct ReassignArgs {
     /// A topic name or pattern; patterns never match internal topics
     #[arg(value_name = "TOPIC")]
     name: String,
-    /// Only these partitions; may be repeated
-    #[arg(short, long = "partition", value_name = "N")]
+    /// Only these partitions, such as 0,1; may be repeated
+    #[arg(short, long = "partition", value_name = "N", value_delimiter = ',')]
     partitions: Vec<i32>,
     /// The replica assignment for each partition, with the preferred leader first
     #[arg(long, value_name = "NODE,NODE", value_delimiter = ',')]
@@ -43,8 +43,8 @@ pub(crate) struct ElectArgs {
     /// Topic names or patterns [default: all]
     #[arg(value_name = "TOPIC")]
     names: Vec<String>,
-    /// Only these partitions; may be repeated
-    #[arg(short, long = "partition", value_name = "N", requires = "names")]
+    /// Only these partitions, such as 0,1; may be repeated
+    #[arg(short, long = "partition", value_name = "N", value_delimiter = ',', requires = "names")]
     partitions: Vec<i32>,
     /// Unclean leader election: for partitions without a leader, elect the live replica with the best log, even if it is
     /// not in the ISR, without waiting for absent replicas. Records that it lacks are lost

@@ -33,8 +33,8 @@ pub(super) struct DeleteOffsetsArgs {
     name: String,
     #[arg(required = true, value_name = "TOPIC")]
     topics: Vec<String>,
-    /// Only these partitions; may be repeated
-    #[arg(short, long = "partition", value_name = "N")]
+    /// Only these partitions, such as 0,1; may be repeated
+    #[arg(short, long = "partition", value_name = "N", value_delimiter = ',')]
     partitions: Vec<i32>,
     /// Do not ask for confirmation
     #[arg(short, long)]

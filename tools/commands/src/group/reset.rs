@@ -16,8 +16,8 @@ pub(super) struct ResetArgs {
     /// Topics [default: all topics for which the group has committed offsets]
     #[arg(value_name = "TOPIC")]
     topics: Vec<String>,
-    /// Only these partitions; may be repeated
-    #[arg(short, long = "partition", value_name = "N", requires = "topics")]
+    /// Only these partitions, such as 0,1; may be repeated
+    #[arg(short, long = "partition", value_name = "N", value_delimiter = ',', requires = "topics")]
     partitions: Vec<i32>,
     #[command(flatten)]
     place: Place,

@@ -18,8 +18,8 @@ use crate::position::{self, Place};
 pub(super) struct TrimArgs {
     #[arg(value_name = "TOPIC")]
     name: String,
-    /// Only these partitions; may be repeated
-    #[arg(short, long = "partition", value_name = "N")]
+    /// Only these partitions, such as 0,1; may be repeated
+    #[arg(short, long = "partition", value_name = "N", value_delimiter = ',')]
     partitions: Vec<i32>,
     /// Records before this position are deleted
     #[command(flatten)]

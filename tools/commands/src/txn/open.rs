@@ -21,8 +21,8 @@ const AT_ONCE: usize = 500;
 pub(super) struct ProducersArgs {
     #[arg(value_name = "TOPIC")]
     name: String,
-    /// Only these partitions; may be repeated
-    #[arg(short, long = "partition", value_name = "N")]
+    /// Only these partitions, such as 0,1; may be repeated
+    #[arg(short, long = "partition", value_name = "N", value_delimiter = ',')]
     partitions: Vec<i32>,
 }
 

@@ -5,21 +5,21 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use jackdaw_client::registry::{Codec, Decoded, Decoder, Part, Registry, RegistryError, context_prefix};
 use jackdaw_terminal::output::{CliError, Tally};
+use jackdaw_terminal::record_data::{integer, is_same_key};
 use jackdaw_terminal::registry::{ClientConfig, RegistryArgs};
 use jackdaw_terminal::schema_file::SchemaFile;
-use serde_json::Value;
 
 use super::format::{Content, Message};
 
 const CACHE_BYTES: usize = 64 << 20;
 
-/// The schema options of `jackdaw consume`.
+/// The decoding options of `jackdaw consume`.
 #[derive(Debug, Args)]
-#[command(next_help_heading = "Schemas")]
+#[command(next_help_heading = "Decoding")]
 pub(super) struct DecodeArgs {
     /// Print Avro, Protobuf and JSON Schema data as JSON, with the schemas of the registry. A record that cannot be
     /// decoded is reported and printed as it is, and the exit code is 1
-    #[arg(long, value_enum, value_name = "PART")]
+    #[arg(long, value_enum, value_name = "PART", num_args = 0..=1, default_missing_value = "auto")]
     decode: Option<Parts>,
     /// The registry's context that the schema ids belong to
     #[arg(long, value_name = "NAME", requires = "decode")]
@@ -36,6 +36,12 @@ pub(super) struct DecodeArgs {
     /// Like --value-message, for keys
     #[arg(long, value_name = "NAME", requires = "key_schema_file")]
     key_message: Option<String>,
+    /// Print values as numbers: big-endian integers of 2, 4 or 8 bytes, such as the counts of Kafka Streams
+    #[arg(long, conflicts_with = "value_schema_file")]
+    value_integer: bool,
+    /// Like --value-integer, for keys
+    #[arg(long, conflicts_with = "key_schema_file")]
+    key_integer: bool,
     #[command(flatten)]
     registry: RegistryArgs,
 }
@@ -45,29 +51,31 @@ enum Parts {
     Value,
     Key,
     Both,
+    /// The value, and the key if it can be decoded; the default without PART
+    Auto,
 }
 
 impl DecodeArgs {
-    fn selects(&self, part: Parts) -> bool {
-        self.decode.is_some_and(|parts| parts == part || parts == Parts::Both)
+    /// Whether a part is decoded with the registry. The options for one part override `--decode`.
+    fn uses_registry(&self, part: Part) -> bool {
+        let (excluding, is_overridden) = match part {
+            Part::Key => (Parts::Value, self.key_integer || self.key_schema_file.is_some()),
+            Part::Value => (Parts::Key, self.value_integer || self.value_schema_file.is_some()),
+        };
+        self.decode.is_some_and(|parts| parts != excluding) && !is_overridden
     }
 
     /// The registry, if it is needed.
     pub(super) fn registry(&self, config: &ClientConfig) -> Result<Option<Registry>, CliError> {
-        let is_needed = self.selects(Parts::Key) && self.key_schema_file.is_none()
-            || self.selects(Parts::Value) && self.value_schema_file.is_none();
+        let is_needed = self.uses_registry(Part::Key) || self.uses_registry(Part::Value);
         is_needed.then(|| self.registry.open(config)).transpose()
     }
 
     /// Checks that the subjects of a topic are readable, before any record is acquired.
     pub(super) async fn probe(&self, registry: &Registry, topic: &str) -> Result<(), RegistryError> {
         let context = context_prefix(self.schema_context.as_deref());
-        for (parts, name, file) in
-            [(Parts::Key, "key", &self.key_schema_file), (Parts::Value, "value", &self.value_schema_file)]
-        {
-            if self.selects(parts) && file.is_none() {
-                registry.probe(&format!("{context}{topic}-{name}")).await?;
-            }
+        for part in [Part::Key, Part::Value].into_iter().filter(|part| self.uses_registry(*part)) {
+            registry.probe(&format!("{context}{topic}-{}", part.name())).await?;
         }
         Ok(())
     }
@@ -79,17 +87,19 @@ impl DecodeArgs {
         is_share_group: bool,
         failures: &'a mut Tally,
     ) -> Result<Option<Decoding<'a>>, CliError> {
-        let source = |part, file: &Option<PathBuf>, message: &Option<String>| match file {
+        let source = |part, is_integer: bool, file: &Option<PathBuf>, message: &Option<String>| match file {
             Some(path) => SchemaFile::read(path, None)?.codec(message.as_deref()).map(Source::File).map(Some),
+            None if is_integer => Ok(Some(Source::Integer)),
             None => Ok(registry
-                .filter(|_| self.selects(part))
+                .filter(|_| self.uses_registry(part))
                 .map(|registry| Source::Registry(Decoder::new(registry, self.schema_context.as_deref(), CACHE_BYTES)))),
         };
-        let key = source(Parts::Key, &self.key_schema_file, &self.key_message)?;
-        let value = source(Parts::Value, &self.value_schema_file, &self.value_message)?;
+        let key = source(Part::Key, self.key_integer, &self.key_schema_file, &self.key_message)?;
+        let value = source(Part::Value, self.value_integer, &self.value_schema_file, &self.value_message)?;
         Ok((key.is_some() || value.is_some()).then_some(Decoding {
             key,
             value,
+            is_key_optional: self.decode == Some(Parts::Auto) && self.uses_registry(Part::Key),
             failures,
             is_share_group,
             registry_error: None,
@@ -98,6 +108,7 @@ impl DecodeArgs {
 }
 
 enum Source<'a> {
+    Integer,
     File(Codec),
     Registry(Decoder<'a>),
 }
@@ -106,6 +117,8 @@ enum Source<'a> {
 pub(super) struct Decoding<'a> {
     key: Option<Source<'a>>,
     value: Option<Source<'a>>,
+    /// Whether a key that cannot be decoded is no failure: many topics with schemas have plain keys.
+    is_key_optional: bool,
     failures: &'a mut Tally,
     /// A share group drops a record that is released too often. So after a failure of the registry, the acquired records are
     /// printed undecoded.
@@ -141,6 +154,7 @@ impl Decoding<'_> {
         let header = message.headers.iter().rfind(|(name, _)| *name == part.header().as_bytes()).and_then(|it| it.1);
         let place = || format!("{}[{}] at offset {}", message.topic, message.partition, message.offset);
         let decoded = match source {
+            Source::Integer => integer(data).map(|number| number.to_string()),
             Source::File(codec) => codec.decode(data, header),
             Source::Registry(_) if self.registry_error.is_some() => Err("the Schema Registry has failed".to_owned()),
             Source::Registry(decoder) => match decoder.decode(data, header).await {
@@ -150,6 +164,9 @@ impl Decoding<'_> {
             },
         };
         if let Err(reason) = &decoded {
+            if part == Part::Key && self.is_key_optional && self.registry_error.is_none() {
+                return Ok(None);
+            }
             self.failures.failed(&format_args!("cannot decode the {} in {}: {reason}", part.name(), place()));
         }
         Ok(Some(decoded))
@@ -169,10 +186,4 @@ impl DecodedRecord {
         }
         message
     }
-}
-
-/// A key is given as JSON in any layout, or as the text of a string.
-fn is_same_key(json: &str, wanted: &str) -> bool {
-    let parse = |text| serde_json::from_str::<Value>(text).ok();
-    json == wanted || parse(json).is_some_and(|key| key.as_str() == Some(wanted) || Some(key) == parse(wanted))
 }

@@ -83,6 +83,7 @@ async fn execute(client: Arc<Client>, plan: Plan, sink: Sink<'_>, stop: &mut Sto
         sink,
         last_record,
         awaited: BTreeSet::new(),
+        waits_at_end: false,
         positions: Offsets::new(),
         printed: Offsets::new(),
         ends: Offsets::new(),
@@ -155,6 +156,8 @@ struct Session<'a, 'b> {
     last_record: watch::Sender<Instant>,
     /// Partitions whose first offset is not known yet.
     awaited: BTreeSet<TopicPartition>,
+    /// Whether any partition starts at its end, and the consumer waits for new records.
+    waits_at_end: bool,
     /// The offset after the printed records.
     positions: Offsets,
     /// The positions before the group rebalanced.
@@ -243,6 +246,7 @@ impl Session<'_, '_> {
 
     fn fetch(&mut self, starts: BTreeMap<TopicPartition, Start>) -> Fetcher {
         self.awaited = starts.keys().cloned().collect();
+        self.waits_at_end = self.plan.end.is_none() && starts.values().any(|start| *start == Start::End);
         self.positions.clear();
         self.ends.clear();
         self.stuck.clear();
@@ -281,6 +285,9 @@ impl Session<'_, '_> {
                 self.awaited.remove(&partition);
                 self.positions.insert(partition.clone(), range.offset);
                 self.ends.insert(partition, range.end);
+                if self.waits_at_end && self.awaited.is_empty() {
+                    self.sink.waits_at_end(matches!(self.plan.mode, Mode::Group { .. }));
+                }
             }
             News::Fetched(fetched) => self.print(&fetched).await?,
             News::Freed(partition) => drop(self.stuck.remove(&partition)),

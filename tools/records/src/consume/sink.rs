@@ -4,7 +4,7 @@ use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 use std::time::Duration;
 
 use jackdaw_protocol::records::{Batch, records};
-use jackdaw_terminal::output::CliError;
+use jackdaw_terminal::output::{self, CliError};
 
 use super::decode::Decoding;
 use super::format::{Message, Printer};
@@ -31,6 +31,9 @@ pub trait Destination {
 
     /// Called when the consumer has joined its group.
     fn rebalanced(&mut self, _duration: Duration) {}
+
+    /// Called when the consumer has skipped to the end of partitions, and waits there.
+    fn waits_at_end(&mut self, _is_in_group: bool) {}
 }
 
 /// Buffered standard output in the format of `jackdaw consume`.
@@ -39,12 +42,14 @@ pub(super) struct StandardOutput {
     out: BufWriter<Stdout>,
     /// Record data is escaped on a terminal only.
     is_terminal: bool,
+    /// Whether to report the next wait at the end.
+    has_hint: bool,
 }
 
 impl StandardOutput {
     pub(super) fn new(printer: Printer) -> StandardOutput {
         let out = BufWriter::with_capacity(WRITE_BUFFER, io::stdout());
-        StandardOutput { printer, out, is_terminal: io::stdout().is_terminal() }
+        StandardOutput { printer, out, is_terminal: io::stdout().is_terminal(), has_hint: io::stderr().is_terminal() }
     }
 }
 
@@ -60,6 +65,18 @@ impl Destination for StandardOutput {
 
     fn flush(&mut self) -> Result<(), CliError> {
         self.out.flush().map_err(CliError::stdout)
+    }
+
+    fn waits_at_end(&mut self, is_in_group: bool) {
+        if std::mem::take(&mut self.has_hint) {
+            // A group commits its start offsets at once, and --from-beginning has no effect after that.
+            let fix = if is_in_group {
+                "`jackdaw group reset`, or a new group with --from-beginning"
+            } else {
+                "--from-beginning"
+            };
+            output::complain(&format_args!("waiting at the end for new records; to read from the start, use {fix}"));
+        }
     }
 }
 
@@ -88,6 +105,10 @@ impl<'a> Sink<'a> {
 
     pub(crate) fn rebalanced(&mut self, duration: Duration) {
         self.destination.rebalanced(duration);
+    }
+
+    pub(super) fn waits_at_end(&mut self, is_in_group: bool) {
+        self.destination.waits_at_end(is_in_group);
     }
 
     /// Whether the limit has been reached.

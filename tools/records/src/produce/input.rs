@@ -42,6 +42,16 @@ pub(super) enum Layout {
     Json,
 }
 
+/// The options that apply to the record of every line.
+#[derive(Debug, Default)]
+pub(super) struct RecordOptions {
+    /// The key of a line that has none.
+    pub(super) key: Option<String>,
+    /// They follow the line's own headers.
+    pub(super) headers: Vec<(String, String)>,
+    pub(super) empty_is_null: bool,
+}
+
 /// The schemas of the parts that are given as JSON and written encoded.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Schemas<'a> {
@@ -65,7 +75,7 @@ pub struct Chunk {
 pub(super) fn read_lines(
     mut input: impl BufferedBytes,
     layout: &Layout,
-    empty_is_null: bool,
+    options: &RecordOptions,
     schemas: Schemas<'_>,
     chunks: &mpsc::Sender<io::Result<Chunk>>,
 ) {
@@ -91,9 +101,10 @@ pub(super) fn read_lines(
                 ));
             }
             // A blank line is no JSON.
-            let is_skipped = |line: &Vec<u8>| schemas.value.is_some() && !empty_is_null && line.trim_ascii().is_empty();
+            let is_skipped =
+                |line: &Vec<u8>| schemas.value.is_some() && !options.empty_is_null && line.trim_ascii().is_empty();
             if let Some(line) = text_of(line, number, layout).filter(|line| !is_skipped(line)) {
-                let parsed = parse(line, layout, empty_is_null, schemas);
+                let parsed = parse(line, layout, options, schemas);
                 if !has_warned
                     && let Ok(Input { timestamp: Some(ms), .. }) = &parsed
                     && let Some(warning) = timestamp::record_warning(*ms)
@@ -173,7 +184,7 @@ impl<R: io::Read> BufferedBytes for io::BufReader<Text<R>> {
 pub(super) fn parse(
     mut line: Vec<u8>,
     layout: &Layout,
-    empty_is_null: bool,
+    options: &RecordOptions,
     mut schemas: Schemas<'_>,
 ) -> Result<Input, String> {
     line.pop_if(|last| *last == b'\r' && schemas.value.is_some());
@@ -189,11 +200,13 @@ pub(super) fn parse(
         },
         Layout::Json => json(&line, &mut schemas)?,
     };
+    input.key = input.key.or_else(|| options.key.clone().map(String::into_bytes));
+    input.headers.extend(options.headers.iter().map(|(name, value)| (name.clone(), Some(value.clone().into_bytes()))));
     for (part, field, codec) in
         [(Part::Key, &mut input.key, schemas.key), (Part::Value, &mut input.value, schemas.value)]
     {
         let empty: &[u8] = if codec.is_some() && *layout == Layout::Json { b"\"\"" } else { b"" };
-        field.take_if(|data| empty_is_null && data == empty);
+        field.take_if(|data| options.empty_is_null && data == empty);
         if let (Some(data), Some(codec)) = (field, codec) {
             // The encoder sees a single line, so its line number would mislead.
             let explain = |reason: String| reason.replace(" line 1,", " line 1").replace(" line 1 column", " column");

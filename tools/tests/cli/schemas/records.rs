@@ -185,3 +185,18 @@ fn comments_hide_neither_the_type_nor_the_content_of_a_schema_file() {
     it.file("order.json", "/* License */\n// Orders\n{\"type\":\"object\"}");
     it.says("schema register orders order.json", 1, "begins with a comment, which JSON does not allow");
 }
+
+#[test]
+fn a_bare_decode_option_decodes_values_and_the_keys_that_have_a_schema() {
+    let it = with_one_order();
+    it.feed("produce t --value-schema orders -k plain", ONE).expect(0);
+    it.feed(r#"produce t --value-schema orders --key-schema orders -k {"count":2}"#, ONE).expect(0);
+    let expected = r#"={"count":1};plain={"count":1};{"count":2}={"count":1};"#;
+    for arguments in ["t --decode", "--decode t"] {
+        assert_eq!(it.ok(&format!("consume {arguments} -e -f %k=%s;")), expected);
+    }
+    assert_eq!(it.ok("consume --decode value --schema-context . t -e"), ONE.repeat(3));
+    assert!(it.feed("consume t --decode vlaue", "").expect(2).err.contains("invalid value 'vlaue'"));
+    it.feed("produce t", "no schema\n").expect(0);
+    it.feed("consume t -e --decode", "").expect(1);
+}

@@ -3,7 +3,7 @@
 use super::*;
 
 fn parse(line: Vec<u8>, layout: &Layout, empty_is_null: bool) -> Result<Input, String> {
-    super::parse(line, layout, empty_is_null, Schemas::default())
+    super::parse(line, layout, &RecordOptions { empty_is_null, ..RecordOptions::default() }, Schemas::default())
 }
 
 fn from_json(line: &str) -> Result<Input, String> {
@@ -85,7 +85,7 @@ fn a_bad_line_says_what_is_wrong() {
 /// What comes out for an input: values, and the error at its end.
 fn read(input: impl io::Read, layout: &Layout) -> (Vec<Vec<u8>>, Option<String>) {
     let (sender, mut receiver) = mpsc::channel(16);
-    read_lines(io::BufReader::new(Text::new(input)), layout, false, Schemas::default(), &sender);
+    read_lines(io::BufReader::new(Text::new(input)), layout, &RecordOptions::default(), Schemas::default(), &sender);
     drop(sender);
     let (mut values, mut error) = (Vec::new(), None);
     while let Some(chunk) = receiver.blocking_recv() {
@@ -119,7 +119,13 @@ fn files_are_read_as_editors_save_them() {
 #[test]
 fn lines_are_numbered_and_the_last_may_lack_its_end() {
     let (sender, mut receiver) = mpsc::channel(16);
-    read_lines(io::BufReader::new(Text::new(&b"a\n\nc"[..])), &Layout::Value, false, Schemas::default(), &sender);
+    read_lines(
+        io::BufReader::new(Text::new(&b"a\n\nc"[..])),
+        &Layout::Value,
+        &RecordOptions::default(),
+        Schemas::default(),
+        &sender,
+    );
     drop(sender);
     let mut values = Vec::new();
     let mut end = 0;
