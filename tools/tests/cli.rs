@@ -8,6 +8,7 @@ mod escaping;
 mod features;
 mod group_files;
 mod group_types;
+mod habits;
 mod health;
 mod log_dirs;
 mod mirror;
@@ -131,7 +132,7 @@ fn a_topics_description_says_how_large_it_is_and_whether_compaction_pays() {
         assert_eq!(partition["records_per_key"], 10.0);
     }
     let shown = cli.ok(&["topic", "describe", "weighed"]);
-    assert!(shown.contains("compaction  worthwhile: 10.0 records per key"), "{shown}");
+    assert!(shown.contains("compaction  10.0 records per key\n"), "{shown}");
     assert!(shown.contains("CLEANABLE") && shown.contains("KEYS"), "{shown}");
 
     cli.ok(&["topic", "create", "keyless", "-p", "1"]);

@@ -1,5 +1,4 @@
-//! What a broker tells of the logs of a topic: sizes of any Kafka broker, and of Jackdaw how much there is to compact, and
-//! whether that pays.
+//! The logs of a topic: their sizes from any Kafka broker, and from Jackdaw also the number of their keys.
 
 use std::collections::BTreeMap;
 
@@ -83,7 +82,8 @@ impl LogDescription {
         sum
     }
 
-    /// Whether compaction pays, in a sentence; `None` where nobody can tell.
+    /// The records per key, or `None` if the broker does not report them. It gives no advice, because only the application
+    /// knows whether a record supersedes the earlier ones with its key.
     pub(crate) fn verdict(&self) -> Option<String> {
         let seen = self.seen_records?;
         match self.offset_span {
@@ -97,10 +97,8 @@ impl LogDescription {
         let Some(per_key) = self.records_per_key else {
             return Some("does not apply: no record has a key".to_owned());
         };
-        let left = 100.0 / per_key;
-        let word = if per_key >= PAYS_FROM { "worthwhile" } else { "little benefit" };
         let unkeyed = if keyed < seen { format!("; {} records have no key", seen - keyed) } else { String::new() };
-        Some(format!("{word}: {per_key:.1} records per key, so about {left:.0} % of them would remain{unkeyed}"))
+        Some(format!("{per_key:.1} records per key{unkeyed}"))
     }
 }
 

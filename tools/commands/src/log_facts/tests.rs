@@ -11,13 +11,10 @@ fn of(seen: i64, keyed: i64, keys: i64) -> LogDescription {
 }
 
 #[test]
-fn the_verdict_says_what_compaction_would_leave() {
+fn the_records_per_key_are_reported_without_advice() {
     let verdict = |seen, keyed, keys| of(seen, keyed, keys).verdict().unwrap_or_default();
-    assert_eq!(verdict(1000, 1000, 100), "worthwhile: 10.0 records per key, so about 10 % of them would remain");
-    assert_eq!(
-        verdict(110, 100, 80),
-        "little benefit: 1.2 records per key, so about 80 % of them would remain; 10 records have no key"
-    );
+    assert_eq!(verdict(1000, 1000, 100), "10.0 records per key");
+    assert_eq!(verdict(110, 100, 80), "1.2 records per key; 10 records have no key");
     assert_eq!(verdict(10, 0, 0), "does not apply: no record has a key");
     assert_eq!(verdict(0, 0, 0), "no records, so nothing to compact");
     assert_eq!(LogDescription::new(5, None).verdict(), None, "Apache Kafka tells the size only");
