@@ -129,17 +129,17 @@ pub(crate) fn busiest_topics(rates: &Rates) -> Vec<(&String, &Traffic)> {
     topics
 }
 
-/// All groups, the one with the most lag first.
+/// All groups: first those with an offset beyond the log end, and then the one with the most lag.
 pub(crate) fn most_lagging(groups: &Groups) -> Vec<&GroupLag> {
     let mut all: Vec<&GroupLag> = groups.groups.iter().collect();
-    all.sort_by_cached_key(|group| std::cmp::Reverse(group.lag()));
+    all.sort_by_cached_key(|group| std::cmp::Reverse((group.is_beyond_end(), group.lag())));
     all
 }
 
 /// The sum of the known lags. It is zero only if nothing is unknown.
 pub(crate) fn total_lag(groups: &Groups) -> Option<i64> {
     let total = groups.groups.iter().filter_map(GroupLag::lag).fold(0, i64::saturating_add);
-    (total > 0 || groups.unknown.is_empty()).then_some(total)
+    (total > 0 || groups.unknown.is_empty() && !groups.groups.iter().any(GroupLag::is_beyond_end)).then_some(total)
 }
 
 #[cfg(test)]

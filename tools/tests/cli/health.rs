@@ -113,3 +113,25 @@ fn clients_are_summed_filtered_and_sorted() {
     assert!(cli.ok(&["client", "list"]).contains(concat!(" jackdaw/", env!("CARGO_PKG_VERSION"))));
     assert!(cli.run(&["client", "list", "--broker", "77"]).expect(1).err.contains("broker 77"));
 }
+
+#[test]
+fn an_offset_beyond_the_end_is_reported_and_the_command_of_doctor_fixes_it() {
+    let cli = own_broker(Options::new());
+    let mut client = cli.broker.client();
+    cli.ok(&["topic", "create", "orders", "-p", "1"]);
+    cli.write(&["produce", "orders"], "a\nb\n");
+    requests::coordinator(&mut client, "billing");
+    assert_eq!(requests::commit(&mut client, "billing", "orders", 3, ""), 0);
+    for command in ["group describe billing", "group list"] {
+        let warning = cli.line(command).expect(0).err;
+        assert!(warning.contains("offset 3 of group billing in orders[0] is beyond the log end 2"), "{warning}");
+    }
+    assert!(cli.ok(&["group", "describe", "billing"]).contains("lag       unknown (1 partitions beyond the log end)"));
+    let partition = &cli.entries("group describe billing")[0]["offsets"][0];
+    assert!(partition["beyond_end"] == true && partition["lag"].is_null() && partition["lag_seconds"].is_null());
+    assert!(cli.entries("group list")[0]["max_lag"].is_null());
+
+    apply_fix(&cli, "offset-beyond-end", "--yes");
+    assert_eq!(cli.entries("group list")[0]["lag"], 2);
+    cli.ok(&["doctor"]);
+}

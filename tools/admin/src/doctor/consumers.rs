@@ -1,4 +1,4 @@
-//! The check for groups that retention is about to overtake, or has overtaken.
+//! The check for groups whose offsets are outside the log, or that retention is about to overtake.
 
 use std::collections::BTreeMap;
 
@@ -23,10 +23,13 @@ pub(super) fn lag(facts: &Facts) -> Vec<Finding> {
         let severity = if group.group.members.is_empty() { Severity::Warning } else { Severity::Critical };
         let limit = MAX_FINDINGS.min(findings.len() + MAX_FINDINGS_PER_GROUP);
         for partitions in group.offsets.chunk_by(|one, other| one.topic == other.topic) {
-            match overtaken(name, severity, partitions).or_else(|| near_limit(facts, name, partitions)) {
-                Some(it) if findings.len() < limit => findings.push(it),
-                Some(it) => omitted.entry((it.severity, it.kind.clone())).or_insert((it, 0)).1 += 1,
-                None => {}
+            let by_retention = overtaken(name, severity, partitions).or_else(|| near_limit(facts, name, partitions));
+            for it in by_retention.into_iter().chain(beyond_end(name, severity, partitions)) {
+                if findings.len() < limit {
+                    findings.push(it);
+                } else {
+                    omitted.entry((it.severity, it.kind.clone())).or_insert((it, 0)).1 += 1;
+                }
             }
         }
     }
@@ -44,18 +47,40 @@ fn overtaken(group: &str, severity: Severity, partitions: &[PartitionLag]) -> Op
         partitions.iter().filter_map(lost).filter(|(_, records)| *records > MARKER_LAG).collect();
     let topic = &partitions.first().filter(|_| !lost.is_empty())?.topic;
     let records = lost.iter().map(|(_, records)| *records).fold(0, i64::saturating_add);
-    let options: String = lost.iter().map(|(partition, _)| format!(" --partition {partition}")).collect();
-    let command = (group.len() <= escape::MAX_REPEATED_BYTES).then(|| {
-        let names = format!("{} {}", escape::shell_word(group), escape::shell_word(topic));
-        format!("jackdaw group reset --offset beginning{options} -- {names}")
-    });
     let summary = format!("records of {topic} were deleted before group {} read them", escape::abbreviate(group));
     let finding = Finding::new(severity, "lag-beyond-retention", summary)
         .with_evidence(format!("its offsets in {} partitions are {records} records below the log start", lost.len()))
         .with_consequence("With auto.offset.reset=latest, its consumers also skip the records that are left.")
         .with_fix("Stop its consumers and reset it to the log start. Delete the group if it is no longer used.")
-        .with_optional_command(command);
+        .with_optional_command(reset_command(group, topic, lost.iter().map(|(partition, _)| *partition)));
     Some(finding)
+}
+
+/// `partitions` are those of one topic.
+fn beyond_end(group: &str, severity: Severity, partitions: &[PartitionLag]) -> Option<Finding> {
+    let beyond: Vec<&PartitionLag> = partitions.iter().filter(|it| it.beyond_end).collect();
+    let PartitionLag { topic, partition, current_offset, log_end_offset, .. } = beyond.first()?;
+    let (offset, end) = current_offset.zip(*log_end_offset)?;
+    let others = if beyond.len() > 1 { format!("; {} partitions are affected", beyond.len()) } else { String::new() };
+    let summary = format!("group {} has offsets beyond the end of {topic}", escape::abbreviate(group));
+    let finding = Finding::new(severity, "offset-beyond-end", summary)
+        .with_evidence(format!("its offset in partition {partition} is {offset}, but the log ends at {end}{others}"))
+        .with_consequence("Its lag is unknown, and its consumers can skip records without an error.")
+        .with_fix(
+            "Stop its consumers. If the topic was recreated, reset the group to the log start. If the log was \
+             truncated, use --timestamp with the time of the truncation instead.",
+        )
+        .with_optional_command(reset_command(group, topic, beyond.iter().map(|it| it.partition)));
+    Some(finding)
+}
+
+/// The command that resets partitions to the log start, unless the group's name is too long to repeat.
+fn reset_command(group: &str, topic: &str, partitions: impl Iterator<Item = i32>) -> Option<String> {
+    (group.len() <= escape::MAX_REPEATED_BYTES).then(|| {
+        let options: String = partitions.map(|partition| format!(" --partition {partition}")).collect();
+        let names = format!("{} {}", escape::shell_word(group), escape::shell_word(topic));
+        format!("jackdaw group reset --offset beginning{options} -- {names}")
+    })
 }
 
 fn near_limit(facts: &Facts, group: &str, partitions: &[PartitionLag]) -> Option<Finding> {

@@ -33,14 +33,35 @@ impl GroupLag {
     /// The sum of the known lags, or `None` if none is known. [`total`] also says what is unknown.
     pub fn lag(&self) -> Option<i64> {
         let sum = self.offsets.iter().filter_map(|partition| partition.lag).reduce(i64::saturating_add);
-        sum.filter(|&sum| sum > 0 || self.unknown.is_empty())
+        sum.filter(|&sum| sum > 0 || self.unknown.is_empty() && !self.is_beyond_end())
     }
 
     /// The largest known lag in seconds. It is zero only if no partition with a lag has an unknown one.
     pub fn lag_seconds(&self) -> Option<f64> {
         let largest = self.offsets.iter().filter_map(|partition| partition.lag_seconds).reduce(f64::max);
-        let is_unknown = |it: &PartitionLag| it.lag_seconds.is_none() && it.lag.is_some_and(|lag| lag > 0);
+        let is_unknown =
+            |it: &PartitionLag| it.beyond_end || it.lag_seconds.is_none() && it.lag.is_some_and(|lag| lag > 0);
         largest.filter(|&seconds| seconds > 0.0 || self.unknown.is_empty() && !self.offsets.iter().any(is_unknown))
+    }
+
+    /// Whether any of its offsets is beyond the log end.
+    pub fn is_beyond_end(&self) -> bool {
+        self.offsets.iter().any(|partition| partition.beyond_end)
+    }
+
+    /// A warning that names the first offset beyond the log end, if there is one.
+    pub fn beyond_end_warning(&self) -> Option<String> {
+        let mut all = self.offsets.iter().filter(|partition| partition.beyond_end);
+        let (first, others) = (all.next()?, all.count());
+        let others = if others > 0 { format!(", as in {others} more partitions") } else { String::new() };
+        Some(format!(
+            "offset {} of group {} in {}[{}] is beyond the log end {}{others}, so its lag is unknown",
+            first.current_offset?,
+            escape::abbreviate(&self.group.group),
+            first.topic,
+            first.partition,
+            first.log_end_offset?
+        ))
     }
 }
 
@@ -64,11 +85,15 @@ pub struct PartitionLag {
     /// The age of the oldest unread record by its timestamp, to within a second or 2 %; zero without lag.
     pub lag_seconds: Option<f64>,
     pub log_start_offset: Option<i64>,
+    /// Whether the offset is above the log end offset, as after the topic was recreated. The lag is unknown then. Offsets are
+    /// read before log ends, so a consumer that keeps up never appears so.
+    pub beyond_end: bool,
 }
 
 impl PartitionLag {
     fn new(key: (Arc<str>, i32), committed: Option<i64>, start: Option<i64>, end: Option<i64>) -> PartitionLag {
-        let max_lag = committed.or(start).zip(end).map(|(from, end)| (end - from).max(0));
+        let beyond_end = committed.zip(end).is_some_and(|(committed, end)| committed > end);
+        let max_lag = committed.or(start).zip(end).filter(|_| !beyond_end).map(|(from, end)| (end - from).max(0));
         PartitionLag {
             topic: key.0,
             partition: key.1,
@@ -80,13 +105,14 @@ impl PartitionLag {
             member_index: None,
             lag_seconds: None,
             log_start_offset: start,
+            beyond_end,
         }
     }
 
     /// The lag of a share group excludes the finished records after its start offset, which only the broker can count.
     /// A partition is shared, so it has no single member.
     fn in_share_group(self, reported: Option<i64>) -> PartitionLag {
-        let lag = reported.or(self.lag.filter(|&lag| lag == 0));
+        let lag = reported.filter(|_| !self.beyond_end).or(self.lag.filter(|&lag| lag == 0));
         PartitionLag { lag, max_lag: lag.or(self.max_lag), member: None, ..self }
     }
 
@@ -239,9 +265,11 @@ pub fn total(partitions: &[PartitionLag]) -> String {
     let sum: i64 = known.iter().sum();
     let bound: Option<i64> = partitions.iter().map(|partition| partition.max_lag).sum();
     let bound = bound.map(|bound| format!("; at most {bound} in total")).unwrap_or_default();
+    let beyond = partitions.iter().filter(|partition| partition.beyond_end).count();
     match partitions.len() - known.len() {
         _ if partitions.is_empty() => "unknown (no committed offsets)".to_owned(),
         0 => sum.to_string(),
+        _ if beyond > 0 => format!("unknown ({beyond} partitions beyond the log end); at least {sum}"),
         unknown if known.is_empty() => format!("unknown ({unknown} partitions){bound}"),
         unknown => format!("{sum}, and unknown for {unknown} partitions{bound}"),
     }

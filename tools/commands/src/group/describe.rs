@@ -28,7 +28,15 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
             print(group)?;
         }
     }
+    warn_of_offsets_beyond_end(&described);
     tally.finish()
+}
+
+pub(super) fn warn_of_offsets_beyond_end<'a>(groups: impl IntoIterator<Item = &'a GroupLag>) {
+    for warning in groups.into_iter().filter_map(GroupLag::beyond_end_warning) {
+        let fix = "The topic may have been recreated; `jackdaw doctor` shows the command that resets the group";
+        output::complain(&output::visible(&format!("warning: {warning}. {fix}")));
+    }
 }
 
 fn print(GroupLag { group, offsets, .. }: &GroupLag) -> Result<(), CliError> {

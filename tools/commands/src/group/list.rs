@@ -58,5 +58,6 @@ pub(super) async fn list(client: &Client, types: &[GroupType], output: OutputArg
         let rows: Vec<Vec<String>> = entries.iter().map(Entry::row).collect();
         output::table(&["GROUP", "STATE", "TYPE", "PROTOCOL-TYPE", "COORDINATOR", "LAG"], &rows)?;
     }
+    super::describe::warn_of_offsets_beyond_end(lags.values());
     tally.finish()
 }

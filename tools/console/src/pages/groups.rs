@@ -113,6 +113,7 @@ pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Que
     let mut rows: Vec<&GroupLag> = all.groups.iter().filter(is_wanted).collect();
     sort_descending(&mut rows, |it| match listing.sort.as_str() {
         "members" => it.group.members.len().number(),
+        "lag" | "time" if it.is_beyond_end() => Some(f64::INFINITY),
         "lag" => it.lag().number(),
         "time" => it.lag_seconds(),
         _ => None,

@@ -147,9 +147,14 @@ fn group_sheet(list: &Groups) -> Sheet {
         let lag = it.lag().filter(|lag| *lag > 0 || is_complete);
         let group = &it.group;
         let seconds = lag.and(it.lag_seconds());
-        row(json!([group.group, lag, seconds, group.state, group.members.len(), group.kind, topics]), false)
+        row(
+            json!([group.group, lag, seconds, group.state, group.members.len(), group.kind, topics]),
+            it.is_beyond_end(),
+        )
     };
-    Sheet::new(Subject::Groups, list.groups.iter().map(group).collect(), notes(&list.unknown, &[]))
+    let mut notes = notes(&list.unknown, &[]);
+    notes.extend(list.groups.iter().find_map(GroupLag::beyond_end_warning));
+    Sheet::new(Subject::Groups, list.groups.iter().map(group).collect(), notes)
 }
 
 /// One row for all connections that share a client id, host, principal and software. Other nodes are not clients.

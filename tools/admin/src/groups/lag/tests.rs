@@ -23,3 +23,13 @@ fn the_lag_of_a_share_group_is_the_one_that_the_broker_reports() {
     assert_eq!(lag(Some(10), None), (Some(0), Some(0)));
     assert_eq!(lag(None, None), (None, Some(10)));
 }
+
+#[test]
+fn an_offset_beyond_the_end_leaves_the_lag_of_its_group_unknown() {
+    let at = |offset| PartitionLag::new(("t".into(), 0), Some(offset), Some(0), Some(10));
+    let group =
+        GroupLag { offsets: vec![PartitionLag { lag_seconds: Some(0.0), ..at(10) }, at(11)], ..GroupLag::default() };
+    assert_eq!((group.lag(), group.lag_seconds(), group.offsets[1].max_lag), (None, None, None));
+    assert_eq!(total(&group.offsets), "unknown (1 partitions beyond the log end); at least 0");
+    assert_eq!(at(11).in_share_group(Some(0)).lag, None);
+}
