@@ -19,7 +19,7 @@ use jackdaw_broker::Broker;
 use jackdaw_broker::broker::Running;
 use jackdaw_broker::start::StartError;
 use jackdaw_broker_core::config::{
-    Config, ConfigSources, Listener, Loaded, MIN_NODE_MEMORY, is_in_image, unused_volumes,
+    Config, ConfigSources, Listener, Loaded, MIN_NODE_MEMORY, is_in_image, schemas, unused_volumes,
 };
 use jackdaw_broker_core::limits;
 pub(crate) use jackdaw_broker_core::version;
@@ -134,7 +134,7 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
     for message in unused_volumes(&loaded.config, &env) {
         tracing::error!("{message}");
     }
-    let console = match args.console.bind(listeners_for_console(&loaded.config)) {
+    let console = match args.console.bind(listeners_for_console(&loaded.config), registry_for_console(&loaded.config)) {
         Ok(console) => console,
         Err(error) => return fail(&error),
     };
@@ -178,15 +178,32 @@ fn load(mut sources: ConfigSources) -> Result<Loaded, String> {
     Config::load_for_memory(&sources, memory).map_err(|errors| errors.to_string())
 }
 
-fn listeners_for_console(config: &Config) -> Vec<embedded::Listener> {
-    let describe = |listener: &Listener| embedded::Listener {
+fn listener_for_console(config: &Config, listener: &Listener) -> embedded::Listener {
+    embedded::Listener {
         name: listener.name.clone(),
         protocol: listener.protocol.name(),
         is_inter_broker: listener.name.eq_ignore_ascii_case(&config.inter_broker_listener_name),
         advertised_host: listener.advertised_host.clone(),
         advertised_port: listener.advertised_port,
-    };
-    config.listeners.iter().map(describe).collect()
+    }
+}
+
+fn listeners_for_console(config: &Config) -> Vec<embedded::Listener> {
+    config.listeners.iter().map(|listener| listener_for_console(config, listener)).collect()
+}
+
+fn registry_for_console(config: &Config) -> Option<embedded::LocalRegistry> {
+    // Loading the configuration has reported any error.
+    let schemas::Endpoint { host, port, has_tls, security } =
+        schemas::Endpoint::read(&config.values, &config.listeners, &config.controller_listeners).ok()??;
+    Some(embedded::LocalRegistry { host, port, has_tls, security: listener_for_console(config, &security) })
+}
+
+/// Whether no other broker will come. The only controller of a new cluster is alone too at first, but it has a listener
+/// for the others. A single broker of Kafka has one as well, and is recognized by its one replica of the offsets.
+fn is_standalone(broker: &Broker) -> bool {
+    let config = broker.config();
+    broker.is_alone() && (config.controller_listeners.is_empty() || config.offsets_topic_replication_factor == 1)
 }
 
 fn endpoints(running: &Running) -> Vec<Endpoint> {
@@ -309,7 +326,7 @@ async fn serve(
     let (console_url, _supervisor) =
         console.and_then(|it| it.inspect_err(|error| tracing::error!("{error}")).ok()).unzip();
     let serving = async {
-        if let Err(error) = declarations.apply(&endpoints(&running), &running.broker).await {
+        if let Err(error) = declarations.apply(&endpoints(&running), is_standalone(&running.broker)).await {
             return format!("cannot apply the declared topics and users: {error}");
         }
         running.release_readiness();

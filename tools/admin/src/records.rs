@@ -55,8 +55,6 @@ pub struct Scan<'a> {
     pub resume: Positions,
     /// For a backward scan: the `ends` of an earlier one, whose records are not read again.
     pub after: Option<Positions>,
-    /// Only records with exactly this key.
-    pub key: Option<Vec<u8>>,
     pub filter: Option<&'a dyn Filter>,
     pub limit: usize,
     /// How much is kept of a key, of a value, and of a record's headers together.

@@ -91,9 +91,12 @@ impl AccessInputs {
         if self.kafka_auth {
             return None;
         }
-        let warn = |error: &dyn std::fmt::Display| tracing::warn!("console: schemas are off: {error}");
-        let urls = default_urls(&self.properties).inspect_err(|error| warn(error)).ok()??;
-        self.registry_at(&urls, access).inspect_err(|error| warn(error)).ok()?;
+        self.if_usable(default_urls(&self.properties).inspect_err(|error| warn_of_registry(error)).ok()??, access)
+    }
+
+    /// Registry URLs that no option has named. If the properties do not suit them, the console starts without schemas.
+    pub(crate) fn if_usable(&self, urls: String, access: &Access) -> Option<String> {
+        self.registry_at(&urls, access).inspect_err(|error| warn_of_registry(error)).ok()?;
         Some(urls)
     }
 
@@ -198,6 +201,10 @@ impl KafkaAuth {
         };
         self.mechanisms.iter().copied().filter(is_selected).map(credentials).map(Login::With).collect()
     }
+}
+
+fn warn_of_registry(error: &dyn std::fmt::Display) {
+    tracing::warn!("console: schemas are off: {error}");
 }
 
 fn read_token(options: &Options) -> Result<Option<String>, String> {

@@ -8,7 +8,7 @@ use jackdaw_admin::records::{Field, Record};
 use jackdaw_client::registry::{Decoded, Decoder, Part, Registry};
 use jackdaw_schemas::framing::{Framed, SchemaId};
 
-use crate::payload::{Encoding, Payload};
+use crate::payload::{self, Encoding, Payload};
 
 const CACHE_BYTES: usize = 8 << 20;
 /// How long a page waits for a schema that the user has not explicitly requested.
@@ -18,8 +18,7 @@ const MAX_IDS: usize = 128;
 
 pub(crate) struct Decoding<'a> {
     decoder: Decoder<'a>,
-    /// Whether the view is [`Encoding::Auto`], in which an apparent id may be the start of other binary data.
-    is_optional: bool,
+    view: Encoding,
     /// How much of a field is shown.
     max_bytes: usize,
     /// The ids so far, each with the error if the principal may not read its schema.
@@ -30,8 +29,18 @@ pub(crate) struct Decoding<'a> {
 
 impl Decoding<'_> {
     pub(crate) fn new(registry: &Registry, view: Encoding, max_bytes: usize) -> Decoding<'_> {
-        let (decoder, is_optional) = (Decoder::new(registry, None, CACHE_BYTES), view == Encoding::Auto);
-        Decoding { decoder, is_optional, max_bytes, requested: HashMap::new(), outage: None }
+        Decoding {
+            decoder: Decoder::new(registry, None, CACHE_BYTES),
+            view,
+            max_bytes,
+            requested: HashMap::new(),
+            outage: None,
+        }
+    }
+
+    /// Whether an apparent id may be the start of other binary data.
+    fn is_optional(&self) -> bool {
+        self.view != Encoding::Schema
     }
 
     /// A field without a schema id, such as a key in plain text, is shown as usual.
@@ -39,6 +48,9 @@ impl Decoding<'_> {
         let Some(field) = (if part == Part::Key { &record.key } else { &record.value }) else {
             return Payload::new(None, Encoding::Auto);
         };
+        if payload::integer(&field.start, self.view).is_some() {
+            return Payload::new(Some(field), self.view);
+        }
         let header = record.headers.iter().rfind(|(name, _)| name.start == part.header().as_bytes());
         let header = header.and_then(|(_, value)| Some(&value.as_ref()?.start[..]));
         let failure = match Framed::parse(&field.start, header) {
@@ -49,7 +61,7 @@ impl Decoding<'_> {
                 tokio::task::yield_now().await;
                 match self.decode(id, &field.start, header).await {
                     Ok(Ok(json)) => return Payload::decoded(&json, id, field.size, self.max_bytes),
-                    Ok(Err(_)) if self.is_optional => None,
+                    Ok(Err(_)) if self.is_optional() => None,
                     Ok(Err(reason)) | Err(reason) => Some(reason),
                 }
             }
@@ -63,11 +75,11 @@ impl Decoding<'_> {
         if self.requested.len() >= MAX_IDS && !self.requested.contains_key(&id) {
             return Err(format!("the records have more than {MAX_IDS} schema ids"));
         }
+        let timeout = if self.is_optional() { OPTIONAL_TIMEOUT } else { Duration::MAX };
         let denial = self.requested.entry(id).or_default();
         if let Some(reason) = self.outage.as_ref().or(denial.as_ref()) {
             return Err(reason.clone());
         }
-        let timeout = if self.is_optional { OPTIONAL_TIMEOUT } else { Duration::MAX };
         let reason = match tokio::time::timeout(timeout, self.decoder.decode(data, header)).await {
             Ok(Ok(decoded)) => return Ok(decoded),
             Ok(Err(error)) if error.is_denied() => denial.insert(error.to_string()),

@@ -3,7 +3,7 @@
 //! It never uses the broker's own credentials. It also avoids the inter-broker listener where there is another one,
 //! because an unauthenticated connection there often has the permissions of a broker.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ pub struct EmbeddedArgs {
     /// Kafka client properties with which the console connects to the broker
     #[arg(long, value_name = "FILE", requires = "console")]
     console_command_config: Option<PathBuf>,
-    /// Schema Registry URLs for the console, separated by commas
+    /// Schema Registry URLs for the console, separated by commas [default: this node's schema.registry.listener]
     #[arg(long, value_name = "URL", requires = "console")]
     console_schema_registry: Option<String>,
 }
@@ -52,6 +52,31 @@ pub struct Listener {
     pub advertised_port: Option<u16>,
 }
 
+/// The Schema Registry that the broker serves.
+#[derive(Debug, Clone)]
+pub struct LocalRegistry {
+    /// The host that it is bound to; empty for all addresses.
+    pub host: String,
+    pub port: u16,
+    pub has_tls: bool,
+    /// The listener whose TLS settings and users apply to it.
+    pub security: Listener,
+}
+
+impl LocalRegistry {
+    /// `None` unless it authenticates as the console's listener does. Otherwise the console's users could get the
+    /// permissions of another principal, such as an anonymous one.
+    fn url_for(&self, listener: &Listener) -> Option<String> {
+        let is_everywhere = self.host.is_empty() || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
+        let bound = if is_everywhere { "127.0.0.1" } else { self.host.as_str() };
+        // A certificate is valid for the advertised name, not for the bound address.
+        let host = self.security.advertised_host.as_deref().filter(|_| self.has_tls).unwrap_or(bound);
+        let scheme = if self.has_tls { "https" } else { "http" };
+        (self.security.protocol == listener.protocol && self.port != 0)
+            .then(|| format!("{scheme}://{}:{}", host_in_address(host), self.port))
+    }
+}
+
 /// A console that waits for its broker to start.
 pub struct Embedded {
     console: Console,
@@ -60,7 +85,7 @@ pub struct Embedded {
 
 impl EmbeddedArgs {
     /// Binds the console's port, if the arguments ask for a console.
-    pub fn bind(self, listeners: Vec<Listener>) -> Result<Option<Embedded>, CliError> {
+    pub fn bind(self, listeners: Vec<Listener>, registry: Option<LocalRegistry>) -> Result<Option<Embedded>, CliError> {
         let Some(listen) = self.console else { return Ok(None) };
         let options = Options {
             listen,
@@ -72,13 +97,17 @@ impl EmbeddedArgs {
             schema_registry: self.console_schema_registry,
             flag_prefix: "--console-",
         };
-        Embedded::bind(options, listeners).map(Some)
+        Embedded::bind(options, listeners, registry).map(Some)
     }
 }
 
 impl Embedded {
     /// Binds the console's port, and selects the listener that the console will connect to.
-    pub(crate) fn bind(mut options: Options, listeners: Vec<Listener>) -> Result<Embedded, CliError> {
+    pub(crate) fn bind(
+        mut options: Options,
+        listeners: Vec<Listener>,
+        registry: Option<LocalRegistry>,
+    ) -> Result<Embedded, CliError> {
         let (mut access, mut inputs) = Access::read(&options).map_err(CliError::Usage)?;
         let (inter_broker, mut listeners): (Vec<_>, Vec<_>) = listeners.into_iter().partition(|it| it.is_inter_broker);
         // SASL credentials decide the permissions on any listener.
@@ -98,6 +127,9 @@ impl Embedded {
                  --console-command-config FILE with the security.protocol of a listener, or --console-kafka-auth"
             )));
         };
+        if inputs.registry_urls.is_none() {
+            inputs.registry_urls = registry.and_then(|it| inputs.if_usable(it.url_for(&listener)?, &access));
+        }
         Ok(Embedded { console: Console::bind_with(&options, access, inputs)?, listener })
     }
 

@@ -1,10 +1,11 @@
-//! Keys, values and headers as text, JSON or hex.
+//! Keys, values and headers as text, JSON, hex or integers.
 
 use std::fmt::Write;
 
 use jackdaw_admin::records::Field;
 use jackdaw_client::human::indent_json;
 use jackdaw_schemas::framing::SchemaId;
+use jackdaw_terminal::record_data;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -21,6 +22,8 @@ pub(crate) enum Encoding {
     Text,
     Json,
     Hex,
+    /// Like `Auto`, but what [`integer`] accepts is a number.
+    Integer,
     /// JSON, with a schema of the registry.
     Schema,
 }
@@ -32,6 +35,7 @@ impl Encoding {
             Encoding::Text => "text",
             Encoding::Json => "json",
             Encoding::Hex => "hex",
+            Encoding::Integer => "integer",
             Encoding::Schema => "schema",
         }
     }
@@ -59,16 +63,19 @@ impl Payload {
         let (bytes, size) = field.map_or((&[][..], 0), |field| (&field.start[..], field.size));
         let is_json =
             || bytes.len() == size && is_text(bytes, false) && serde_json::from_slice::<IgnoredAny>(bytes).is_ok();
+        let number = integer(bytes, wanted).filter(|_| bytes.len() == size);
         let encoding = match wanted {
-            Encoding::Auto if !is_text(bytes, bytes.len() < size) => Encoding::Hex,
-            Encoding::Auto | Encoding::Json if is_json() => Encoding::Json,
+            _ if number.is_some() => Encoding::Integer,
+            Encoding::Auto | Encoding::Integer if !is_text(bytes, bytes.len() < size) => Encoding::Hex,
+            Encoding::Auto | Encoding::Integer | Encoding::Json if is_json() => Encoding::Json,
             Encoding::Hex => Encoding::Hex,
             _ => Encoding::Text,
         };
         let start = &bytes[..bytes.len().min(SUMMARY_BYTES)];
-        let (text, summary) = match encoding {
-            Encoding::Hex => (hex_dump(bytes), hex(&start[..start.len().min(64)])),
-            Encoding::Json => (indent_json(&String::from_utf8_lossy(bytes)), text(start)),
+        let (text, summary) = match (encoding, number) {
+            (_, Some(number)) => (number.clone(), number),
+            (Encoding::Hex, _) => (hex_dump(bytes), hex(&start[..start.len().min(64)])),
+            (Encoding::Json, _) => (indent_json(&String::from_utf8_lossy(bytes)), text(start)),
             _ => (text(bytes), text(start)),
         };
         Payload {
@@ -95,19 +102,32 @@ impl Payload {
 /// A header's name or value, without indentation or columns.
 pub(crate) fn inline(field: &Field, wanted: Encoding) -> String {
     let is_truncated = field.start.len() < field.size;
-    let is_hex = wanted == Encoding::Hex || wanted == Encoding::Auto && !is_text(&field.start, is_truncated);
+    if let Some(number) = integer(&field.start, wanted).filter(|_| !is_truncated) {
+        return number;
+    }
+    let is_automatic = matches!(wanted, Encoding::Auto | Encoding::Integer);
+    let is_hex = wanted == Encoding::Hex || is_automatic && !is_text(&field.start, is_truncated);
     let shown = if is_hex { hex(&field.start) } else { text(&field.start) };
     if is_truncated { shown + "…" } else { shown }
 }
 
+/// The number that a view shows for a complete field. Printable text stays text, so that a short key remains readable next to a count.
+pub(crate) fn integer(bytes: &[u8], view: Encoding) -> Option<String> {
+    let is_printable = || std::str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control));
+    if view != Encoding::Integer || is_printable() {
+        return None;
+    }
+    record_data::integer(bytes).ok().map(|number| number.to_string())
+}
+
 /// Whether bytes are UTF-8 without the control characters of binary formats. Truncation may split the last character.
-fn is_text(bytes: &[u8], is_truncated: bool) -> bool {
+pub(crate) fn is_text(bytes: &[u8], is_truncated: bool) -> bool {
     let is_utf8 = std::str::from_utf8(bytes).map_or_else(|error| is_truncated && error.error_len().is_none(), |_| true);
     is_utf8 && !bytes.iter().any(|byte| *byte < b'\t')
 }
 
 /// Invalid UTF-8 is written as `\xNN`.
-fn text(bytes: &[u8]) -> String {
+pub(crate) fn text(bytes: &[u8]) -> String {
     let mut text = Vec::with_capacity(bytes.len());
     // Writing to a vector cannot fail.
     let _ = jackdaw_client::escape::write_record_data(bytes, &mut text);
@@ -145,7 +165,7 @@ pub(crate) fn parse(text: &str, encoding: Encoding) -> Result<Vec<u8>, String> {
             Ok(_) => Ok(text.into()),
             Err(error) => Err(format!("invalid JSON: {error}")),
         },
-        Encoding::Auto | Encoding::Text => Ok(text.into()),
+        Encoding::Auto | Encoding::Text | Encoding::Integer => Ok(text.into()),
     }
 }
 

@@ -7,7 +7,6 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use jackdaw_broker::Broker;
 use jackdaw_client::topics::NewTopic;
 use jackdaw_client::{Entrance, host_in_address, read_entrance};
 use jackdaw_commands::apply::variable::{self, SEPARATOR, TOPICS};
@@ -46,11 +45,10 @@ impl Declarations {
     }
 
     /// A node that is only a controller has no listener for clients, and leaves this to the brokers.
-    pub(super) async fn apply(&self, endpoints: &[Endpoint], broker: &Broker) -> Result<(), CliError> {
+    pub(super) async fn apply(&self, endpoints: &[Endpoint], is_standalone: bool) -> Result<(), CliError> {
         if endpoints.is_empty() {
             return Ok(());
         }
-        let is_standalone = is_standalone(broker);
         if let Some(mut files) = self.files.clone() {
             if is_standalone && files.limit_replicas(1) {
                 tracing::warn!(
@@ -92,13 +90,6 @@ impl Declarations {
         let entrance = entrance.transpose().map_err(CliError::Usage)?.unwrap_or_default();
         Ok((own_address(endpoints, &entrance)?, entrance))
     }
-}
-
-/// Whether no other broker will come. The only controller of a new cluster is alone too at first, but it has a listener
-/// for the others. A single broker of Kafka has one as well, and is recognized by its one replica of the offsets.
-fn is_standalone(broker: &Broker) -> bool {
-    let config = broker.config();
-    broker.is_alone() && (config.controller_listeners.is_empty() || config.offsets_topic_replication_factor == 1)
 }
 
 /// The address of a listener with the client's security protocol.

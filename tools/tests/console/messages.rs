@@ -147,3 +147,47 @@ fn a_search_reports_its_progress_and_continues_after_its_limit() {
     }
     assert!(values(&page) == ["needle"] && page.contains("Searched 71 of 71 offsets"), "{page}");
 }
+
+/// The offsets that a search finds in a topic with one partition, the oldest first.
+pub(super) fn found(console: &Console, topic: &str, view: &str, field: &str, text: &str) -> String {
+    let page = console.page(&format!("/topics/{topic}/messages?from=beginning&view={view}&{field}={}", encoded(text)));
+    between(&page, "data-label=\"offset\">", "<").join(" ")
+}
+
+#[test]
+fn a_search_finds_escaped_strings_and_keys_as_they_are_shown() {
+    let broker = Broker::shared();
+    let records = [
+        r#"{"key":{"name":"K\u00e4se"},"value":{"name":"K\u00e4se \ud83e\uddc0","path":"a\/b"}}"#,
+        r#"{"key_base64":"AP8=","value":"C:\\users"}"#,
+        r#"{"key":"100000000000000000000001","value":"a"}"#,
+    ];
+    run(&broker, &["produce", "console-shown", "-p", "0", "--json"], &records.join("\n"));
+    let console = Console::start(&broker, &[]);
+    for (view, field, text, offsets) in [
+        ("auto", "term", r#""name": "käse 🧀""#, "0"),
+        ("auto", "term", r"K\u00e4se", "0"),
+        ("auto", "term", "a/b", "0"),
+        ("auto", "term", r"C:\users", "1"),
+        ("auto", "key", r#"{ "name": "Käse" }"#, "0"),
+        ("auto", "key", "Käse", ""),
+        ("auto", "key", "00 ff", "1"),
+        ("hex", "key", "00ff", "1"),
+        ("text", "key", r"\u{0}\xff", "1"),
+        ("auto", "key", "100000000000000000000002", ""),
+    ] {
+        assert_eq!(found(&console, "console-shown", view, field, text), offsets, "{view} {field} {text}");
+    }
+}
+
+#[test]
+fn the_integer_view_shows_and_finds_numbers_and_keeps_text() {
+    let broker = Broker::shared();
+    let records = [r#"{"key":"word","value_base64":"AAAAAAAABNI="}"#, r#"{"key_base64":"/////g==","value":"other"}"#];
+    run(&broker, &["produce", "console-counts", "-p", "0", "--json"], &records.join("\n"));
+    let console = Console::start(&broker, &[]);
+    let page = console.page("/topics/console-counts/messages?from=beginning&view=integer");
+    assert_eq!(between(&page, "<span class=\"mono\">", "<"), ["word", "1234", "-2", "other"]);
+    assert_eq!(found(&console, "console-counts", "integer", "key", "-2"), "1");
+    assert_eq!(found(&console, "console-counts", "integer", "term", "123"), "0");
+}

@@ -159,3 +159,37 @@ fn a_schema_is_registered_only_as_previewed() {
         console.confirm(REGISTER, &console.preview(REGISTER, &form), &form).assert(200, "version 1 with id");
     }
 }
+
+#[test]
+fn the_console_of_a_broker_uses_its_registry_and_finds_decoded_keys() {
+    let url = free_url();
+    let broker = Options::new().argument("--console=127.0.0.1:0").set("schema.registry.listener", &url).start();
+    register(&broker, &url, "t-key", V1);
+    let produce = ["produce", "t", "-p", "0", "-K", "--key-schema", "t-key", "--schema-registry", &url];
+    run(&broker, &produce, "{\"note\":\"a\"}\tfirst\n{\"note\":\"b\"}\tsecond\n");
+    let console = Console::of(&broker);
+    assert!(console.page("/schemas").contains("t-key"));
+    for (key, offsets) in [(r#"{"note":"b"}"#, "1"), (r#"{ "note": "a" }"#, "0"), (r#"{"note":"c"}"#, "")] {
+        assert_eq!(messages::found(&console, "t", "auto", "key", key), offsets, "{key}");
+    }
+}
+
+#[test]
+fn users_who_sign_in_do_not_get_a_registry_without_authentication_by_default() {
+    let users = r#"org.apache.kafka.common.security.plain.PlainLoginModule required user_bob="pw";"#;
+    for (security_listener, status) in [("SASL_PLAINTEXT", 200), ("PLAINTEXT", 404)] {
+        let broker = Options::new()
+            .argument("--listen=SASL_PLAINTEXT://127.0.0.1:0")
+            .argument("--console=127.0.0.1:0")
+            .argument("--console-kafka-auth")
+            .set("schema.registry.listener", free_url())
+            .set("schema.registry.security.listener", security_listener)
+            .set("inter.broker.listener.name", "PLAINTEXT")
+            .set("sasl.enabled.mechanisms", "PLAIN")
+            .set("sasl.jaas.config", users)
+            .start();
+        let mut console = Console::of(&broker);
+        console.sign_in(&[("user", "bob"), ("password", "pw"), ("mechanism", "PLAIN")]);
+        assert_eq!(console.get("/schemas").status, status, "{security_listener}");
+    }
+}

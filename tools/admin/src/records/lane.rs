@@ -205,9 +205,8 @@ impl Lane {
         let mut matches = VecDeque::new();
         for record in &decoded {
             let record = record.map_err(|error| corrupt(&error))?;
-            let has_key = scan.key.as_deref().is_none_or(|key| record.key == Some(key));
             let is_full = !self.is_backward && matches.len() >= wanted;
-            if is_full || !has_key || !self.unscanned.contains(&decoded.offset(&record)) {
+            if is_full || !self.unscanned.contains(&decoded.offset(&record)) {
                 continue;
             }
             if let Some(filter) = scan.filter

@@ -16,7 +16,7 @@ use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::topics::Heading;
-use crate::contents::{Contents, Term};
+use crate::contents::{Contents, Wanted};
 use crate::decoding::Decoding;
 use crate::payload::{self, Encoding, Payload};
 use crate::show::{Number, Text};
@@ -28,11 +28,12 @@ const LISTED_BYTES: usize = 4 << 10;
 const DETAILED_BYTES: usize = 256 << 10;
 /// Only a complete field can be decoded, so this many times more is read than shown.
 const DECODED_FACTOR: usize = 4;
-const ENCODINGS: [(Encoding, &str); 5] = [
+const ENCODINGS: [(Encoding, &str); 6] = [
     (Encoding::Auto, "Automatic"),
     (Encoding::Text, "Text"),
     (Encoding::Json, "JSON"),
     (Encoding::Hex, "Hex"),
+    (Encoding::Integer, "Integer"),
     (Encoding::Schema, "Schema"),
 ];
 
@@ -187,15 +188,11 @@ pub(super) fn parse_positions(text: &str) -> Result<Positions, String> {
 
 impl Search {
     fn scan(&self, max_field_bytes: usize) -> Result<Scan<'static>, String> {
-        // Keys are typed as they are shown.
-        let encoding = if self.view == Encoding::Hex { Encoding::Hex } else { Encoding::Text };
-        let key = Some(self.key.as_str()).filter(|key| !key.is_empty()).map(|key| payload::parse(key, encoding));
         Ok(Scan {
             partition: parse_partition(&self.partition)?,
             start: parse_start(&self.from, &self.offset, &self.time)?,
             resume: parse_positions(&self.resume)?,
             after: self.after.as_deref().map(parse_positions).transpose()?,
-            key: key.transpose().map_err(|error| format!("Key: {error}."))?,
             filter: None,
             limit: PAGE_RECORDS,
             max_field_bytes,
@@ -208,7 +205,8 @@ fn bytes_to_read(decoding: Option<&Decoding<'_>>, shown: usize) -> usize {
 }
 
 fn decoding(visit: &Visit, view: Encoding, shown: usize) -> Result<Option<Decoding<'_>>, Problem> {
-    let decodes = view == Encoding::Schema || view == Encoding::Auto && visit.has_registry();
+    let decodes =
+        view == Encoding::Schema || matches!(view, Encoding::Auto | Encoding::Integer) && visit.has_registry();
     decodes.then(|| Ok(Decoding::new(visit.registry()?, view, shown))).transpose()
 }
 
@@ -240,7 +238,7 @@ fn notices(page: &Page, scan: &Scan<'_>) -> Vec<(&'static str, String)> {
     }
     if scan.after.is_some() && page.next.is_some() {
         notices.push(("", "Records arrive faster than the live tail can show them, so it skips some.".to_owned()));
-    } else if page.is_partial && scan.key.is_none() && scan.filter.is_none() {
+    } else if page.is_partial && scan.filter.is_none() {
         notices.push((
             "",
             "The scan reached its limit before it had searched everything. The next page continues it.".to_owned(),
@@ -255,15 +253,14 @@ pub(super) async fn browse(
     Query(search): Query<Search>,
 ) -> Outcome {
     let mut decoding = decoding(&visit, search.view, LISTED_BYTES)?;
-    let term = Term::parse(&search.term, search.view).map_err(|error| format!("Value or header: {error}."));
-    let (scan, contents) = match term {
-        Ok(term) => (
+    let (scan, contents) = match Wanted::parse(&search.key, &search.term, search.view) {
+        Ok(wanted) => (
             search.scan(bytes_to_read(decoding.as_ref(), LISTED_BYTES)),
-            term.map(|term| Contents::new(term, decoding.take())),
+            wanted.map(|wanted| Contents::new(wanted, decoding.take())),
         ),
         Err(error) => (Err(error), None),
     };
-    let is_search = contents.is_some() || !search.key.is_empty();
+    let is_search = contents.is_some();
     let (page, mut notices) = match &scan {
         Ok(scan) => {
             let scan = Scan { filter: contents.as_ref().map(|it| it as &dyn Filter), ..scan.clone() };
@@ -275,7 +272,7 @@ pub(super) async fn browse(
     };
     let (mut decoding, undecoded) = contents.map_or((decoding, None), Contents::finish);
     notices
-        .extend(undecoded.map(|reason| ("warn", format!("Some values were searched without their schema: {reason}"))));
+        .extend(undecoded.map(|reason| ("warn", format!("Some records were searched without their schema: {reason}"))));
     let mut records = Vec::new();
     for record in &page.records {
         records.push(Shown::new(&topic, record, search.view, &mut decoding).await);
@@ -313,16 +310,8 @@ async fn read_one(
     max_field_bytes: usize,
 ) -> Result<Record, Problem> {
     let (start, resume) = (Start::Offset(*offset), Positions::new());
-    let scan = Scan {
-        partition: Some(*partition),
-        start,
-        resume,
-        after: None,
-        key: None,
-        filter: None,
-        limit: 1,
-        max_field_bytes,
-    };
+    let scan =
+        Scan { partition: Some(*partition), start, resume, after: None, filter: None, limit: 1, max_field_bytes };
     let record = read(visit, topic, &scan).await?.records.pop().filter(|record| record.offset == *offset);
     record.ok_or_else(|| {
         Problem::not_found(format!(
