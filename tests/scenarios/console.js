@@ -57,6 +57,8 @@ async function main() {
     await page.waitForLoadState();
     await page.setViewportSize({ width: 375, height: 700 });
     await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
+    const isScrolled = (all) => all.filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.innerText);
+    assert.deepEqual(await page.locator("nav, .scroll:has(table.text)").evaluateAll(isScrolled), [], `${name} scrolls sideways`);
     await page.setViewportSize({ width: 1280, height: 800 });
     await page.evaluate(() => scrollTo(0, 0));
     if (CONSOLE_SCREENSHOTS) await page.screenshot({ path: `${CONSOLE_SCREENSHOTS}/${name}.png`, fullPage: true });

@@ -8,6 +8,7 @@ mod messages;
 mod process;
 mod schemas;
 mod security;
+mod states;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;

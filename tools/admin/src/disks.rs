@@ -24,6 +24,9 @@ pub struct Disk {
     pub usable_bytes: Option<u64>,
     /// The size of the logs in this directory.
     pub log_bytes: Option<u64>,
+    /// Whether it gets no new logs (`cordoned.log.dirs`).
+    #[serde(skip)]
+    pub is_cordoned: bool,
     /// The size of each log, by topic and partition.
     #[serde(skip)]
     pub logs: BTreeMap<String, BTreeMap<i32, u64>>,
@@ -51,6 +54,7 @@ impl Disk {
             total_bytes: u64::try_from(result.total_bytes).ok(),
             usable_bytes: u64::try_from(result.usable_bytes).ok(),
             log_bytes: Some(log_bytes),
+            is_cordoned: result.is_cordoned,
             logs,
             ..Disk::default()
         }

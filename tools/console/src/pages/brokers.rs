@@ -27,6 +27,7 @@ struct Broker<'a> {
     node: &'a Node,
     state: State,
     can_drain: bool,
+    can_uncordon: bool,
     disks: Disks<'a>,
     settings: Result<Settings, Problem>,
 }
@@ -69,11 +70,18 @@ impl Usage {
     }
 }
 
+/// Whether all of its working disks are cordoned. `None` if it has reported none.
+fn is_cordoned(node: &Node) -> Option<bool> {
+    let working = node.disks.iter().flatten().filter(|disk| disk.error.is_none());
+    working.map(|disk| disk.is_cordoned).reduce(|all, next| all && next)
+}
+
 fn state(node: &Node) -> State {
     let (class, text) = match node.broker {
         Some("fenced") => ("bad", "Fenced"),
         Some(_) if node.silent.is_some() => ("bad", "Not responding"),
         Some(_) if node.out_of_sync > 0 => ("warn", "Out of sync"),
+        Some(_) if is_cordoned(node) == Some(true) => ("warn", "Cordoned"),
         Some(_) => ("good", "Online"),
         None => ("", "Controller only"),
     };
@@ -114,6 +122,14 @@ pub(super) async fn detail(
         false => Err(Problem::not_found("Only a broker that is online reports its settings.")),
     };
     let can_drain = node.broker.is_some() && !visit.gate.read_only;
-    let page = Broker { node, can_drain, state: state(node), disks: disks(std::slice::from_ref(node)), settings };
+    let can_uncordon = can_drain && is_cordoned(node) != Some(false);
+    let page = Broker {
+        node,
+        can_drain,
+        can_uncordon,
+        state: state(node),
+        disks: disks(std::slice::from_ref(node)),
+        settings,
+    };
     visit.page(&format!("Node {id}"), &page)
 }

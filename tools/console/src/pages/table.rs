@@ -28,6 +28,11 @@ impl Row {
 }
 
 impl Table {
+    /// The cells of a row, each with its heading.
+    fn labeled<'a>(&self, row: &'a Row) -> Vec<(&'static str, &'a str)> {
+        self.headings.iter().copied().zip(row.cells.iter().map(String::as_str)).collect()
+    }
+
     /// The requested page of the rows.
     pub(super) fn paged(visit: &Visit, listing: &Listing, headings: &'static [&'static str], rows: Vec<Row>) -> Table {
         let (mut rows, pager) = listing.page(visit, rows);
