@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+import warnings
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path
 
-__all__ = ["Broker", "StartupError", "binary", "start"]
+__all__ = ["Broker", "SettingWarning", "StartupError", "binary", "start"]
 
 # `jackdaw dev` runs this when the brokers are ready, and stops them when it exits. It exits when its standard input
 # closes, so no broker outlives a killed test run.
@@ -21,6 +23,10 @@ _REPORT_AND_WAIT = 'echo "$KAFKA_BOOTSTRAP_SERVERS $SCHEMA_REGISTRY_URL"; read -
 
 class StartupError(RuntimeError):
     """The broker exited before it was ready. The message has its log."""
+
+
+class SettingWarning(UserWarning):
+    """The broker has warned about one of the given settings, for example because its name is misspelled."""
 
 
 @dataclass(frozen=True)
@@ -42,6 +48,15 @@ def binary() -> Path:
     raise FileNotFoundError("the jackdaw command of the package jackdaw-broker is missing: reinstall the wheel")
 
 
+def _warn_about_settings(log: int, keys: Collection[str]) -> None:
+    """Repeats the broker's warnings that name one of the keys, because pytest hides the log of a passing test."""
+    # The broker shares the file's position, which `pread` does not move.
+    text = os.pread(log, os.fstat(log).st_size, 0).decode(errors="replace")
+    for message in dict.fromkeys(re.findall(r" WARN (.*)", text)):  # each node logs the same
+        if any(key in message for key in keys):
+            warnings.warn(message, SettingWarning, stacklevel=4)
+
+
 @contextmanager
 def start(
     *, topics: str | Sequence[str] = (), nodes: int = 1, settings: Mapping[str, str | float | bool] | None = None
@@ -49,7 +64,7 @@ def start(
     """Runs `jackdaw dev` on free ports until the block ends, and then writes its log to standard error.
 
     Each topic is `NAME` or `NAME:PARTITIONS`, and `settings` are broker settings. Raises `StartupError` if the broker
-    rejects an argument or is not ready within a minute.
+    rejects an argument or is not ready within a minute. A setting without effect causes a `SettingWarning`.
     """
     if isinstance(topics, Mapping):
         raise TypeError(f"topics is {topics!r}: pass a list, as in ['orders:3']")
@@ -74,6 +89,7 @@ def start(
                 code = process.wait()
                 log.seek(0)
                 raise StartupError(f"jackdaw exited with code {code}:\n{log.read()}")
+            _warn_about_settings(log.fileno(), settings or ())
             yield Broker(*addresses.rstrip("\n").split(" "))
         finally:
             process.terminate()  # a forked child of the test may hold the standard input open

@@ -10,7 +10,14 @@ from . import Broker, start
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "jackdaw(topics=[], nodes=1, settings={}): configure the fixture `jackdaw`")
+    config.addinivalue_line("markers", "jackdaw(topics=[], nodes=1, settings={}): use the fixture `jackdaw`")
+
+
+@pytest.fixture(autouse=True)
+def _jackdaw_marker(request: pytest.FixtureRequest) -> None:
+    """Starts the broker of a marked test that does not name the fixture, and finds it in the environment."""
+    if request.node.get_closest_marker("jackdaw"):
+        request.getfixturevalue("jackdaw")
 
 
 @pytest.fixture

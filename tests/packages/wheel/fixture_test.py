@@ -28,6 +28,19 @@ def test_the_marker_configures_the_cluster(jackdaw):
     assert "7 partitions" in run("topic", "create", "payments")
 
 
+@pytest.mark.jackdaw(topics="marked")
+def test_the_marker_alone_starts_a_broker():
+    assert "JACKDAW_BOOTSTRAP_SERVER" in os.environ
+    assert "marked" in run("topic", "list")
+
+
+def test_only_a_misspelled_setting_causes_a_warning():
+    settings = {"num.partitons": 3, "num.partitions": 3}
+    with pytest.warns(jackdaw_broker.SettingWarning) as caught, jackdaw_broker.start(nodes=3, settings=settings):
+        pass
+    assert ["did you mean num.partitions?" in str(warning.message) for warning in caught] == [True]
+
+
 def test_the_schema_registry_responds(jackdaw):
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     assert json.load(opener.open(f"{jackdaw.schema_registry_url}/subjects")) == []
