@@ -1,6 +1,8 @@
 //! The thread of a log directory that creates and deletes its logs. A slow disk delays only those.
+//!
+//! Jobs run in their order, except that creations pass deletions, which proceed in batches.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Weak};
 
@@ -22,6 +24,9 @@ const MIN_BATCH: usize = 256;
 /// and in at most this many batches, because each one copies the topic's list of partitions.
 const MAX_BATCHES: usize = 32;
 
+/// A creation waits for the deletion of at most this many logs.
+const DELETION_BATCH: usize = 256;
+
 /// The result of a creation; `None` if it was skipped.
 type Created = Option<Result<Arc<Partition>, StorageError>>;
 
@@ -29,16 +34,45 @@ type UndeletedLogs = HashMap<PartitionId, Result<Arc<Log>, StorageError>>;
 
 /// Runs the jobs of the `dir`-th directory, until shutdown or until `hosting` is dropped.
 pub(super) fn run(hosting: &Weak<Hosting>, dir: usize, jobs: &Receiver<Job>) {
-    // A job may queue another one behind `Stop`.
-    for job in jobs.iter().take_while(|job| !matches!(job, Job::Stop)).chain(jobs.try_iter()) {
+    let (mut received, mut is_stopping) = (VecDeque::new(), false);
+    // A job may queue another one after `Stop`.
+    while let Some(job) =
+        received.pop_front().or_else(|| if is_stopping { jobs.try_recv().ok() } else { jobs.recv().ok() })
+    {
         let Some(hosting) = hosting.upgrade() else { return };
         match job {
             Job::Create(logs) => hosting.create_logs(dir, &logs),
-            Job::Delete(partitions) => hosting.delete_logs(&partitions),
+            Job::Delete(mut partitions) => {
+                hosting.delete_logs(&partitions.split_off(partitions.len().saturating_sub(DELETION_BATCH)));
+                if !partitions.is_empty() {
+                    received.push_front(Job::Delete(partitions));
+                }
+                received.extend(jobs.try_iter());
+                put_creations_first(&mut received);
+            }
             Job::RenewCopyIds(logs) => hosting.renew_copy_ids(dir, logs),
             Job::ClearSuspects => hosting.clear_suspects(dir),
-            Job::Stop => {}
+            Job::Stop => is_stopping = true,
         }
+    }
+}
+
+/// No creation passes a deletion in its own topic: under another name, an undeleted topic would not find its logs.
+fn put_creations_first(jobs: &mut VecDeque<Job>) {
+    let mut passed = 0;
+    for at in 0..jobs.len() {
+        let topics = match &jobs[at] {
+            Job::Delete(_) => continue,
+            Job::Create(logs) => logs.iter().map(|log| log.topic_id).collect::<HashSet<_>>(),
+            _ => return,
+        };
+        let is_awaited =
+            |job: &Job| matches!(job, Job::Delete(logs) if logs.iter().any(|it| topics.contains(&it.topic_id())));
+        if jobs.range(passed..at).any(is_awaited) {
+            return;
+        }
+        jobs.make_contiguous()[passed..=at].rotate_right(1);
+        passed += 1;
     }
 }
 

@@ -184,6 +184,36 @@ fn shutdown_finishes_the_queued_deletions_and_creations() {
 }
 
 #[test]
+fn a_creation_does_not_wait_for_the_end_of_a_large_deletion() {
+    let mut node = Node::start();
+    node.topics.change(|_| (vec![created("large", FIRST, vec![vec![1]; 2 * DELETION_BATCH + 2])], ())).unwrap();
+    let client = node.create_slow(1);
+    node.commit(vec![Record::TopicRemoved { id: FIRST }, created("new", SECOND, vec![vec![1]; 4])]);
+    let (dir, (passes, passed)) = (node.topics.dirs()[0].dir().clone(), mpsc::channel());
+    node.topics.on_publish(Arc::new(move |registry| {
+        // The creation that hangs has locked the list.
+        let logs = if registry.topic("slow").unwrap().creating.is_empty() { dir.logs() } else { Vec::new() };
+        _ = passes.send([FIRST, SECOND].iter().all(|id| logs.iter().any(|log| log.topic_id() == *id)));
+    }));
+    node.resume();
+    client.join().unwrap().unwrap();
+    assert!(passed.try_iter().any(|has_both| has_both));
+    assert!(!node.logs().contains(&FIRST));
+}
+
+#[test]
+fn a_creation_does_not_pass_the_deletion_of_its_own_topic() {
+    let node = Node::start();
+    node.topics.change(|_| (vec![created("t", FIRST, vec![vec![1]])], ())).unwrap();
+    let deletion = || Job::Delete(vec![node.topics.find("t", 0).unwrap()]);
+    let creation = |topic_id| Job::Create(vec![LogId { topic: "renamed".into(), topic_id, index: 0 }]);
+    let mut jobs = VecDeque::from([deletion(), creation(SECOND), creation(FIRST)]);
+    put_creations_first(&mut jobs);
+    let created = |job: &Job| if let Job::Create(logs) = job { Some(logs[0].topic_id) } else { None };
+    assert_eq!(Vec::from_iter(jobs.iter().map(created)), [Some(SECOND), None, Some(FIRST)]);
+}
+
+#[test]
 fn a_failed_creation_does_not_roll_back_a_topic_that_has_records() {
     let node = Node::start();
     let client = node.create_slow(2);
