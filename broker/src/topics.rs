@@ -5,11 +5,10 @@
 //!
 //! - The metadata store: `metadata_store` (commits changes), `command_lock`, `command_group`, `quorum` (this node's role in the
 //!   metadata quorum), `commands` (topics), `mirrors`, `dynamic` (broker and group settings), `store` (the metadata log of earlier releases).
-//! - Replica hosting: `hosting`, `registry` (open partitions), `publish` (applies committed metadata), `log_queues` and
-//!   `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits for that), `role_retries`
-//!   (roles of busy logs), `moves`, `copy_ids` (which copy of a log is current), `deleted_logs` (what can be undeleted);
-//!   at startup `log_dirs` and `verdict` (whether
-//!   each log is intact).
+//! - Replica hosting: `replica_state` (the life of a replica; start here), `hosting`, `registry` (open partitions), `publish` (applies
+//!   committed metadata), `log_queues` and `log_worker` (create and delete logs), `update` (replaces the registry), `published` (waits
+//!   for that), `role_retries` (roles of busy logs), `moves`, `copy_ids` (which copy of a log is current), `deleted_logs` (what can be
+//!   undeleted); at startup `log_dirs` and `verdict` (whether each log is intact).
 //!
 //! # Metadata changes
 //!
@@ -50,6 +49,7 @@ mod publish;
 mod published;
 pub(crate) mod quorum;
 pub mod registry;
+mod replica_state;
 mod role_retries;
 pub mod seed;
 pub mod store;
@@ -282,7 +282,7 @@ impl Topics {
     /// The partitions in the `dir`-th log directory.
     pub fn partitions_in(&self, dir: usize) -> Vec<Arc<Partition>> {
         let registry = self.hosting.registry.load();
-        let hosted = registry.topics().flat_map(|topic| topic.hosted.iter().flatten());
+        let hosted = registry.topics().flat_map(|topic| topic.partitions());
         hosted.filter(|partition| Arc::ptr_eq(&partition.flusher(), &self.hosting.dirs[dir])).cloned().collect()
     }
 

@@ -115,7 +115,7 @@ impl Topics {
         for result in results {
             if let Ok(Record::TopicCreated { id, .. }) = result
                 && let Some(topic) = self.topic_by_id(*id)
-                && let Some(error) = topic.failed.values().next_back()
+                && let Some((_, error)) = topic.replicas.errors().next_back()
                 && is_only_here(&topic.image)
             {
                 failed.push(topic.id());
@@ -172,7 +172,8 @@ impl Topics {
                     && let Record::PartitionsAdded { id, assignments } = record
                     && self.is_needed_for(record)
                     && let Some(topic) = self.topic_by_id(*id)
-                    && let Some((_, error)) = topic.failed.range(count.saturating_sub(assignments.len())..count).last()
+                    && let added = (count.saturating_sub(assignments.len())..count)
+                    && let Some((_, error)) = topic.replicas.errors().rfind(|(index, _)| added.contains(index))
                 {
                     *result = Err(AddPartitionsError::Storage(error.to_string().into()));
                 }

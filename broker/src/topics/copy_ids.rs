@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_broker_core::metadata::copy_ids::{self, CHANGED_AT_ONCE, Copies};
-use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
+use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_storage::Log;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -18,7 +18,7 @@ use super::Topics;
 use super::deleted_logs::undeleted_log;
 use super::hosting::Hosting;
 use super::log_queues::Job;
-use super::registry::{Topic, Withheld};
+use super::registry::Topic;
 use super::update::Update;
 
 const IDS_PER_MS: i64 = 1_000;
@@ -122,35 +122,29 @@ fn may_replace_a_copy(partition: &PartitionImage, node: i32) -> bool {
     partition.replicas.len() > 1 && (!partition.isr.contains(&node) || partition.is_recovering())
 }
 
-impl Update<'_> {
-    /// Opens a replica with the log that was found, or with a new one, as soon as the metadata names that copy.
-    pub(super) fn open_when_recorded(&mut self, topic: &mut Topic, index: usize, log: Withheld) {
-        let (hosting, id) = (self.hosting, (topic.id(), index as i32));
-        let needs_id = match &log {
-            Some(_) => hosting.copy_ids.state.lock().superseded.remove(&id),
-            None if undeleted_log(&hosting.dirs, &self.registry.image, hosting.node_id, id).is_some() => false,
-            None => may_replace_a_copy(&topic.image.partitions[index], hosting.node_id),
-        };
-        if needs_id && hosting.copy_ids.request(id, Copies::of(hosting.new_copy_id(&self.registry.image, id))) {
-            topic.unrecorded.insert(index, log);
+impl Hosting {
+    /// Requests a new id if the replica needs one before its log is opened or created. Returns whether it must wait for that.
+    pub(super) fn request_copy_id_to_open(
+        &self,
+        image: &Image,
+        topic: &TopicImage,
+        index: usize,
+        has_log: bool,
+    ) -> bool {
+        let id = (topic.id, index as i32);
+        let needs_id = if has_log {
+            self.copy_ids.state.lock().superseded.remove(&id)
         } else {
-            self.open_or_create(topic, index, log);
-        }
+            undeleted_log(&self.dirs, image, self.node_id, id).is_none()
+                && may_replace_a_copy(&topic.partitions[index], self.node_id)
+        };
+        needs_id && self.copy_ids.request(id, Copies::of(self.new_copy_id(image, id)))
     }
 
-    /// Repeats a creation that has failed. That may have left an empty log without an id in another directory.
-    pub(super) fn create_again(&mut self, topic: &mut Topic, index: usize) {
-        let (hosting, id) = (self.hosting, (topic.id(), index as i32));
-        if topic.unrecorded.contains_key(&index) {
-            return;
-        }
-        let needs_id =
-            hosting.dirs.len() > 1 && !topic.creating.contains(&index) && hosting.copy_id(id).unwrap_or(0) == 0;
-        if needs_id && hosting.copy_ids.request(id, Copies::of(hosting.new_copy_id(&self.registry.image, id))) {
-            topic.unrecorded.insert(index, None);
-        } else {
-            self.create_log(topic, index);
-        }
+    /// The same after a failed creation, which may have left an empty log without an id in another directory.
+    pub(super) fn request_copy_id_to_retry(&self, image: &Image, id: PartitionId) -> bool {
+        let needs_id = self.dirs.len() > 1 && self.copy_id(id).unwrap_or(0) == 0;
+        needs_id && self.copy_ids.request(id, Copies::of(self.new_copy_id(image, id)))
     }
 }
 
@@ -207,14 +201,13 @@ impl Topics {
         }
         let (mut has_changed, mut renewals) = (false, vec![Vec::new(); self.hosting.dirs.len()]);
         for of_topic in entries.chunk_by(|(one, _), (other, _)| one.0 == other.0) {
-            let before = update.registry.topic_by_id(of_topic[0].0.0).filter(|topic| !topic.unrecorded.is_empty());
+            let before =
+                update.registry.topic_by_id(of_topic[0].0.0).filter(|topic| topic.replicas.awaits_any_copy_id());
             let Some(mut topic) = before.map(|topic| Topic::clone(topic)) else { continue };
             for (id, copies) in of_topic {
-                let Some(log) = topic.unrecorded.remove(&(id.1 as usize)) else { continue };
-                if let Some((dir, log)) = &log {
-                    renewals[*dir].push((log.clone(), copies.id));
+                if let Some((dir, log)) = update.copy_id_recorded(&mut topic, id.1 as usize) {
+                    renewals[dir].push((log, copies.id));
                 }
-                update.open_or_create(&mut topic, id.1 as usize, log);
             }
             update.put(topic);
             has_changed = true;

@@ -87,7 +87,7 @@ impl Hosting {
         for id in &failed {
             let Some(before) = update.registry.topic_by_id(*id).cloned() else { continue };
             let mut topic = Topic::clone(&before);
-            before.failed.keys().for_each(|index| update.create_again(&mut topic, *index));
+            before.replicas.errors().for_each(|(index, _)| update.retry(&mut topic, index));
             update.put(topic);
         }
         update.publish();
@@ -104,7 +104,7 @@ impl Hosting {
                 batch.iter().map(|log| (log, self.create_log(dir, log, &registry, &mut undeleted))).collect();
             let mut update = Update::begin(self);
             for of_topic in results.chunk_by(|(one, _), (other, _)| one.topic_id == other.topic_id) {
-                self.open_created(&mut update, dir, of_topic);
+                open_created(&mut update, dir, of_topic);
             }
             update.publish();
         }
@@ -146,10 +146,9 @@ impl Hosting {
         if undeleted.is_none() {
             wanting(&self.registry.load(), id)?;
         }
-        let (config, traffic) = (topic.config.clone(), topic.traffic.clone());
-        let (flusher, index) = (&self.dirs[dir], id.index as i32);
+        let index = id.index as i32;
         let log = match undeleted {
-            Some(log) => log.inspect(|log| log.update_config(config.shared_log())),
+            Some(log) => log.inspect(|log| log.update_config(topic.config.shared_log())),
             None => self.new_log(dir, topic, index),
         };
         Some(log.map(|log| {
@@ -158,48 +157,8 @@ impl Hosting {
             {
                 Hosting::write_copy_id(&log, copy_id);
             }
-            Partition::with_traffic(id.topic.clone(), id.topic_id, index, log, config, flusher.clone(), traffic)
+            topic.new_partition(id.index, log, &self.dirs[dir])
         }))
-    }
-
-    /// Puts the results for one topic into the registry, with the settings and roles that are published by now.
-    fn open_created(&self, update: &mut Update<'_>, dir: usize, results: &[(&LogId, Created)]) {
-        let mut topic = update.registry.topic_by_id(results[0].0.topic_id).map(|topic| Topic::clone(topic));
-        let mut absent = Vec::new();
-        for (log, result) in results {
-            let (index, wanted) = (log.index, topic.as_mut().filter(|topic| awaits(topic, log)));
-            match (result, wanted) {
-                (Some(Ok(partition)), Some(topic)) => {
-                    if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
-                        partition.update_config(topic.config.clone());
-                    }
-                    partition.tiered_replica().set_heads(&self.view, &update.registry.image.tiered);
-                    partition.tiered_replica().set_uncertain_election(&update.registry.image);
-                    self.update_role(partition, &topic.image.partitions[index]);
-                    partition.sync_soon();
-                    topic.creating.remove(&index);
-                    topic.failed.remove(&index);
-                    Arc::make_mut(&mut topic.hosted)[index] = Some(partition.clone());
-                    update.opened(log);
-                }
-                (Some(Ok(partition)), None) => {
-                    update.opened(log);
-                    update.delete_log(partition.clone());
-                }
-                (Some(Err(error)), Some(topic)) => {
-                    topic.creating.remove(&index);
-                    if topic.failed.insert(index, error.to_string().into()).is_none() {
-                        tracing::error!(topic = %log.topic, partition = index, %error, "cannot open a partition; retrying");
-                    }
-                    absent.push(log);
-                }
-                (Some(Err(_)) | None, _) => absent.push(log),
-            }
-        }
-        if let Some(topic) = topic {
-            update.put(topic);
-        }
-        absent.into_iter().for_each(|log| update.finish(dir, log));
     }
 
     /// Takes logs out of service that are no longer in the registry. Housekeeping's `purge` removes their files.
@@ -228,8 +187,38 @@ impl Hosting {
     }
 }
 
+/// Puts the results for one topic into the registry.
+fn open_created(update: &mut Update<'_>, dir: usize, results: &[(&LogId, Created)]) {
+    let mut topic = update.registry.topic_by_id(results[0].0.topic_id).map(|topic| Topic::clone(topic));
+    let mut absent = Vec::new();
+    for (log, result) in results {
+        let (index, wanted) = (log.index, topic.as_mut().filter(|topic| awaits(topic, log)));
+        match (result, wanted) {
+            (Some(Ok(partition)), Some(topic)) => {
+                update.open(topic, partition.clone(), true);
+                update.opened(log);
+            }
+            (Some(Ok(partition)), None) => {
+                update.opened(log);
+                update.delete_log(partition.clone());
+            }
+            (Some(Err(error)), Some(topic)) => {
+                if topic.replicas.fail(index, error.to_string().into()) {
+                    tracing::error!(topic = %log.topic, partition = index, %error, "cannot open a partition; retrying");
+                }
+                absent.push(log);
+            }
+            (Some(Err(_)) | None, _) => absent.push(log),
+        }
+    }
+    if let Some(topic) = topic {
+        update.put(topic);
+    }
+    absent.into_iter().for_each(|log| update.finish(dir, log));
+}
+
 fn awaits(topic: &Topic, log: &LogId) -> bool {
-    topic.creating.contains(&log.index) && *topic.name() == log.topic
+    topic.replicas.awaits_log(log.index) && *topic.name() == log.topic
 }
 
 /// The topic that awaits this log.

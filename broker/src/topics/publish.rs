@@ -1,7 +1,6 @@
 //! Puts committed metadata into effect on this node: settings and the roles of open partitions, then the image that
 //! handlers read. One thread does it, in the order of the changes, and visits only the partitions that changed.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
@@ -16,6 +15,7 @@ use uuid::Uuid;
 use super::dynamic::layers;
 use super::hosting::Hosting;
 use super::registry::Topic;
+use super::replica_state::{Action, Facts, Replicas, State, next_action};
 use super::update::Update;
 use super::verdict::found_logs::{FoundLogs, is_held_without};
 use super::verdict::state::Verdict;
@@ -87,7 +87,6 @@ impl Hosting {
             defaults: None,
             new_defaults,
             brokers_changed: touched.everything || may_recreate_now,
-            may_recreate: self.failed_dirs.is_empty() && !may_join_as_before,
             may_join_as_before,
             at_startup,
         };
@@ -141,9 +140,7 @@ struct Opener<'a, 'u> {
     new_defaults: bool,
     /// A role depends on the broker epoch too, so unchanged partitions are settled as well.
     brokers_changed: bool,
-    /// No log directory failed to open, and the previous epoch of this broker cannot join an ISR with records that are
-    /// no longer here.
-    may_recreate: bool,
+    /// The previous epoch of this broker may still join an ISR, with records that are no longer here.
     may_join_as_before: bool,
     at_startup: bool,
 }
@@ -167,18 +164,11 @@ impl Opener<'_, '_> {
                 image: image.clone(),
                 config,
                 node_id: self.update.hosting.node_id,
-                hosted: Arc::default(),
-                creating: BTreeSet::new(),
-                failed: BTreeMap::new(),
-                withheld: BTreeMap::new(),
-                unrecorded: BTreeMap::new(),
+                replicas: Replicas::default(),
                 traffic: Arc::default(),
             },
         };
-        if topic.hosted.len() < image.partitions.len() {
-            topic.hosted =
-                (0..image.partitions.len()).map(|index| topic.hosted.get(index).cloned().flatten()).collect();
-        }
+        topic.replicas.grow_to(image.partitions.len());
         if same_config.is_none() {
             for partition in topic.partitions() {
                 partition.update_config(topic.config.clone());
@@ -216,41 +206,31 @@ impl Opener<'_, '_> {
         if let Some(was) = was.filter(|_| partition.leader == hosting.node_id) {
             hosting.changes.count(was, partition);
         }
-        if let Some(open) = topic.hosted[index].clone() {
-            hosting.update_role(&open, partition);
-            if !is_ours(partition) {
-                Arc::make_mut(&mut topic.hosted)[index] = None;
-                self.update.delete_log(open);
-            }
-        } else if topic.withheld.contains_key(&index) {
-            if !hosting.must_withhold(&topic.image, index, self.may_join_as_before) {
-                match topic.withheld.remove(&index).flatten() {
-                    withheld if !is_ours(partition) => self.update.delete_withheld(topic, withheld),
-                    withheld => self.update.open_when_recorded(topic, index, withheld),
-                }
-            }
-        } else if !is_ours(partition) {
-            topic.creating.remove(&index);
-            topic.failed.remove(&index);
-            let unrecorded = topic.unrecorded.remove(&index).flatten();
-            self.update.delete_withheld(topic, unrecorded);
-        } else if !topic.is_creating(index) && !topic.failed.contains_key(&index) {
-            // An offline partition stays so, because an empty log would hide the loss. The exception is a replaced disk
-            // that other replicas can fill: they have everything, and do not depend on this broker.
-            let is_held_by_others = self.may_recreate && is_held_without(hosting.node_id, partition);
-            if is_held_by_others || !was.is_some_and(is_ours) {
-                self.host(topic, index, is_held_by_others);
-            }
+        if let Some(open) = &topic.replicas.hosted()[index] {
+            hosting.update_role(open, partition);
+        }
+        let state = topic.replicas.state(index);
+        let may_recreate = hosting.failed_dirs.is_empty() && !self.may_join_as_before;
+        let facts = Facts {
+            is_assigned: is_ours(partition),
+            was_assigned: was.is_some_and(is_ours),
+            is_replaceable: may_recreate && is_held_without(hosting.node_id, partition),
+            must_withhold: matches!(state, State::Withheld(_))
+                && hosting.must_withhold(&topic.image, index, self.may_join_as_before),
+            at_startup: self.at_startup,
+        };
+        match next_action(state, facts) {
+            Action::Keep => {}
+            Action::Inspect => self.inspect(topic, index, facts.is_replaceable),
+            Action::Open => self.update.open_when_recorded(topic, index, None),
+            Action::Remove => self.update.remove_replica(topic, index),
         }
     }
 
     /// Opens the partition's log if it was found, and else creates it, unless it may be in a directory that is missing.
     /// A suspect replica is withheld instead.
-    fn host(&mut self, topic: &mut Topic, index: usize, is_held_by_others: bool) {
+    fn inspect(&mut self, topic: &mut Topic, index: usize, is_held_by_others: bool) {
         let hosting = self.update.hosting;
-        if !self.at_startup {
-            return self.update.open_when_recorded(topic, index, None);
-        }
         let replica = (&*topic.image, index as i32);
         let (verdict, found) = hosting.verdict(&self.update.registry.image, replica, is_held_by_others, self.found);
         if let Some((dir, _)) = &found {
@@ -265,7 +245,7 @@ impl Opener<'_, '_> {
         match verdict {
             Verdict::Absent => {}
             Verdict::Suspect if hosting.must_withhold(&topic.image, index, self.may_join_as_before) => {
-                topic.withheld.insert(index, found);
+                topic.replicas.withhold(index, found);
             }
             Verdict::Intact | Verdict::Suspect => self.update.open_when_recorded(topic, index, found),
         }

@@ -1,6 +1,5 @@
 //! What this broker hosts at one moment: the image, and for each topic its settings in force and its open partitions.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::Arc;
 
@@ -13,12 +12,10 @@ use jackdaw_security::acl::Index;
 use jackdaw_storage::Log;
 use uuid::Uuid;
 
-use crate::partition::Partition;
+use super::replica_state::Replicas;
 use crate::partition::invalidations::{Invalidated, Invalidations};
 use crate::partition::traffic::{Traffic, TrafficTotals};
-
-/// The log of a withheld replica, with the index of its directory; `None` if it is missing.
-pub(super) type Withheld = Option<(usize, Arc<Log>)>;
+use crate::partition::{Flusher, Partition};
 
 /// One topic as hosted here.
 #[derive(Clone)]
@@ -29,16 +26,7 @@ pub struct Topic {
     pub config: Arc<TopicConfig>,
     /// This broker.
     pub(super) node_id: i32,
-    /// By index; `None` for a partition that is offline, has no log yet, or belongs to other brokers.
-    pub(super) hosted: Arc<[Option<Arc<Partition>>]>,
-    /// The partitions that wait for the creation of their logs.
-    pub(super) creating: BTreeSet<usize>,
-    /// The partitions whose logs could not be created, with the reasons. They stay here during a retry.
-    pub(super) failed: BTreeMap<usize, Arc<str>>,
-    /// The suspect replicas that stay offline until the cluster no longer counts on them, with their logs and directories.
-    pub(super) withheld: BTreeMap<usize, Withheld>,
-    /// The replicas that wait until the metadata has the ids of their logs, whether these were found or will be created.
-    pub(super) unrecorded: BTreeMap<usize, Withheld>,
+    pub(super) replicas: Replicas,
     /// Shared with its partitions.
     pub(super) traffic: Arc<Traffic>,
 }
@@ -76,7 +64,7 @@ impl Topic {
     /// The partition of that index.
     pub fn partition(&self, index: i32) -> Result<&Arc<Partition>, FindError> {
         let index = usize::try_from(index).map_err(|_| FindError::UnknownPartition)?;
-        match self.hosted.get(index) {
+        match self.replicas.hosted().get(index) {
             Some(Some(hosted)) => Ok(hosted),
             None => Err(FindError::UnknownPartition),
             Some(None) => {
@@ -89,12 +77,18 @@ impl Topic {
 
     /// Whether the first attempt to create or open the partition's log is still in flight.
     pub(crate) fn is_creating(&self, index: usize) -> bool {
-        (self.creating.contains(&index) || self.unrecorded.contains_key(&index)) && !self.failed.contains_key(&index)
+        self.replicas.state(index).is_first_attempt()
     }
 
     /// The partitions that are hosted and online, in order.
     pub fn partitions(&self) -> impl Iterator<Item = &Arc<Partition>> {
-        self.hosted.iter().flatten()
+        self.replicas.hosted().iter().flatten()
+    }
+
+    /// A partition of this topic that is not open yet.
+    pub(super) fn new_partition(&self, index: usize, log: Arc<Log>, flusher: &Arc<Flusher>) -> Arc<Partition> {
+        let (name, config, traffic) = (self.name().clone(), self.config.clone(), self.traffic.clone());
+        Partition::with_traffic(name, self.id(), index as i32, log, config, flusher.clone(), traffic)
     }
 }
 
@@ -176,12 +170,12 @@ impl Registry {
         let topic = Arc::new(topic);
         let is_validated = matches!(topic.config.schema_policy(), Some(SchemaPolicy::Validated(_)));
         self.needs_schemas |= is_validated && topic.partitions().next().is_some();
-        if topic.failed.is_empty() {
+        if topic.replicas.errors().next().is_none() {
             self.unmade.remove(&topic.id());
         } else {
             self.unmade.insert(topic.id());
         }
-        if topic.withheld.is_empty() {
+        if topic.replicas.withheld().next().is_none() {
             self.withholding.remove(&topic.id());
         } else {
             self.withholding.insert(topic.id());

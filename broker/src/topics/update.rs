@@ -10,7 +10,7 @@ use super::deleted_logs::undeleted_log;
 use super::hosting::Hosting;
 use super::log_queues::{Job, LogId, LogQueues};
 use super::placement::{Candidate, choose};
-use super::registry::{Registry, Topic, Withheld};
+use super::registry::{Registry, Topic};
 use crate::partition::{Flusher, Partition};
 
 /// A change of the registry in progress. There is one at a time.
@@ -50,18 +50,7 @@ impl<'a> Update<'a> {
     pub(super) fn remove(&mut self, id: Uuid) {
         let Some(topic) = self.registry.remove(id) else { return };
         self.note_change(id);
-        topic.partitions().for_each(|partition| self.delete_log(partition.clone()));
-        let closed = topic.withheld.values().chain(topic.unrecorded.values());
-        closed.for_each(|withheld| self.delete_withheld(&topic, withheld.clone()));
-    }
-
-    /// Deletes the log of a replica that is not open, and whose topic was deleted, or that was reassigned.
-    pub(super) fn delete_withheld(&mut self, topic: &Topic, withheld: Withheld) {
-        if let Some((dir, log)) = withheld {
-            let (config, flusher, index) = (topic.config.clone(), self.hosting.dirs[dir].clone(), log.partition());
-            let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
-            self.delete_log(Partition::with_traffic(name, topic.id(), index, log, config, flusher, traffic));
-        }
+        (0..topic.replicas.hosted().len()).for_each(|index| self.discard_log(&topic, index));
     }
 
     /// Lets the log directories forget their suspect and lost logs, unless a replica is still withheld or waits for its copy id.
@@ -69,30 +58,6 @@ impl<'a> Update<'a> {
         if self.registry.withholding().len() == 0 && !self.hosting.copy_ids.is_any_awaited() {
             (0..self.hosting.dirs.len()).for_each(|dir| self.queues.send(dir, Job::ClearSuspects));
         }
-    }
-
-    /// Opens the partition with a log that was found, or else creates one.
-    pub(super) fn open_or_create(&mut self, topic: &mut Topic, index: usize, log: Withheld) {
-        let Some((dir, log)) = log else { return self.create_log(topic, index) };
-        let hosting = self.hosting;
-        log.update_config(topic.config.shared_log());
-        let is_new = log.learn_topic_id(topic.id());
-        let (config, flusher) = (topic.config.clone(), hosting.dirs[dir].clone());
-        let (name, traffic) = (topic.name().clone(), topic.traffic.clone());
-        let open = Partition::with_traffic(name, topic.id(), index as i32, log, config, flusher, traffic);
-        open.tiered_replica().set_heads(&hosting.view, &self.registry.image.tiered);
-        open.tiered_replica().set_uncertain_election(&self.registry.image);
-        hosting.update_role(&open, &topic.image.partitions[index]);
-        if is_new {
-            open.sync_soon();
-        }
-        Arc::make_mut(&mut topic.hosted)[index] = Some(open);
-    }
-
-    /// Queues the creation of a partition's log. While its name is busy, [`Update::finish`] does that later.
-    pub(super) fn create_log(&mut self, topic: &mut Topic, index: usize) {
-        topic.creating.insert(index);
-        self.queue_creation(LogId { topic: topic.name().clone(), topic_id: topic.id(), index });
     }
 
     /// Queues the deletion of a log that is not in the next registry.
@@ -112,7 +77,7 @@ impl<'a> Update<'a> {
         self.queues.loads[dir] -= 1;
         self.queues.release(log);
         self.note_change(log.topic_id);
-        let waiting = self.registry.topic(&log.topic).filter(|topic| topic.creating.contains(&log.index));
+        let waiting = self.registry.topic(&log.topic).filter(|topic| topic.replicas.awaits_log(log.index));
         if let Some(topic_id) = waiting.map(|topic| topic.id()) {
             self.queue_creation(LogId { topic_id, ..log.clone() });
         }
@@ -139,7 +104,7 @@ impl<'a> Update<'a> {
         listeners.iter().for_each(|listener| listener(&registry));
         // Last, so that a caller that waited for the change finds it everywhere on this node.
         let is_pending =
-            |id| queues.is_busy(id) || registry.topic_by_id(id).is_some_and(|topic| !topic.creating.is_empty());
+            |id| queues.is_busy(id) || registry.topic_by_id(id).is_some_and(|topic| topic.replicas.awaits_any_log());
         hosting.published.advance(registry.image.version, changed.into_iter().map(|id| (id, is_pending(id))));
     }
 
@@ -149,7 +114,8 @@ impl<'a> Update<'a> {
         }
     }
 
-    fn queue_creation(&mut self, log: LogId) {
+    /// While the log's name is busy, [`Update::finish`] queues the creation later.
+    pub(super) fn queue_creation(&mut self, log: LogId) {
         if !self.queues.is_free(&log) {
             return;
         }

@@ -40,7 +40,7 @@ use jackdaw_storage::Log;
 
 use super::Topics;
 use super::hosting::Hosting;
-use super::registry::Withheld;
+use super::replica_state::StoredLog;
 use found_logs::FoundLogs;
 use state::{MissingLogs, Verdict};
 
@@ -103,11 +103,11 @@ impl Hosting {
         (topic, index): (&TopicImage, i32),
         is_held_by_others: bool,
         found: &mut FoundLogs,
-    ) -> (Verdict, Withheld) {
+    ) -> (Verdict, Option<StoredLog>) {
         let (id, log) = ((topic.id, index), found.take(topic, index));
         let has_existed = log.is_some() || found.lacks_disk || self.has_lost_log(&topic.name, index);
         if let Some(((_, unsynced), recorded)) = log.as_ref().zip(copy_ids::of(image, self.node_id, id))
-            && self.was_never_synced((topic, index), &log, found)
+            && self.was_never_synced((topic, index), log.as_ref(), found)
         {
             // A power failure may have taken its id.
             Hosting::write_copy_id(unsynced, recorded.id);
@@ -126,7 +126,7 @@ impl Hosting {
                 return (Verdict::Absent, None);
             }
             None if !has_existed && awaits_first_startup(image, self.node_id) => Verdict::Intact,
-            None if self.was_never_synced((topic, index), &log, found) => {
+            None if self.was_never_synced((topic, index), log.as_ref(), found) => {
                 self.verdicts.never_synced.lock().push(id);
                 Verdict::Intact
             }
@@ -142,11 +142,11 @@ impl Hosting {
     }
 
     /// Whether this broker has stopped before the first sync of any copy of a log.
-    fn was_never_synced(&self, (topic, index): (&TopicImage, i32), log: &Withheld, found: &FoundLogs) -> bool {
+    fn was_never_synced(&self, (topic, index): (&TopicImage, i32), log: Option<&StoredLog>, found: &FoundLogs) -> bool {
         let has_all_disks = found.absent.is_empty() && !found.has_other_disks && !found.lacks_disk;
         has_all_disks
             && !topic.partitions[index as usize].is_recovering()
-            && log.as_ref().is_none_or(|(_, log)| log.high_watermark() == 0)
+            && log.is_none_or(|(_, log)| log.high_watermark() == 0)
             && !self.dirs.iter().any(|it| it.dir().may_have_synced(&topic.name, index))
     }
 

@@ -192,7 +192,7 @@ fn a_creation_does_not_wait_for_the_end_of_a_large_deletion() {
     let (dir, (passes, passed)) = (node.topics.dirs()[0].dir().clone(), mpsc::channel());
     node.topics.on_publish(Arc::new(move |registry| {
         // The creation that hangs has locked the list.
-        let logs = if registry.topic("slow").unwrap().creating.is_empty() { dir.logs() } else { Vec::new() };
+        let logs = if registry.topic("slow").unwrap().replicas.awaits_any_log() { Vec::new() } else { dir.logs() };
         _ = passes.send([FIRST, SECOND].iter().all(|id| logs.iter().any(|log| log.topic_id() == *id)));
     }));
     node.resume();

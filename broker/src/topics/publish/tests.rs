@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use std::collections::BTreeMap;
+
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 
 use super::*;
@@ -45,5 +47,5 @@ async fn an_isr_change_settles_one_partition_of_a_large_topic() {
     let before = topics.topic("large").unwrap();
     let state = PartitionState { isr: vec![2], partition_epoch: 1, ..before.image.partitions[500].state() };
     assert_eq!(cost(topics, Record::PartitionChanged { id, partition: 500, state }).0, 1);
-    assert!(Arc::ptr_eq(&before.hosted, &topics.topic("large").unwrap().hosted));
+    assert!(Arc::ptr_eq(before.replicas.hosted(), topics.topic("large").unwrap().replicas.hosted()));
 }

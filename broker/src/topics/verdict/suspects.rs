@@ -36,8 +36,9 @@ impl Topics {
         let (registry, node) = (self.registry(), self.hosting.node_id);
         let mut suspects = Vec::new();
         for topic in registry.withholding().filter_map(|id| registry.topic_by_id(id)) {
-            let reported = topic.withheld.keys().filter(|index| !self.hosting.awaits_disk(&topic.image, **index));
-            suspects.extend(reported.map(|index| (topic.id(), *index as i32)));
+            let reported =
+                topic.replicas.withheld().filter(|(index, _)| !self.hosting.awaits_disk(&topic.image, *index));
+            suspects.extend(reported.map(|(index, _)| (topic.id(), index as i32)));
         }
         if self.dirs().iter().any(|flusher| flusher.dir().has_quarantined_logs()) {
             for topic in registry.topics() {
@@ -73,7 +74,7 @@ impl Hosting {
     pub(super) fn awaits_any_disk(&self) -> bool {
         let registry = self.registry.load();
         let mut topics = registry.withholding().filter_map(|id| registry.topic_by_id(id));
-        topics.any(|topic| topic.withheld.keys().any(|index| self.awaits_disk(&topic.image, *index)))
+        topics.any(|topic| topic.replicas.withheld().any(|(index, _)| self.awaits_disk(&topic.image, index)))
     }
 
     /// Whether a log that was not found is known to have existed. Otherwise a crash or a restore may have come before its creation.
@@ -89,10 +90,11 @@ impl Hosting {
     pub(super) fn log_suspects(&self) {
         let registry = self.registry.load();
         for topic in registry.withholding().filter_map(|id| registry.topic_by_id(id)) {
-            let (missing, incomplete): (Vec<usize>, Vec<usize>) =
-                topic.withheld.keys().partition(|index| topic.withheld[*index].is_none());
+            let withheld =
+                |has_log| topic.replicas.withheld().filter(move |it| it.1 == has_log).map(|(index, _)| index);
+            let missing = Vec::from_iter(withheld(false));
             let (outdated, incomplete): (Vec<usize>, Vec<usize>) =
-                incomplete.into_iter().partition(|index| self.awaits_disk(&topic.image, *index));
+                withheld(true).partition(|index| self.awaits_disk(&topic.image, *index));
             if !outdated.is_empty() {
                 tracing::error!(
                     topic = %topic.name(), partitions = ?outdated, absent = %self.absent_dirs(&registry.image).join(", "),
