@@ -19,6 +19,7 @@ mod admin;
 mod environment;
 pub mod external;
 mod faults;
+mod node_settings;
 mod operator;
 mod random_config;
 mod report;
@@ -32,6 +33,7 @@ use std::process::ExitCode;
 use clap::Args;
 use jackdaw_client::ClientError;
 use jackdaw_log_tools::bucket::AuditBucket;
+use jackdaw_terminal::duration::Unit;
 use jackdaw_terminal::output::{self, OutputArgs};
 use thiserror::Error;
 
@@ -61,7 +63,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "DIR", default_value = "chaos")]
     out: PathBuf,
     /// How long to inject faults
-    #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = Unit::Seconds.whole::<u64>(1..=86_400))]
     duration: u64,
     /// Seed for the fault schedule and all other random choices [default: random]
     #[arg(long)]
@@ -100,7 +102,7 @@ pub(crate) struct RunArgs {
     #[arg(long, default_value_t = 120, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     rate: u32,
     /// Fail if a partition takes longer than this to recover after a fault is healed
-    #[arg(long, value_name = "SECONDS", default_value_t = 10)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = Unit::Seconds.whole::<u64>(0..=u64::MAX))]
     back_within: u64,
     /// Size of each node's disk
     #[arg(long, value_name = "MIB", default_value_t = 512, value_parser = clap::value_parser!(u64).range(128..=65_536))]

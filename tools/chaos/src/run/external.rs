@@ -12,6 +12,7 @@ use jackdaw_tiered::mock::MockS3;
 
 use super::admin::Admin;
 use super::environment::store::ObjectStore;
+pub use super::node_settings::NodeSettings;
 pub use super::operator::shrink::remove_steps;
 use super::random_config::{Drawn, Fixed};
 use super::report::bucket::Contents;

@@ -14,9 +14,20 @@ use super::proxy::Pids;
 use super::volume::Volume;
 use super::{namespaces, system};
 use crate::run::RunError;
+use crate::run::node_settings::NodeSettings;
 
 /// How long a clean stop may take before the process is killed; that is told.
 const STOP: Duration = Duration::from_secs(30);
+
+/// The balancer only plans, because faults choose where replicas are, and need them on the small second disk too.
+const SETTINGS: &str = "inter.broker.listener.name=PLAINTEXT
+transaction.state.log.min.isr=2
+share.coordinator.state.topic.min.isr=2
+min.insync.replicas=2
+auto.create.topics.enable=false
+balancer.mode=plan
+log.retention.ms=-1
+log.retention.check.interval.ms=1000";
 
 /// Of the metadata, after which controllers make a snapshot: a node that was away for long enough needs one.
 pub(crate) const SNAPSHOT_BYTES: u32 = 64 << 10;
@@ -104,37 +115,20 @@ impl Plan {
     }
 
     fn properties(&self, id: usize, data: &[PathBuf], snapshot_bytes: u32) -> String {
-        let voters: Vec<String> =
-            (1..=self.nodes).map(|node| format!("{node}@{}", self.controller_address(node))).collect();
-        let copies = self.nodes.min(3);
-        let [broker, controller] = self.listeners(id);
-        let mut lines = vec![
-            "process.roles=broker,controller".to_owned(),
-            format!("node.id={id}"),
-            format!("controller.quorum.voters={}", voters.join(",")),
-            "controller.listener.names=CONTROLLER".to_owned(),
-            format!("listeners=PLAINTEXT://{broker},CONTROLLER://{controller}"),
-            format!("advertised.listeners=PLAINTEXT://{}", self.address(id)),
-            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT".to_owned(),
-            "inter.broker.listener.name=PLAINTEXT".to_owned(),
-            format!("log.dirs={}", data.iter().map(|dir| dir.display().to_string()).collect::<Vec<_>>().join(",")),
-            format!("offsets.topic.replication.factor={copies}"),
-            "offsets.topic.num.partitions=6".to_owned(),
-            format!("transaction.state.log.replication.factor={copies}"),
-            "transaction.state.log.min.isr=2".to_owned(),
-            "transaction.state.log.num.partitions=6".to_owned(),
-            format!("share.coordinator.state.topic.replication.factor={copies}"),
-            "share.coordinator.state.topic.min.isr=2".to_owned(),
-            "share.coordinator.state.topic.num.partitions=6".to_owned(),
-            "min.insync.replicas=2".to_owned(),
-            "group.initial.rebalance.delay.ms=0".to_owned(),
-            "auto.create.topics.enable=false".to_owned(),
-            // Faults choose where replicas are, and need them on the small second disk too.
-            "balancer.mode=plan".to_owned(),
-            "log.retention.ms=-1".to_owned(),
-            "log.retention.check.interval.ms=1000".to_owned(),
-            format!("metadata.log.max.record.bytes.between.snapshots={snapshot_bytes}"),
-        ];
+        let [broker, controller] = self.listeners(id).map(Some);
+        let node = NodeSettings {
+            id,
+            broker,
+            controller,
+            voters: (1..=self.nodes).map(|node| (node, self.controller_address(node))).collect(),
+            log_dirs: data.iter().map(|dir| dir.display().to_string()).collect(),
+            internal_partitions: 6,
+            internal_replicas: self.nodes.min(3),
+        };
+        let mut lines = node.lines();
+        lines.push(SETTINGS.to_owned());
+        lines.push(format!("advertised.listeners=PLAINTEXT://{}", self.address(id)));
+        lines.push(format!("metadata.log.max.record.bytes.between.snapshots={snapshot_bytes}"));
         lines.extend(self.has_metrics.then(|| format!("metrics.listener={}", self.metrics_address(id))));
         lines.extend(self.settings.iter().cloned());
         lines.join("\n") + "\n"

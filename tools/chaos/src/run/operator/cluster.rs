@@ -12,24 +12,19 @@ use socket2::{Domain, Socket, Type};
 use super::shell::{Outcome, PATIENCE, Process, Shell, sleep_ms};
 use crate::run::environment::links::Links;
 use crate::run::environment::proxy::{self, Pids};
+use crate::run::node_settings::NodeSettings;
 
 pub(super) const MAX_NODES: usize = 4;
 
 /// Short intervals turn seconds into a long time for retention, compaction, uploads and the sweeper.
-const SETTINGS: &str = "controller.listener.names=CONTROLLER
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
-auto.leader.rebalance.enable=false
+const SETTINGS: &str = "auto.leader.rebalance.enable=false
 broker.heartbeat.interval.ms=400
 broker.session.timeout.ms=3000
 replica.lag.time.max.ms=4000
 min.insync.replicas=1
-offsets.topic.num.partitions=1
-transaction.state.log.num.partitions=1
 transaction.state.log.min.isr=1
 transaction.abort.timed.out.transaction.cleanup.interval.ms=1000
-share.coordinator.state.topic.num.partitions=1
 share.coordinator.state.topic.min.isr=1
-group.initial.rebalance.delay.ms=0
 group.share.min.heartbeat.interval.ms=100
 group.share.heartbeat.interval.ms=100
 group.share.assignment.interval.ms=0
@@ -209,23 +204,19 @@ impl Cluster {
     /// Writes a node's properties, and returns the name of the file.
     pub(super) fn configure(&self, index: usize) -> Outcome<String> {
         let node = &self.nodes[index];
-        let client = format!("PLAINTEXT://{}", node.address());
-        let controller = format!("CONTROLLER://{}", node.controller_port.address());
-        let (roles, listeners) = match node.role {
-            Role::Combined => ("broker,controller", format!("{client},{controller}")),
-            Role::Controller => ("controller", controller),
-            Role::Broker => ("broker", client),
-        };
         let port = |index: usize| node.proxy_port.as_ref().unwrap_or(&self.nodes[index].controller_port);
-        let voter = |index: usize| format!("{}@{}", self.nodes[index].id, port(index).address());
-        let voters: Vec<String> = self.voters().into_iter().map(voter).collect();
-        let mut lines = vec![
-            SETTINGS.to_owned(),
-            format!("node.id={}\nprocess.roles={roles}\nlisteners={listeners}\nlog.dirs={}", node.id, node.name),
-            format!("controller.quorum.voters={}", voters.join(",")),
-        ];
-        let replicated = ["default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic"];
-        lines.extend(replicated.map(|name| format!("{name}.replication.factor={}", self.brokers().len().min(2))));
+        let replicas = self.brokers().len().min(2);
+        let settings = NodeSettings {
+            id: node.id,
+            broker: (node.role != Role::Controller).then(|| node.address()),
+            controller: (node.role != Role::Broker).then(|| node.controller_address()),
+            voters: self.voters().into_iter().map(|index| (self.nodes[index].id, port(index).address())).collect(),
+            log_dirs: vec![node.name.clone()],
+            internal_partitions: 1,
+            internal_replicas: replicas,
+        };
+        let mut lines = settings.lines();
+        lines.extend([SETTINGS.to_owned(), format!("default.replication.factor={replicas}")]);
         lines.extend(self.settings.store.iter().cloned());
         let retention_ms = self.settings.retention_ms.filter(|_| node.role != Role::Controller);
         lines.extend(retention_ms.map(|ms| format!("log.retention.ms={ms}")));
