@@ -25,6 +25,7 @@ const REFUSED_SINCE: i16 = 5;
 struct Named {
     name: Option<TopicName>,
     id: Uuid,
+    is_by_name: bool,
 }
 
 impl Handler for DeleteTopicsRequest {
@@ -53,7 +54,13 @@ impl Handler for DeleteTopicsRequest {
         // Groups forgot what they committed there before this returned. By now the topic may be there again, with new
         // offsets.
         for (named, outcome) in resolved.into_iter().zip(deleted) {
-            responses.push(result(named, outcome.err().map(|error| errors::delete_topic(&error))));
+            responses.push(match outcome {
+                // Another request has deleted it since its name was resolved.
+                Err(DeleteTopicError::UnknownTopicId) if named.is_by_name => {
+                    result(Named { id: Uuid::nil(), ..named }, Some(unknown_name()))
+                }
+                outcome => result(named, outcome.err().map(|error| errors::delete_topic(&error))),
+            });
         }
         if ctx.api_version == 0 {
             responses.iter_mut().for_each(|topic| topic.error_code = Release::V0_10_1.code(topic.error_code));
@@ -72,9 +79,17 @@ impl Forwarded for DeleteTopicsRequest {
 
 fn named(request: DeleteTopicsRequest, version: i16) -> Vec<Named> {
     if version >= TOPICS_SINCE {
-        return request.topics.into_iter().map(|topic| Named { name: topic.name, id: topic.topic_id }).collect();
+        return request
+            .topics
+            .into_iter()
+            .map(|topic| Named { is_by_name: topic.name.is_some(), name: topic.name, id: topic.topic_id })
+            .collect();
     }
-    request.topic_names.into_iter().map(|name| Named { name: Some(name), id: Uuid::nil() }).collect()
+    request.topic_names.into_iter().map(|name| Named { name: Some(name), id: Uuid::nil(), is_by_name: true }).collect()
+}
+
+fn unknown_name() -> Failure {
+    Failure::with(ResponseError::UnknownTopicOrPartition, "This server does not host this topic-partition.")
 }
 
 /// Finds name and id of each topic; wrong and repeated ones are answered at once.
@@ -106,10 +121,7 @@ fn resolve(named: Vec<Named>, registry: &Registry, ctx: &Context<'_>) -> (Vec<De
                 found => found.ok_or_else(|| errors::delete_topic(&DeleteTopicError::UnknownTopicId)),
             },
             Some(name) if !may_know(name) => Err(denied()),
-            Some(name) => registry.topic(name).ok_or_else(|| {
-                let message = "This server does not host this topic-partition.";
-                Failure::with(ResponseError::UnknownTopicOrPartition, message)
-            }),
+            Some(name) => registry.topic(name).ok_or_else(unknown_name),
         };
         let found = found.and_then(|found| match may_delete(found.name()) {
             false => Err(denied()),
