@@ -2,6 +2,7 @@
 //!
 //! The records of one call are an *entry*: a directory `TOPIC-PARTITION.ID-discarded` in the log directory, with segment files
 //! and a description. `entry` has the description, `keep` writes the files, `index` lists the entries, and `store` releases them.
+//! `space` has the rule by which deleted topics are evicted.
 //! Retention, compaction and DeleteRecords remove segments by themselves, because they are meant to erase records.
 //!
 //! Internal: the broker and the tools use this module, and it may change in any release.
@@ -9,6 +10,7 @@
 mod entry;
 mod index;
 mod keep;
+mod space;
 mod store;
 
 use std::cell::Cell;
@@ -27,7 +29,7 @@ pub use entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
 pub use index::Kept;
 pub(crate) use keep::{Part, log_bytes};
 pub use store::Limits;
-pub(crate) use store::Store;
+pub(crate) use store::{Store, is_short_of_space};
 
 /// A soft-deleted log to bring back.
 #[derive(Debug, Clone)]
@@ -62,6 +64,16 @@ pub(crate) enum Records<'a> {
     Files(Vec<Part>),
     /// In a partition's directory, which nothing writes to any more.
     Directory(&'a Path),
+    /// In such a directory, which [`prepare`] has described as this entry. The file system was synced since.
+    Prepared(&'a Entry),
+}
+
+/// Describes a partition's directory without a sync, so that many can share one. After `None`, [`discard`] tries it again, and
+/// reports the cause.
+pub(crate) fn prepare(store: &Store, request: &Request<'_>, path: &Path) -> Option<Entry> {
+    let mut entry = request.entry();
+    (store.rejection(request.disk).is_none() && keep::prepare_unsynced(request.disk, path, &mut entry).is_ok())
+        .then_some(entry)
 }
 
 /// Keeps the records durably, as far as there is space, and then calls `remove`, which takes them out of their log.
@@ -88,10 +100,16 @@ pub(crate) fn discard<T>(
     let mut failure = match &records {
         Records::Files(parts) => keep::files(disk, store, parts, &mut entry, &path)?,
         Records::Directory(directory) => keep::directory(disk, store, directory, &mut entry)?,
+        Records::Prepared(prepared) => {
+            entry.clone_from(prepared);
+            None
+        }
     };
     match records {
         Records::Files(_) => permit.is_linked = entry.has_records(),
-        Records::Directory(_) => permit.destination = (is_stray || failure.is_none()).then(|| path.clone()),
+        Records::Directory(_) | Records::Prepared(_) => {
+            permit.destination = (is_stray || failure.is_none()).then(|| path.clone())
+        }
     }
     let result = remove(&permit);
     match permit.outcome.get() {

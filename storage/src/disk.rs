@@ -45,8 +45,8 @@ pub use map::trim_heap;
 pub use priority::lower_thread_priority;
 pub use process::ProcessUsage;
 pub use sendfile::send_from_file;
-pub(crate) use space::unless_full;
 use space::{Space, is_want_of_space};
+pub(crate) use space::{Usage, unless_full};
 pub(crate) use stamp::Stamp;
 use syncfs::SyncQueue;
 use trash::Trash;
@@ -491,9 +491,15 @@ impl Disk {
 
     /// Size of the file system and what of it may still be used, in bytes.
     pub(crate) fn total_and_usable(&self) -> Result<(u64, u64), StorageError> {
+        self.bytes_and_inodes().map(|[bytes, _]| (bytes.total, bytes.usable))
+    }
+
+    /// The usage of the file system. One without a fixed number of inodes may report none.
+    pub(crate) fn bytes_and_inodes(&self) -> Result<[Usage; 2], StorageError> {
         let stat = rustix::fs::fstatvfs(&self.root_file)
             .map_err(|e| StorageError::io("measure the file system of", &self.root, e.into()))?;
-        Ok((stat.f_blocks * stat.f_frsize, stat.f_bavail * stat.f_frsize))
+        let bytes = Usage { total: stat.f_blocks * stat.f_frsize, usable: stat.f_bavail * stat.f_frsize };
+        Ok([bytes, Usage { total: stat.f_files, usable: stat.f_favail }])
     }
 }
 

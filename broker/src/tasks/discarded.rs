@@ -85,7 +85,7 @@ async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
         let ids = entries.iter().filter(|kept| kept.entry.reason != Reason::Stray).map(|kept| kept.entry.topic_id);
         known_topics.extend(ids.filter(|id| deleted_topics::get(&before, *id).is_some()));
         drop(before);
-        if (!entries.is_empty() || dir.discarded_bytes(Kept::yields_space) > 0) && dir.is_online() {
+        if (!entries.is_empty() || dir.deleted_topic_bytes() > 0) && dir.is_online() {
             let mut deletions =
                 deletions(broker, &entries, &mut known_topics, round.is_multiple_of(REMOTE_ROUNDS)).await;
             let uptime = broker.clock.monotonic().saturating_sub(began);

@@ -5,9 +5,15 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::LogDir;
-use crate::discard::{Entry, Kept, Limits, Reason, log_bytes};
+use crate::discard::{Entry, Kept, Limits, Reason, is_short_of_space, log_bytes};
 use crate::error::StorageError;
 use crate::log::Log;
+use crate::names::{base_of, file_name};
+use crate::times::newest_known;
+use crate::walk::{Walker, Want};
+
+/// Bounds the search for the first batch of a log whose start offset is within a segment.
+const MAX_SKIPPED_BATCHES: usize = 10_000;
 
 impl LogDir {
     /// [`LogDir::detach`] for another reason than the deletion of the topic.
@@ -26,6 +32,35 @@ impl LogDir {
     #[doc(hidden)]
     pub fn discarded_bytes(&self, is_selected: fn(&Kept) -> bool) -> u64 {
         self.shared.discarded.bytes(is_selected)
+    }
+
+    /// The disk space that the logs of deleted topics take. Never waits for the disk.
+    #[doc(hidden)]
+    pub fn deleted_topic_bytes(&self) -> u64 {
+        self.shared.discarded.deleted_topic_bytes()
+    }
+
+    /// Whether the disk is so full that it keeps only small deleted topics.
+    #[doc(hidden)]
+    pub fn is_short_of_space(&self) -> Result<bool, StorageError> {
+        is_short_of_space(&self.shared.disk)
+    }
+
+    /// The largest timestamp of an entry's first batch, if it has one and can be read.
+    #[doc(hidden)]
+    pub fn first_discarded_timestamp(&self, kept: &Kept) -> Option<i64> {
+        let (disk, path, start) = (&self.shared.disk, self.path().join(&*kept.name), kept.entry.kept_from);
+        let segments = disk.list(&path).ok()?.into_iter().filter_map(|it| Some((base_of(&it.name, "log")?, it.len)));
+        let (base, len) = segments.filter(|(base, _)| *base <= start).max()?;
+        let file = disk.open_read(&path.join(file_name(base, "log"))).ok()?;
+        let mut walker = Walker::new(&file, 0, len, base);
+        for _ in 0..MAX_SKIPPED_BATCHES {
+            let header = walker.next(|_| Want::Header).ok()??.header;
+            if header.last_offset() >= start {
+                return Some(newest_known(&header)).filter(|timestamp| *timestamp >= 0);
+            }
+        }
+        None
     }
 
     /// Holds the logs of a topic while it can be undeleted, so that they cost no periodic work. They can still be evicted.

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::cleaned::Cleaned;
 use super::corruption::FoundDamage;
-use super::flush::{SYNCS_AT_ONCE, flush_many};
+use super::flush::{SYNC_TOGETHER_MIN, SYNCS_AT_ONCE, flush_many};
 use super::parallel::in_parallel;
 use super::recovery_point::lower_in_place;
 use super::retention_schedule::Agenda;
@@ -18,7 +18,7 @@ use crate::checkpoint::{
     HIGH_WATERMARK, LOG_START, OffsetLines, PARTITION_METADATA, RECOVERY_POINT, encode_partition_metadata,
 };
 use crate::config::LogConfig;
-use crate::discard::{Reason, Store};
+use crate::discard::{Entry, Reason, Records, Store};
 use crate::disk::Disk;
 use crate::disk::What;
 use crate::epochs::Epochs;
@@ -198,9 +198,11 @@ impl Shared {
         // Whatever fails from here on: a new log of such a name is not to be taken for compacted.
         let forgotten = self.forget_cleaned(logs);
         let present = Vec::from_iter(logs.iter().filter(|log| self.has(log)));
-        // Each entry takes a few syncs, and the client that deletes a topic waits for all.
-        let threads = if reason == Reason::SoftDeleted { SYNCS_AT_ONCE } else { 1 };
-        let removed = in_parallel(threads, present.len(), 1, |at| self.remove_log(present[at.start], reason));
+        let prepared = if reason == Reason::SoftDeleted { self.prepare_together(&present)? } else { Vec::new() };
+        // Otherwise each entry takes a few syncs, and the client that deletes a topic waits for all.
+        let threads = if reason == Reason::SoftDeleted && prepared.is_empty() { SYNCS_AT_ONCE } else { 1 };
+        let remove = |at: usize| self.remove_log(present[at], reason, prepared.get(at).and_then(Option::as_ref));
+        let removed = in_parallel(threads, present.len(), 1, |at| remove(at.start));
         removed.into_iter().try_for_each(|result| result.map(drop))?;
         if !present.is_empty() {
             self.disk.sync_dir(self.disk.root())?;
@@ -214,13 +216,22 @@ impl Shared {
         forgotten
     }
 
+    /// Describes many soft-deleted logs with one sync. Empty if each is to be synced by itself.
+    fn prepare_together(&self, logs: &[&Arc<Log>]) -> Result<Vec<Option<Entry>>, StorageError> {
+        if !self.disk.syncs_together(logs.len(), SYNC_TOGETHER_MIN) {
+            return Ok(Vec::new());
+        }
+        let prepared = logs.iter().map(|log| log.prepare_soft_deletion(&self.discarded)).collect();
+        self.disk.sync_file_system().map(|()| prepared)
+    }
+
     pub(super) fn set_aside(&self, log: &Arc<Log>) -> Result<PathBuf, StorageError> {
         log.stop_cleaning();
         // No start will bring it what the journal holds.
         self.leave_journal(&log.key())?;
         log.mark_deleted();
         let forgotten = self.forget_cleaned(std::slice::from_ref(log));
-        let aside = if self.has(log) { self.remove_log(log, Reason::Stray)? } else { None };
+        let aside = if self.has(log) { self.remove_log(log, Reason::Stray, None)? } else { None };
         let aside = aside
             .ok_or_else(|| StorageError::Deleted { topic: Arc::clone(log.topic_arc()), partition: log.partition() })?;
         self.disk.sync_dir(self.disk.root())?;
@@ -232,8 +243,14 @@ impl Shared {
     }
 
     /// Frees the name of a log that is out of service. Returns the path under which it is kept, if it is.
-    fn remove_log(&self, log: &Arc<Log>, reason: Reason) -> Result<Option<PathBuf>, StorageError> {
-        log.discard_all(reason, |permit| {
+    fn remove_log(
+        &self,
+        log: &Arc<Log>,
+        reason: Reason,
+        prepared: Option<&Entry>,
+    ) -> Result<Option<PathBuf>, StorageError> {
+        let records = prepared.map_or(Records::Directory(log.path()), Records::Prepared);
+        log.discard_from(reason, (0, 0), records, |permit| {
             let mut checkpointing = self.checkpointing.lock();
             let mut logs = self.logs.lock();
             if !logs.get(&log.key()).is_some_and(|present| Arc::ptr_eq(present, log)) {

@@ -54,7 +54,7 @@ pub enum Reason {
     Journal,
     /// An operator has restored them below the partition's log start offset.
     Restored,
-    /// A user deleted the topic, and may undelete it. The entry stays even without records, because it has the log's offsets.
+    /// A user deleted the topic, and may undelete it. Even an empty log has an entry, which has its offsets.
     SoftDeleted,
 }
 
@@ -161,11 +161,6 @@ impl Entry {
     #[must_use]
     pub fn has_records(&self) -> bool {
         self.kept_from < self.end_offset
-    }
-
-    /// Whether it stays listed when none is.
-    pub(super) fn outlives_its_records(&self) -> bool {
-        self.severity == Severity::Incident || self.reason == Reason::SoftDeleted
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::entry::{Entry, Reason, Severity};
+use super::space::Footprint;
 
 /// An entry in a log directory. An incident stays until it expires, even if none of its records could be kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub struct Kept {
     pub entry: Entry,
     /// The size of its segments and their indexes.
     pub bytes: u64,
+    /// With its directory and all other files.
+    pub(super) footprint: Footprint,
     /// False if not even the description could be written.
     pub(super) is_on_disk: bool,
 }
@@ -27,6 +30,12 @@ impl Kept {
     #[must_use]
     pub fn yields_space(&self) -> bool {
         self.entry.reason != Reason::Stray && self.entry.severity != Severity::Incident
+    }
+
+    /// The disk space that it takes, in whole blocks.
+    #[must_use]
+    pub fn disk_bytes(&self) -> u64 {
+        self.footprint.bytes
     }
 }
 
@@ -38,6 +47,7 @@ pub(super) struct Index {
     held_topics: BTreeSet<Uuid>,
     /// The names of the soft-deleted logs, by topic id and partition.
     soft_deleted: BTreeSet<(Uuid, i32, Arc<str>)>,
+    soft_deleted_footprint: Footprint,
 }
 
 impl Index {
@@ -55,6 +65,10 @@ impl Index {
 
     pub(super) fn held_bytes(&self) -> u64 {
         self.held_bytes
+    }
+
+    pub(super) fn soft_deleted_footprint(&self) -> Footprint {
+        self.soft_deleted_footprint
     }
 
     /// The soft-deleted logs of a topic, from this partition on.
@@ -76,6 +90,7 @@ impl Index {
         self.remove(&kept);
         if reason == Reason::SoftDeleted {
             self.soft_deleted.insert((topic_id, partition, Arc::clone(&name)));
+            self.soft_deleted_footprint += kept.footprint;
         }
         if reason == Reason::SoftDeleted && self.held_topics.contains(&topic_id) {
             self.held_bytes += kept.bytes;
@@ -86,8 +101,10 @@ impl Index {
     }
 
     pub(super) fn remove(&mut self, kept: &Kept) {
-        self.unheld.remove(&kept.name);
-        self.held_bytes -= self.held.remove(&kept.name).map_or(0, |it| it.bytes);
-        self.soft_deleted.remove(&(kept.entry.topic_id, kept.entry.partition, Arc::clone(&kept.name)));
+        let held = self.held.remove(&kept.name).inspect(|held| self.held_bytes -= held.bytes);
+        let Some(listed) = held.or_else(|| self.unheld.remove(&kept.name)) else { return };
+        if self.soft_deleted.remove(&(listed.entry.topic_id, listed.entry.partition, Arc::clone(&listed.name))) {
+            self.soft_deleted_footprint -= listed.footprint;
+        }
     }
 }

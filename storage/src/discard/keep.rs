@@ -173,15 +173,30 @@ pub(super) fn directory(
 }
 
 fn prepare(disk: &Disk, path: &Path, entry: &mut Entry) -> Result<(), StorageError> {
+    if let Some(last) = begin(disk, path, entry)? {
+        settle(disk, &last)?;
+    }
+    describe(disk, entry, path)
+}
+
+/// [`directory`] without its syncs. A crash may leave a torn description in the log's directory, where nothing reads it.
+pub(super) fn prepare_unsynced(disk: &Disk, path: &Path, entry: &mut Entry) -> Result<(), StorageError> {
+    if let Some(last) = begin(disk, path, entry)? {
+        disk.open_data(&last, false)?.trim(disk)?;
+    }
+    (entry.kept_from, entry.log_bytes) = (entry.first_offset, log_bytes(disk, path)?);
+    disk.write_file(&path.join(DESCRIPTION), &entry.encode())
+}
+
+/// Sets the entry's time, and returns the file of the last segment.
+fn begin(disk: &Disk, path: &Path, entry: &mut Entry) -> Result<Option<PathBuf>, StorageError> {
     let files = disk.list(path)?;
     // Deleted records, which the trash would not find under the directory's new name.
     for file in files.iter().filter(|file| file.name.ends_with(".deleted")) {
         disk.remove_file(&path.join(&file.name))?;
     }
-    if let Some(last) = files.iter().filter_map(|file| base_of(&file.name, "log")).max() {
-        settle(disk, &path.join(file_name(last, "log")))?;
-    }
     disk.write_file(&path.join(DESCRIPTION), &[])?;
     entry.time_ms = disk.modified_ms(&path.join(DESCRIPTION))?;
-    describe(disk, entry, path)
+    let last = files.iter().filter_map(|file| base_of(&file.name, "log")).max();
+    Ok(last.map(|last| path.join(file_name(last, "log"))))
 }

@@ -12,13 +12,16 @@ use uuid::Uuid;
 use super::entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
 use super::index::{Index, Kept};
 use super::keep::{FULL, describe, log_bytes};
+use super::space::{self, Footprint};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
 use crate::names::temporary_name;
 
-/// Bounds the memory and the inodes that small entries take. The controller bounds those of deleted topics.
+/// Bounds the memory and the inodes that small entries take. Those of deleted topics have [their own rule](space).
 const MAX_ENTRIES: usize = 10_000;
 const OVER_SHARE: &str = "they exceed log.discarded.max.disk.percent";
+const FEW_BLOCKS: &str = "the disk is over 80 % full";
+const FEW_INODES: &str = "over 80 % of the disk's inodes are used";
 pub(super) const LOW_SPACE: &str = "the disk is nearly full";
 
 /// How long discarded records are kept, and how much space they may take.
@@ -28,12 +31,14 @@ pub struct Limits {
     pub retention_ms: i64,
     /// `log.discarded.max.disk.percent`
     pub disk_percent: u8,
+    /// Whether deleted topics count towards that share. They do if an operator has set it.
+    pub includes_deleted_topics: bool,
 }
 
 impl Default for Limits {
     /// Until the settings are known, only the free space limits what is kept.
     fn default() -> Limits {
-        Limits { retention_ms: i64::MAX, disk_percent: 100 }
+        Limits { retention_ms: i64::MAX, disk_percent: 100, includes_deleted_topics: true }
     }
 }
 
@@ -62,31 +67,46 @@ impl SegmentFiles {
     }
 }
 
-/// By base offset.
-fn segments(disk: &Disk, path: &Path) -> Result<BTreeMap<i64, SegmentFiles>, StorageError> {
-    let mut segments = BTreeMap::<i64, SegmentFiles>::new();
-    for file in disk.list(path)? {
-        let Some(base) = file.name.split_once('.').and_then(|(digits, _)| digits.parse().ok()) else { continue };
-        let segment = segments.entry(base).or_default();
-        segment.bytes += file.len;
-        segment.names.push(file.name);
+/// The files of an entry.
+#[derive(Default)]
+struct Listing {
+    /// By base offset.
+    segments: BTreeMap<i64, SegmentFiles>,
+    footprint: Footprint,
+}
+
+impl Listing {
+    fn read(disk: &Disk, path: &Path) -> Result<Listing, StorageError> {
+        let (files, mut segments) = (disk.list(path)?, BTreeMap::<i64, SegmentFiles>::new());
+        let footprint = Footprint::of(files.iter().map(|file| file.len));
+        for file in files {
+            let Some(base) = file.name.split_once('.').and_then(|(digits, _)| digits.parse().ok()) else { continue };
+            let segment = segments.entry(base).or_default();
+            segment.bytes += file.len;
+            segment.names.push(file.name);
+        }
+        Ok(Listing { segments, footprint })
     }
-    Ok(segments)
+
+    fn kept(&self, name: Arc<str>, entry: Entry) -> Kept {
+        let bytes = self.segments.values().map(|segment| segment.bytes).sum();
+        Kept { name, entry, bytes, footprint: self.footprint, is_on_disk: true }
+    }
 }
 
-fn size_of_files(disk: &Disk, path: &Path) -> Result<u64, StorageError> {
-    Ok(segments(disk, path)?.values().map(|segment| segment.bytes).sum())
-}
-
-/// An entry as its files have it, with their size. An interrupted eviction or an operator may have removed the first segments of a
-/// soft-deleted log.
-fn measure(disk: &Disk, path: &Path, mut entry: Entry) -> Result<(Entry, u64), StorageError> {
-    let segments = segments(disk, path)?;
-    let first = segments.iter().find(|(_, it)| it.has_data()).map_or(entry.end_offset, |(base, _)| *base);
+/// An entry as its files have it. An interrupted eviction or an operator may have removed the first segments of a soft-deleted log.
+fn measure(disk: &Disk, name: &str, mut entry: Entry) -> Result<Kept, StorageError> {
+    let path = disk.root().join(name);
+    let listing = Listing::read(disk, &path)?;
+    let first = listing.segments.iter().find(|(_, it)| it.has_data()).map_or(entry.end_offset, |(base, _)| *base);
     if entry.reason == Reason::SoftDeleted && first > entry.kept_from {
-        (entry.kept_from, entry.log_bytes) = (first, log_bytes(disk, path)?);
+        (entry.kept_from, entry.log_bytes) = (first, log_bytes(disk, &path)?);
     }
-    Ok((entry, segments.values().map(|segment| segment.bytes).sum()))
+    Ok(listing.kept(name.into(), entry))
+}
+
+fn is_deleted_topic(kept: &Kept) -> bool {
+    kept.entry.reason == Reason::SoftDeleted
 }
 
 /// Within a severity the largest entry is the least valuable, so that one which cannot stay anyway does not displace the others.
@@ -103,13 +123,13 @@ impl Store {
             let Some((_, kind @ (DISCARDED | STRAY))) = name.rsplit_once('-') else { continue };
             let path = disk.root().join(&name);
             let read = || match disk.read_file(&path.join(DESCRIPTION)).map_err(|error| error.to_string())? {
-                Some(bytes) => measure(disk, &path, Entry::decode(&bytes)?).map_err(|error| error.to_string()),
+                Some(bytes) => measure(disk, &name, Entry::decode(&bytes)?).map_err(|error| error.to_string()),
                 None => Err(format!("{DESCRIPTION} is missing")),
             };
             match read() {
                 // A stray stays one, even if an interrupted removal has described it otherwise.
-                Ok((entry, _)) if kind == STRAY && entry.reason != Reason::Stray => {}
-                Ok((entry, bytes)) => self.put(Kept { name: name.as_str().into(), entry, bytes, is_on_disk: true }),
+                Ok(kept) if kind == STRAY && kept.entry.reason != Reason::Stray => {}
+                Ok(kept) => self.put(kept),
                 Err(_) if kind == STRAY => {}
                 Err(error) => tracing::warn!(
                     path = %path.display(), error,
@@ -135,6 +155,11 @@ impl Store {
         index.held_bytes() + index.unheld().iter().filter(|kept| is_selected(kept)).map(|kept| kept.bytes).sum::<u64>()
     }
 
+    /// The disk space that the logs of deleted topics take.
+    pub(crate) fn deleted_topic_bytes(&self) -> u64 {
+        self.index.lock().soft_deleted_footprint().bytes
+    }
+
     /// Since the directory was opened.
     pub(crate) fn incidents(&self) -> u64 {
         self.incidents.load(Ordering::Relaxed)
@@ -155,8 +180,7 @@ impl Store {
     pub(crate) fn remeasure(&self, disk: &Disk, name: &str) -> Result<Option<Kept>, StorageError> {
         let _changing = self.changing.lock();
         let Some(listed) = self.index.lock().get(name).cloned() else { return Ok(None) };
-        let (entry, bytes) = measure(disk, &disk.root().join(name), listed.entry.clone())?;
-        let kept = Kept { entry, bytes, ..Kept::clone(&listed) };
+        let kept = measure(disk, name, listed.entry.clone())?;
         self.put(kept.clone());
         Ok(Some(kept))
     }
@@ -188,9 +212,8 @@ impl Store {
         let is_renamed = || entry.reason == Reason::SoftDeleted && disk.exists(&path).unwrap_or(true);
         if entry.has_records() || is_incident || is_renamed() {
             // A size that cannot be measured now is measured at the next startup.
-            let bytes = size_of_files(disk, &path).unwrap_or(0);
-            let is_on_disk = disk.exists(&path).unwrap_or(true);
-            self.put(Kept { name: name.into(), entry, bytes, is_on_disk });
+            let kept = Listing::read(disk, &path).unwrap_or_default().kept(name.into(), entry);
+            self.put(Kept { is_on_disk: disk.exists(&path).unwrap_or(true), ..kept });
         } else if entry.reason != Reason::Stray {
             remove_unlisted(disk, &path);
         }
@@ -223,7 +246,7 @@ impl Store {
             if victims.iter().map(|kept| kept.bytes).sum::<u64>() < missing {
                 return Ok(Some(LOW_SPACE));
             }
-            self.evict(disk, &victims, missing, LOW_SPACE)?;
+            self.evict(disk, &victims, missing, |kept| kept.bytes, LOW_SPACE)?;
         }
         Ok(None)
     }
@@ -267,64 +290,120 @@ impl Store {
                 self.remove(disk, kept)?;
             }
         }
+        self.evict_deleted_topics(disk)?;
         self.evict_excess(disk)
     }
 
-    fn evict_excess(&self, disk: &Disk) -> Result<(), StorageError> {
-        let bytes @ 1.. = self.bytes(|kept| kept.entry.reason != Reason::Stray) else { return Ok(()) };
-        if let excess @ 1.. = bytes.saturating_sub(self.share_of(disk.total_and_usable()?.0)) {
-            self.evict(disk, &self.by_value(), excess, OVER_SHARE)?;
+    /// Applies the rule of [`space`].
+    fn evict_deleted_topics(&self, disk: &Disk) -> Result<(), StorageError> {
+        let taken = || self.index.lock().soft_deleted_footprint();
+        let victims = || Vec::from_iter(self.by_value().into_iter().filter(|kept| is_deleted_topic(kept)));
+        if taken().inodes == 0 {
+            return Ok(());
         }
-        // They take no more than they leave free, so they are released well before the disk is full.
-        if let excess @ 1.. = self.bytes(Kept::yields_space).saturating_sub(disk.total_and_usable()?.1).div_ceil(2) {
-            let mut victims = self.by_value();
-            victims.retain(|kept| kept.yields_space());
-            self.evict(disk, &victims, excess, LOW_SPACE)?;
+        if let excess @ 1.. = space::excess(taken().bytes, disk.bytes_and_inodes()?[0]) {
+            self.evict(disk, &victims(), excess, Kept::disk_bytes, FEW_BLOCKS)?;
+        }
+        if let mut excess @ 1.. = space::excess(taken().inodes, disk.bytes_and_inodes()?[1]) {
+            // Size says little about inodes, and the oldest deletion is the least likely to be undone.
+            let mut victims = victims();
+            victims.sort_by_key(|kept| kept.entry.time_ms);
+            for kept in victims {
+                self.evict_from(disk, &kept, u64::MAX, FEW_INODES)?;
+                excess = excess.saturating_sub(kept.footprint.inodes);
+                if excess == 0 {
+                    break;
+                }
+            }
         }
         Ok(())
     }
 
-    /// Evicts entries from a full disk, one severity at a time, until it has space again. Returns whether it has.
-    pub(crate) fn release(&self, disk: &Disk) -> bool {
-        let _changing = self.changing.lock();
-        Severity::ALL.into_iter().any(|severity| {
+    fn evict_excess(&self, disk: &Disk) -> Result<(), StorageError> {
+        let includes_deleted_topics = self.limits.lock().includes_deleted_topics;
+        let mut others = self.list();
+        others.retain(|kept| kept.entry.reason != Reason::Stray && !is_deleted_topic(kept));
+        let bytes = match includes_deleted_topics {
+            true => self.bytes(|kept| kept.entry.reason != Reason::Stray),
+            false => others.iter().map(|kept| kept.bytes).sum(),
+        };
+        if bytes == 0 {
+            return Ok(());
+        }
+        if let excess @ 1.. = bytes.saturating_sub(self.share_of(disk.total_and_usable()?.0)) {
             let mut victims = self.by_value();
-            victims.retain(|kept| kept.entry.severity == severity && kept.yields_space() && kept.bytes > 0);
-            // The next probe retries after a failure.
-            !victims.is_empty() && self.evict(disk, &victims, u64::MAX, FULL).is_ok() && disk.probe_space()
-        })
+            victims.retain(|kept| includes_deleted_topics || !is_deleted_topic(kept));
+            self.evict(disk, &victims, excess, |kept| kept.bytes, OVER_SHARE)?;
+        }
+        // The others take no more than they leave free, so they are released well before the disk is full.
+        let mut victims = self.list();
+        victims.retain(|kept| kept.yields_space() && !is_deleted_topic(kept));
+        let bytes: u64 = victims.iter().map(|kept| kept.bytes).sum();
+        if let excess @ 1.. = bytes.saturating_sub(disk.total_and_usable()?.1).div_ceil(2) {
+            victims.sort_by_key(|kept| value(kept));
+            self.evict(disk, &victims, excess, |kept| kept.bytes, LOW_SPACE)?;
+        }
+        Ok(())
     }
 
-    /// Frees `excess` bytes, segment by segment, from the first of `victims` on.
-    fn evict(&self, disk: &Disk, victims: &[Arc<Kept>], mut excess: u64, cause: &str) -> Result<(), StorageError> {
-        for kept in victims.iter().filter(|kept| kept.bytes > 0) {
-            let (entry, path) = (&kept.entry, disk.root().join(&*kept.name));
+    /// Evicts entries from a full disk until it has space again: the deleted topics, which may be what has filled it, and then one
+    /// severity at a time. Returns whether it has space.
+    pub(crate) fn release(&self, disk: &Disk) -> bool {
+        let _changing = self.changing.lock();
+        let frees_enough = |is_victim: &dyn Fn(&Kept) -> bool| {
+            let mut victims = self.by_value();
+            victims.retain(|kept| is_victim(kept) && kept.yields_space() && kept.disk_bytes() > 0);
+            // The next probe retries after a failure.
+            !victims.is_empty()
+                && self.evict(disk, &victims, u64::MAX, Kept::disk_bytes, FULL).is_ok()
+                && disk.probe_space()
+        };
+        frees_enough(&is_deleted_topic)
+            || Severity::ALL.into_iter().any(|severity| frees_enough(&|kept| kept.entry.severity == severity))
+    }
+
+    /// Frees `excess` bytes, as `size` counts them, from the first of `victims` on.
+    fn evict(
+        &self,
+        disk: &Disk,
+        victims: &[Arc<Kept>],
+        mut excess: u64,
+        size: fn(&Kept) -> u64,
+        cause: &str,
+    ) -> Result<(), StorageError> {
+        for kept in victims.iter().filter(|kept| size(kept) > 0) {
             if excess == 0 {
                 break;
             }
-            let mut offset = entry.end_offset;
-            if !disk.exists(&path)? {
-                excess = excess.saturating_sub(kept.bytes);
-                self.remove(disk, kept)?;
-                continue;
-            }
-            for (base, segment) in segments(disk, &path)? {
-                if excess == 0 && segment.has_data() {
-                    offset = offset.min(base);
-                    break;
-                }
-                excess = excess.saturating_sub(segment.bytes);
-            }
-            if offset > entry.kept_from {
-                entry.report_erased(entry.kept_from..offset, cause);
-            }
-            if offset >= entry.end_offset && !entry.outlives_its_records() {
-                self.remove(disk, kept)?;
-            } else {
-                self.trim(disk, kept, offset)?;
-            }
+            self.evict_from(disk, kept, excess, cause)?;
+            let left = self.index.lock().get(&kept.name).map_or(0, |left| size(left));
+            excess = excess.saturating_sub(size(kept).saturating_sub(left));
         }
         Ok(())
+    }
+
+    /// Removes the first segments of an entry, until they amount to `bytes`. Only an incident remains without its records.
+    fn evict_from(&self, disk: &Disk, kept: &Kept, mut bytes: u64, cause: &str) -> Result<(), StorageError> {
+        let (entry, path) = (&kept.entry, disk.root().join(&*kept.name));
+        if !disk.exists(&path)? {
+            return self.remove(disk, kept);
+        }
+        let mut offset = entry.end_offset;
+        for (base, segment) in Listing::read(disk, &path)?.segments {
+            if bytes == 0 && segment.has_data() {
+                offset = offset.min(base);
+                break;
+            }
+            bytes = bytes.saturating_sub(segment.bytes);
+        }
+        if offset > entry.kept_from {
+            entry.report_erased(entry.kept_from..offset, cause);
+        }
+        if offset >= entry.end_offset && entry.severity != Severity::Incident {
+            self.remove(disk, kept)
+        } else {
+            self.trim(disk, kept, offset)
+        }
     }
 
     /// Deletes the records below `offset` of the entry `name`, and the entry itself if none is left. An incident remains
@@ -353,7 +432,7 @@ impl Store {
     /// Removes the segments that end at or below `offset`, and hides the other records below it, as a log does.
     fn trim(&self, disk: &Disk, kept: &Kept, offset: i64) -> Result<(), StorageError> {
         let path = disk.root().join(&*kept.name);
-        let segments = segments(disk, &path)?;
+        let segments = Listing::read(disk, &path)?.segments;
         let containing = segments.range(..=offset).rev().find(|(_, segment)| segment.has_data());
         let first = if offset >= kept.entry.end_offset { i64::MAX } else { containing.map_or(0, |(base, _)| *base) };
         for name in segments.range(..first).flat_map(|(_, segment)| &segment.names) {
@@ -365,7 +444,8 @@ impl Store {
         let described = describe(disk, &mut entry, &path);
         let is_done = described.is_ok() || bytes == 0 || entry.reason == Reason::SoftDeleted;
         let entry = if is_done { entry } else { kept.entry.clone() };
-        self.put(Kept { entry, bytes, ..kept.clone() });
+        let footprint = Listing::read(disk, &path).map_or(kept.footprint, |left| left.footprint);
+        self.put(Kept { entry, bytes, footprint, ..kept.clone() });
         unless_full(described).map(drop)
     }
 
@@ -374,6 +454,11 @@ impl Store {
         self.unlist(kept);
         Ok(())
     }
+}
+
+/// Whether deleted topics are evicted from this disk, as far as they exceed their small share.
+pub(crate) fn is_short_of_space(disk: &Disk) -> Result<bool, StorageError> {
+    Ok(disk.is_full() || disk.bytes_and_inodes()?.into_iter().any(|usage| space::excess(u64::MAX, usage) > 0))
 }
 
 /// Removes the directory of an entry that is not listed, if it exists. After a failure, the next startup finds it.

@@ -23,6 +23,13 @@ pub(crate) fn is_want_of_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
+/// The bytes or the inodes of a file system.
+#[derive(Clone, Copy)]
+pub(crate) struct Usage {
+    pub(crate) total: u64,
+    pub(crate) usable: u64,
+}
+
 /// Whether the directory has room, and the error of the write that found it had none.
 #[derive(Default)]
 pub(super) struct Space {

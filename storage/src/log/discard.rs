@@ -5,21 +5,26 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::Log;
-use crate::discard::{Part, Permit, Reason, Records, Request, discard};
+use crate::discard::{Entry, Part, Permit, Reason, Records, Request, Store, discard, prepare};
 use crate::error::StorageError;
 use crate::segment::Segment;
 
 impl Log {
     /// Keeps the records from `from` on, and calls `remove` to take them out of the log. If it then starts at a higher offset,
     /// that is `restart_offset`.
-    pub(super) fn discard_from<T>(
+    pub(crate) fn discard_from<T>(
         &self,
         reason: Reason,
         (from, restart_offset): (i64, i64),
         records: Records<'_>,
         remove: impl FnOnce(&Permit<'_>) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
-        let request = Request {
+        let (request, directory) = (self.discard_request(reason, from, restart_offset), self.shared.upgrade());
+        discard(directory.as_deref().map(|directory| directory.discarded()), &request, records, remove)
+    }
+
+    fn discard_request(&self, reason: Reason, from: i64, restart_offset: i64) -> Request<'_> {
+        Request {
             disk: &self.disk,
             topic: &self.topic,
             partition: self.partition,
@@ -29,9 +34,7 @@ impl Log {
             restart_offset,
             high_watermark: self.high_watermark(),
             unconfirmed_end: self.loaded_end.load(Ordering::Relaxed),
-        };
-        let directory = self.shared.upgrade();
-        discard(directory.as_deref().map(|directory| directory.discarded()), &request, records, remove)
+        }
     }
 
     /// The same for the whole log, which is out of service.
@@ -41,6 +44,11 @@ impl Log {
         remove: impl FnOnce(&Permit<'_>) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
         self.discard_from(reason, (0, 0), Records::Directory(&self.path), remove)
+    }
+
+    /// The first step of a soft deletion that shares its syncs: see [`prepare`].
+    pub(crate) fn prepare_soft_deletion(&self, store: &Store) -> Option<Entry> {
+        prepare(store, &self.discard_request(Reason::SoftDeleted, 0, 0), &self.path)
     }
 
     /// The reason of a restart at `start`, and the first offset to keep.

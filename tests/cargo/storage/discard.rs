@@ -271,7 +271,7 @@ fn a_large_entry_is_evicted_before_an_older_small_one_of_its_severity() {
     std::fs::File::options().write(true).open(&data_files(&large)[0]).unwrap().set_len(share + 1).unwrap();
     drop(dir);
     let dir = open(temp.path(), &tiny());
-    dir.set_discard_limits(Limits { retention_ms: i64::MAX, disk_percent: 1 });
+    dir.set_discard_limits(Limits { retention_ms: i64::MAX, disk_percent: 1, includes_deleted_topics: false });
     dir.expire_discarded(NOW).unwrap();
     assert_eq!(dir.discarded().iter().map(|kept| kept.entry.kept_from).collect::<Vec<_>>(), [19, 5], "[DATA_LOSS]");
 }
@@ -326,7 +326,7 @@ fn an_incident_is_reported_although_the_settings_keep_nothing() {
     let disk = Arc::new(Faulty::new(temp.path()));
     let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
     let log = filled(&dir, 0, 20);
-    dir.set_discard_limits(Limits { retention_ms: 0, disk_percent: 10 });
+    dir.set_discard_limits(Limits { retention_ms: 0, disk_percent: 10, includes_deleted_topics: false });
     disk.set_room(Some(0));
     log.truncate_to(17).unwrap();
     dir.expire_discarded(NOW).unwrap();
@@ -340,9 +340,9 @@ fn an_incident_is_reported_although_the_settings_keep_nothing() {
 #[test]
 fn entries_expire_or_are_evicted_but_strays_stay() {
     for (limits, age_ms, left) in [
-        (Limits { retention_ms: DAY_MS, disk_percent: 10 }, DAY_MS - 1, 2),
-        (Limits { retention_ms: DAY_MS, disk_percent: 10 }, DAY_MS, 1),
-        (Limits { retention_ms: DAY_MS, disk_percent: 0 }, 0, 1),
+        (Limits { retention_ms: DAY_MS, disk_percent: 10, includes_deleted_topics: false }, DAY_MS - 1, 2),
+        (Limits { retention_ms: DAY_MS, disk_percent: 10, includes_deleted_topics: false }, DAY_MS, 1),
+        (Limits { retention_ms: DAY_MS, disk_percent: 0, includes_deleted_topics: false }, 0, 1),
     ] {
         let temp = fast_temp();
         let dir = open(temp.path(), &tiny());

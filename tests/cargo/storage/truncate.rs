@@ -127,7 +127,7 @@ fn truncation_below_the_checkpointed_recovery_point_works_on_a_full_disk() {
 }
 
 /// Otherwise a truncation of committed records waits for space to keep them.
-const KEEP_NOTHING: Limits = Limits { retention_ms: 0, disk_percent: 10 };
+const KEEP_NOTHING: Limits = Limits { retention_ms: 0, disk_percent: 10, includes_deleted_topics: false };
 
 /// A log of 100 committed and checkpointed batches of three records, in several segments, on a full disk.
 fn full_log(path: &Path) -> (Arc<Metered>, LogDir, Arc<Log>) {

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-use jackdaw_storage::LogDir;
 use jackdaw_storage::discard::{Limits, Reason, Undeleted};
+use jackdaw_storage::{LogDir, Operation};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use uuid::Uuid;
@@ -100,16 +101,85 @@ fn log_returns_if_an_operator_has_removed_only_its_first_segment() {
 }
 
 #[test]
-fn evicted_log_returns_empty_at_its_end_offset() {
+fn only_an_explicit_share_evicts_a_deleted_log_from_a_disk_with_space_and_no_directory_remains() {
+    let temp = fast_temp();
+    leave_log(temp.path());
+    let dir = open(temp.path(), &tiny());
+    assert!(delete(&dir));
+    let path = temp.path().join(&*dir.discarded()[0].name);
+    for includes_deleted_topics in [false, true] {
+        dir.set_discard_limits(Limits { disk_percent: 0, includes_deleted_topics, ..Limits::default() });
+        dir.expire_discarded(0).unwrap();
+        let is_kept = [path.exists(), dir.soft_deleted(ID, 0).is_some(), dir.deleted_topic_bytes() > 0];
+        assert_eq!(is_kept, [!includes_deleted_topics; 3]);
+    }
+}
+
+#[test]
+fn log_that_an_earlier_release_has_evicted_returns_empty_at_its_end_offset() {
     let temp = fast_temp();
     let end = leave_log(temp.path()).len() as i64 + 1;
     let dir = open(temp.path(), &tiny());
     assert!(delete(&dir));
-    dir.set_discard_limits(Limits { disk_percent: 0, ..Limits::default() });
-    dir.expire_discarded(0).unwrap();
+    let path = temp.path().join(&*dir.discarded()[0].name);
+    drop(dir);
+    data_files(&path).iter().for_each(|file| std::fs::remove_file(file).unwrap());
+    let dir = open(temp.path(), &tiny());
     assert!(undelete(&dir));
     assert_intact(&dir, &[]);
     assert_eq!((only_log(&dir).log_start_offset(), only_log(&dir).log_end_offset()), (end, end));
+}
+
+/// Leaves so many partitions, each with its index as its only record.
+fn leave_logs(root: &Path, count: i32) {
+    let dir = open(root, &tiny());
+    for partition in 0..count {
+        let log = dir.create(TOPIC, ID, partition, tiny()).unwrap();
+        append(&log, &batch(&[&partition.to_string()])).unwrap();
+        log.set_high_watermark(1);
+    }
+    dir.close().unwrap();
+}
+
+#[test]
+fn syncs_of_a_deletion_do_not_grow_with_its_logs() {
+    let syncs_for = |count| {
+        let (temp, syncs) = (fast_temp(), Arc::new(AtomicUsize::new(0)));
+        leave_logs(temp.path(), count);
+        let counted = syncs.clone();
+        let counter = move |operation: Operation, _: &Path| -> std::io::Result<()> {
+            counted.fetch_add(usize::from(operation == Operation::Sync), Ordering::Relaxed);
+            Ok(())
+        };
+        let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(Arc::new(counter)));
+        syncs.store(0, Ordering::Relaxed);
+        assert!(delete(&dir) && dir.discarded().len() == count as usize);
+        syncs.load(Ordering::Relaxed)
+    };
+    assert_eq!(syncs_for(200), syncs_for(20));
+}
+
+#[test]
+fn logs_that_are_deleted_together_return_whole_despite_a_power_failure() {
+    const LOGS: i32 = 17;
+    for operations in (0..).step_by(5) {
+        let temp = fast_temp();
+        leave_logs(temp.path(), LOGS);
+        let disk = Arc::new(Faulty::new(temp.path()));
+        let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+        disk.cut_power_after(operations);
+        delete(&dir);
+        let left = fast_temp();
+        disk.materialize(left.path(), &mut StdRng::seed_from_u64(operations));
+        let next = open(left.path(), &tiny());
+        let deleted = next.discarded().into_iter().map(|kept| Undeleted { log_start: 0, kept, topic: TOPIC.into() });
+        next.undelete(&Vec::from_iter(deleted), &Arc::new(tiny())).unwrap();
+        let found = Vec::from_iter(next.logs().iter().flat_map(|log| values(log)));
+        assert_eq!(found, Vec::from_iter((0..LOGS).map(|it| it.to_string())), "[DATA_LOSS] after {operations}");
+        if !disk.is_off() {
+            return;
+        }
+    }
 }
 
 #[test]
@@ -122,9 +192,7 @@ fn held_log_is_counted_and_evicted_but_not_listed() {
     assert_eq!((dir.discarded(), dir.discarded_bytes(|_| true)), (vec![], dir.soft_deleted(ID, 0).unwrap().bytes));
     dir.set_discard_limits(Limits { disk_percent: 0, ..Limits::default() });
     dir.expire_discarded(0).unwrap();
-    assert_eq!(dir.discarded_bytes(|_| true), 0);
-    dir.hold_soft_deleted(ID, false);
-    assert!(!dir.discarded()[0].entry.has_records());
+    assert_eq!((dir.discarded_bytes(|_| true), dir.deleted_topic_bytes()), (0, 0));
 }
 
 #[test]

@@ -132,6 +132,12 @@ fn warning(current: &[Setting], key: &str, after: Option<&str>) -> Option<String
         Some(None) if key == "log.retention.ms" => in_ms("log.retention.minutes", 60_000)
             .or_else(|| in_ms("log.retention.hours", 3_600_000))
             .map(|ms| ms.max(-1).to_string()),
+        // Its default does not apply to deleted topics, so any explicit value may evict them.
+        _ if key == "log.discarded.max.disk.percent"
+            && find(key).is_some_and(|it| it.source.starts_with("DEFAULT")) =>
+        {
+            None
+        }
         value => value.map(Option::unwrap_or_default),
     };
     may_delete_records(key, before.as_deref(), after).then(|| {

@@ -127,8 +127,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         High,
         ClusterWide,
         "Jackdaw only. Whether a deleted topic is kept for log.discarded.retention.ms, so that `jackdaw topic undelete` \
-         can bring it back. Unset: true, or false in a cluster that was upgraded from a release without this setting, \
-         or imported.",
+         can bring it back. Its logs stay while their disk is under 80 % full, or while deleted topics take under 1 % \
+         of it. Unset: true, or false in a cluster that was upgraded from a release without this setting, or imported.",
     ),
     row(
         "log.discarded.max.disk.percent",
@@ -138,7 +138,8 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Low,
         ClusterWide,
         "Jackdaw only. The share of its file system that the discarded records of a log directory may take. They also \
-         never take more than is free. The least valuable ones are evicted first.",
+         never take more than is free. The least valuable ones are evicted first. Deleted topics count only if \
+         this is set explicitly.",
     ),
     row(
         "log.discarded.retention.ms",
