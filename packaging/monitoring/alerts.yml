@@ -133,7 +133,7 @@ groups:
           severity: critical
         annotations:
           summary: "A disk of {{ $labels.instance }} is full"
-          description: The broker rejects appends until space is free.
+          description: The broker rejects appends until space is free. `jackdaw log-dir list` shows what deleted topics and live logs take; purge the deleted ones first.
 
       - alert: JackdawDiskSpaceLow
         expr: jackdaw_log_dir_usable_bytes / jackdaw_log_dir_capacity_bytes < 0.15
@@ -142,7 +142,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free"
-          description: The broker rejects appends when the disk is full.
+          description: The broker rejects appends when the disk is full. `jackdaw log-dir list` shows what deleted topics and live logs take; purge the deleted ones first.
 
       - alert: JackdawLogCorrupt
         expr: jackdaw_log_damaged_ranges > 0

@@ -34,6 +34,7 @@ impl Handler for DescribeLogDirsRequest {
         }
         // Our own tools ask for more than Kafka's protocol has.
         let mut facts = self.has_field(fields::WANTS_LOG_FACTS).then_some(limits::SKETCH_BYTES_AT_ONCE);
+        let wants_deleted = self.has_field(fields::WANTS_DELETED_TOPIC_BYTES);
         let wanted = self.topics.map(|topics| {
             let partitions = topics
                 .into_iter()
@@ -49,7 +50,8 @@ impl Handler for DescribeLogDirsRequest {
         let describe = |dir: usize| {
             let flusher = &topics.dirs()[dir];
             let timed_out = || result(flusher.dir().path()).with_error_code(ResponseError::RequestTimedOut.code());
-            flusher.queue().try_wait(|| describe(dir, &wanted, &mut facts, ctx)).unwrap_or_else(timed_out)
+            let result = flusher.queue().try_wait(|| describe(dir, &wanted, &mut facts, ctx)).unwrap_or_else(timed_out);
+            result.with_field(fields::DELETED_TOPIC_BYTES, wants_deleted.then(|| flusher.dir().deleted_topic_bytes()))
         };
         let mut results = match ResponseLimit::new(ctx).collect(opened.map(describe)) {
             Ok(results) => results,

@@ -28,6 +28,17 @@ impl DeletedCopy {
         Some(DeletedCopy::new(&dirs[dir].dir().verify_soft_deleted(&kept).ok()??, &topic.tiered))
     }
 
+    /// The time of the oldest records that this broker has of the partition, if it is known. Blocks.
+    pub(crate) fn first_timestamp(dirs: &[Arc<Flusher>], id: PartitionId) -> Option<i64> {
+        let (dir, kept) = entry(dirs, id).filter(|(dir, _)| !dirs[*dir].is_hung())?;
+        dirs[dir].dir().first_discarded_timestamp(&kept)
+    }
+
+    /// The disk space that the partition takes on this broker. Never waits for a disk.
+    pub(crate) fn disk_bytes(dirs: &[Arc<Flusher>], id: PartitionId) -> u64 {
+        entry(dirs, id).map_or(0, |(_, kept)| kept.disk_bytes())
+    }
+
     fn new(entry: &Entry, tiered: &Tiered) -> DeletedCopy {
         let &Entry { first_offset, kept_from, end_offset, high_watermark, .. } = entry;
         let head = tiered.head(entry.topic_id, entry.partition).filter(|head| !head.is_empty());

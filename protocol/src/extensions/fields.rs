@@ -7,7 +7,7 @@ use crate::PartitionId;
 pub use crate::codec::packed::{Json, Packed};
 use crate::log_facts::LogFacts;
 use crate::messages::alter_partition_request::PartitionData as AlteredPartition;
-use crate::messages::describe_log_dirs_response::DescribeLogDirsPartition;
+use crate::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult};
 use crate::messages::fetch_response::PartitionData as FetchedPartition;
 use crate::messages::list_offsets_request::ListOffsetsPartition;
 use crate::messages::list_offsets_response::ListOffsetsPartitionResponse;
@@ -120,6 +120,10 @@ tagged_fields! {
     }
     DescribeLogDirsRequest in DescribeLogDirs Request {
         WANTS_LOG_FACTS: () = 10_000, "Requests `LOG_FACTS`.";
+        WANTS_DELETED_TOPIC_BYTES: () = 10_001, "Requests `DELETED_TOPIC_BYTES`.";
+    }
+    DescribeLogDirsResult in DescribeLogDirs Response.results {
+        DELETED_TOPIC_BYTES: u64 = 10_001, "The disk space that the logs of deleted topics take.";
     }
     DescribeLogDirsPartition in DescribeLogDirs Response.results.topics.partitions {
         LOG_FACTS: LogFacts = 10_000, "The offsets, segments and compaction statistics of the log.";

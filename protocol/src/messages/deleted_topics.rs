@@ -11,6 +11,11 @@ api! {
         pub struct DescribeDeletedTopicsRequest {
             /// Otherwise the response has only the settings.
             include_topics: bool,
+            /// If either list has an entry, the response has only those topics. 0.2.0 ignores all tagged fields.
+            names: Vec<TopicName> [tag 0],
+            topic_ids: Vec<Uuid> [tag 1],
+            /// The topics need no partitions, so the broker reads no directory.
+            omit_partitions: bool [tag 2],
         }
     }
     response 0..=0 {
@@ -22,6 +27,8 @@ api! {
             is_enabled: bool,
             retention_ms: i64,
             topics: Vec<DescribedDeletedTopic>,
+            /// Only without topics: whether a disk of this broker is so full that it keeps only small deleted topics.
+            is_short_of_space: bool [tag 0],
         }
         pub struct DescribedDeletedTopic {
             name: TopicName,
@@ -29,12 +36,18 @@ api! {
             deleted_ms: i64,
             /// In the order of their indexes.
             partitions: Vec<DescribedDeletedPartition>,
+            /// The disk space that it takes on this broker; -1 if that is unknown.
+            disk_bytes: i64 [tag 0] = -1,
+            /// Only for a selected topic: whether this broker has records of it that are older than its `retention.ms`.
+            is_past_retention: bool [tag 1],
         }
         pub struct DescribedDeletedPartition {
             /// The ISR and the ELR at the deletion.
             eligible_replicas: Vec<i32>,
             /// What this broker can bring back, from both tiers: one copy, or none.
             copies: Vec<DeletedLog>,
+            /// The number of offsets in the bucket, which return even without a copy.
+            remote_records: i64 [tag 0],
         }
         pub struct DeletedLog {
             /// At the deletion, as is the high watermark.

@@ -5,7 +5,10 @@ mod coordinators;
 use std::path::PathBuf;
 use std::process::Command;
 
-use jackdaw_test_support::{Cluster, ClusterOptions, broker, commands};
+use jackdaw_protocol::messages::ResponseError;
+use jackdaw_test_support::batch::{Batch, now_ms};
+use jackdaw_test_support::messages::{DeleteTopicsRequest, TopicName};
+use jackdaw_test_support::{Cluster, ClusterOptions, broker, commands, requests};
 use serde_json::Value;
 
 use crate::{Producer, expected, numbered, texts};
@@ -23,6 +26,12 @@ fn start(options: ClusterOptions) -> Cluster {
 
 fn delete(cluster: &Cluster) {
     cluster.jackdaw(&["topic", "delete", TOPIC, "--yes"]);
+}
+
+/// What a command prints to standard error.
+fn hints(cluster: &Cluster, line: &str, code: i32) -> String {
+    let mut command = Command::new(broker::binary());
+    commands::run(command.args(line.split(' ')).args(["-b", &cluster.bootstrap()]), "").expect(code).err
 }
 
 fn deleted(cluster: &Cluster) -> Vec<Value> {
@@ -97,7 +106,7 @@ fn topic_is_incomplete_until_the_broker_with_the_only_whole_copy_returns() {
     cluster.stop(3);
     cluster.wait_for("the eviction", |cluster| (deleted(cluster)[0]["records"] == 0).then_some(()));
     let error = cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err();
-    assert!(error.contains("partition 0 lacks offsets 0 to 4; broker 3 is unavailable"), "{error}");
+    assert!(error.contains("partition 0 has no intact copy on a running broker; broker 3 is unavailable"), "{error}");
     cluster.start_node(3);
     cluster.jackdaw(&["topic", "undelete", TOPIC]);
     assert_replicated(&cluster, TOPIC, 5);
@@ -110,7 +119,8 @@ fn topic_whose_directories_were_removed_returns_only_on_request() {
     assert_eq!(consume(), 5);
     delete(&cluster);
     entries(&cluster, 1).iter().for_each(|path| std::fs::remove_dir_all(path).unwrap());
-    assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("has no intact copy"));
+    let error = hints(&cluster, "topic undelete orders", 1);
+    assert!(error.contains("has no intact copy") && !error.contains("unavailable"), "{error}");
     cluster.jackdaw(&["topic", "undelete", TOPIC, "--allow-incomplete"]);
     assert_eq!(cluster.produce(TOPIC, 0, &numbered(0, 8)), 0);
     assert_eq!(consume(), 8, "the group skips none of the reused offsets");
@@ -146,8 +156,9 @@ fn shorter_period_warns_and_expires_deleted_topics() {
 #[test]
 fn topic_is_erased_at_once_if_undo_is_disabled() {
     let cluster = start(ClusterOptions::nodes(1).set("delete.topic.undo.enable", false));
-    delete(&cluster);
+    assert!(hints(&cluster, "topic delete orders --yes", 0).contains("this cannot be undone"));
     assert!(entries(&cluster, 1).is_empty());
+    assert!(hints(&cluster, "consume orders --exit", 1).contains("topic create orders"));
     assert!(cluster.try_jackdaw(&["topic", "undelete", TOPIC]).unwrap_err().contains("erases them at once"));
 }
 
@@ -198,4 +209,83 @@ fn broker_with_a_shorter_period_keeps_its_logs_as_long_as_the_list_says() {
     wait_entries(&cluster, 1, 1);
     cluster.jackdaw(&["topic", "undelete", TOPIC]);
     assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(5));
+}
+
+#[test]
+fn deletion_and_the_errors_after_it_name_the_undeletion_and_the_purge() {
+    let cluster = start(ClusterOptions::nodes(1));
+    for (line, code) in [
+        ("topic delete orders --yes", 0),
+        ("consume orders --exit", 1),
+        ("topic describe orders", 1),
+        ("topic describe orders other-*", 1),
+        ("topic delete orders --yes", 1),
+    ] {
+        let hint = hints(&cluster, line, code);
+        let wanted = ["until 20", "`jackdaw topic undelete orders`", "`jackdaw topic purge orders`"];
+        assert!(wanted.iter().all(|it| hint.contains(it)) && !hint.contains("topic create"), "{line}: {hint}");
+    }
+    assert!(hints(&cluster, "consume other --exit", 1).contains("topic create other"));
+}
+
+#[test]
+fn lists_show_the_disk_space_of_deleted_topics_until_their_purge() {
+    let cluster = start(ClusterOptions::nodes(1));
+    cluster.produce(TOPIC, 1, &Batch::of(["x".repeat(500_000)]));
+    let in_directory = || {
+        let listed: Value = serde_json::from_str(&cluster.jackdaw(&["log-dir", "list", "--json"])).unwrap();
+        listed[0]["deleted_topic_bytes"].as_u64().unwrap()
+    };
+    assert_eq!(in_directory(), 0);
+    delete(&cluster);
+    assert!((500_000..600_000).contains(&in_directory()));
+    assert_eq!(deleted(&cluster)[0]["disk_bytes"], in_directory());
+    for line in ["log-dir list", "topic list --deleted", "topic list --deleted ord*"] {
+        assert!(hints(&cluster, line, 0).contains("`jackdaw topic purge` frees"), "{line}");
+    }
+    assert_eq!(cluster.jackdaw(&["topic", "list", "--deleted", "--json", "other*"]).trim(), "[]");
+    cluster.jackdaw(&["topic", "purge", "ord*", "--yes"]);
+    cluster.wait_for("the space to be free", |_| (in_directory() == 0).then_some(()));
+}
+
+#[test]
+fn undeletion_warns_only_of_remaining_records_that_are_past_their_retention() {
+    let cluster = ClusterOptions::nodes(1).start();
+    cluster.create_topic(TOPIC, 1, 1, &[("retention.ms", "-1")]);
+    cluster.produce(TOPIC, 0, &Batch::of(["old"]).timestamp(now_ms() - 7_200_000));
+    cluster.produce(TOPIC, 0, &Batch::of(["new"]).timestamp(now_ms()));
+    for (change, warns) in [
+        ("topic alter orders --config retention.ms=3h", false),
+        ("topic alter orders --config retention.ms=1h", true),
+        ("topic trim orders --offset 1 --yes", false),
+    ] {
+        hints(&cluster, change, 0);
+        delete(&cluster);
+        assert_eq!(hints(&cluster, "topic undelete orders", 0).contains("past its retention.ms"), warns, "{change}");
+    }
+}
+
+#[test]
+fn loser_of_two_deletions_by_name_gets_the_error_for_an_unknown_name() {
+    let cluster = ClusterOptions::nodes(1).start();
+    let (names, barrier) = (Vec::from_iter((0..30).map(|n| format!("t-{n}"))), std::sync::Barrier::new(2));
+    names.iter().for_each(|name| requests::create_topic(&mut cluster.client(1), name, 1));
+    let deleters = [cluster.client(1), cluster.client(1)];
+    let [first, second] = std::thread::scope(|scope| {
+        let (names, barrier) = (&names, &barrier);
+        let threads = deleters.map(|mut client| {
+            scope.spawn(move || {
+                Vec::from_iter(names.iter().map(|name| {
+                    let names = vec![TopicName(name.clone().into())];
+                    let request = DeleteTopicsRequest::default().with_topic_names(names).with_timeout_ms(30_000);
+                    barrier.wait();
+                    client.call(5, &request).responses[0].error_code
+                }))
+            })
+        });
+        threads.map(|thread| thread.join().unwrap())
+    });
+    for (first, second) in first.into_iter().zip(second) {
+        assert_eq!((first.min(second), first.max(second)), (0, ResponseError::UnknownTopicOrPartition.code()));
+    }
 }

@@ -7,6 +7,7 @@
 mod balancer;
 mod broker;
 mod cluster;
+mod deleted_topics;
 mod dirs;
 mod doctor;
 mod image;

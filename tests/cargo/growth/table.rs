@@ -163,6 +163,30 @@ const PAST_TOPICS: &[Step] = &[
     ("recovery", Linear, Nodes::crash),
 ];
 
+const DELETED_PARTITIONS: &[Step] = &[
+    ("creating and deleting", Linear, |it| {
+        for name in (0..it.size / 50).map(|n| format!("past-{n}")) {
+            it.create(&name, 50);
+            requests::delete_topic(&mut it.client, &name);
+        }
+        it.use_short_lived_topic(TOPIC);
+    }),
+    ("listing one", Flat, |it| it.run("topic list --deleted TOPIC")),
+    ("undeleting one", Flat, |it| {
+        it.run("topic undelete TOPIC");
+        it.run("topic delete TOPIC --yes");
+    }),
+    ("purging one", Flat, |it| {
+        it.use_short_lived_topic("next");
+        it.run("topic purge next --yes");
+    }),
+    ("deleting and purging one", Flat, |it| {
+        it.create("next", 1);
+        it.run("topic delete next --purge --yes");
+    }),
+    ("listing all", Linear, |it| it.run("topic list --deleted")),
+];
+
 #[test]
 fn work_is_bounded_by_the_partitions() {
     compare(25, PARTITIONS);
@@ -186,6 +210,11 @@ fn work_is_bounded_by_the_producers() {
 #[test]
 fn deleted_topics_leave_no_work() {
     compare(10, PAST_TOPICS);
+}
+
+#[test]
+fn an_operation_on_one_deleted_topic_does_not_read_the_others() {
+    compare(100, DELETED_PARTITIONS);
 }
 
 #[test]

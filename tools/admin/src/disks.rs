@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::{ClientError, Topic, code_name, topic_name};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use jackdaw_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use jackdaw_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, ResponseError};
@@ -24,6 +25,8 @@ pub struct Disk {
     pub usable_bytes: Option<u64>,
     /// The size of the logs in this directory.
     pub log_bytes: Option<u64>,
+    /// The disk space of the topics that can be undeleted. Apache Kafka and 0.2.0 do not report it.
+    pub deleted_topic_bytes: Option<u64>,
     /// Whether it gets no new logs (`cordoned.log.dirs`).
     #[serde(skip)]
     pub is_cordoned: bool,
@@ -55,6 +58,7 @@ impl Disk {
             usable_bytes: u64::try_from(result.usable_bytes).ok(),
             log_bytes: Some(log_bytes),
             is_cordoned: result.is_cordoned,
+            deleted_topic_bytes: result.field(fields::DELETED_TOPIC_BYTES),
             logs,
             ..Disk::default()
         }
@@ -84,15 +88,19 @@ pub(crate) fn subject(node: i32) -> String {
     format!("the disks of broker {node}")
 }
 
-/// The log directories of these brokers, with the logs of one topic or of all.
-pub(crate) async fn describe(survey: &Survey<'_>, brokers: &[i32], only: Option<&Topic>) -> Disks {
+/// The request for the log directories, with the logs of one topic or of all.
+pub fn request(only: Option<&Topic>) -> DescribeLogDirsRequest {
     let topics = only.map(|topic| {
         let partitions = topic.partitions.keys().copied().collect();
         vec![DescribableLogDirTopic::default().with_topic(topic_name(&topic.name)).with_partitions(partitions)]
     });
-    let request = DescribeLogDirsRequest::default().with_topics(topics);
+    DescribeLogDirsRequest::default().with_topics(topics).with_field(fields::WANTS_DELETED_TOPIC_BYTES, ())
+}
+
+/// The log directories of these brokers, with the logs of one topic or of all.
+pub(crate) async fn describe(survey: &Survey<'_>, brokers: &[i32], only: Option<&Topic>) -> Disks {
     let mut disks = Disks::new();
-    for (node, response) in survey.send_to_each(brokers, &request).await {
+    for (node, response) in survey.send_to_each(brokers, &request(only)).await {
         match response.and_then(|response| in_response(&response)) {
             Ok(found) => {
                 for disk in found.iter().filter(|disk| !disk.offline) {

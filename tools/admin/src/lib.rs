@@ -10,7 +10,7 @@
 //! | `health::problems(&status)` | `Vec<Problem>`, empty if the cluster is healthy |
 //! | `topics::list(&client)` | `TopicList`: all topics with record counts and sizes |
 //! | `topics::describe(&client, name)` | `TopicDetail`: one topic with its partitions |
-//! | `deleted_topics::list(&client)` | `DeletedTopics`, with what each lacks; `undelete` and `purge` change one |
+//! | `deleted_topics::list(&client)` | `DeletedTopics`, with what each lacks; `find` selects some, and `undelete` and `purge` change one |
 //! | `settings::describe(&client, Resource::Topic(name))` | `Vec<Setting>`; `Client::alter_configs` changes them |
 //! | `retention::warnings(&client, resource, set, unset)` | the changes of configs that may delete records |
 //! | `groups::list(&client)` | `GroupList`: names, types and states |

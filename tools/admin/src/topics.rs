@@ -153,3 +153,9 @@ pub fn id_text(id: uuid::Uuid) -> String {
     use base64::Engine;
     base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(id.as_bytes())
 }
+
+/// The inverse of [`id_text`].
+pub(crate) fn parse_id(text: &str) -> Option<uuid::Uuid> {
+    use base64::Engine;
+    uuid::Uuid::from_slice(&base64::engine::general_purpose::URL_SAFE_NO_PAD.decode(text).ok()?).ok()
+}

@@ -376,8 +376,10 @@ impl Client {
     pub async fn topic(&self, name: &str) -> Result<Topic, ClientError> {
         let answer = self.metadata(Some(&[name]), false).await?;
         let topic = answer.topics.first().ok_or_else(|| ClientError::kafka(format!("topic {name}"), 3, None))?;
-        ClientError::check(format!("topic {name}"), topic.error_code, None)?;
-        Ok(topic_of(topic))
+        match ClientError::check(format!("topic {name}"), topic.error_code, None) {
+            Err(error) if error.is_unknown_topic() => Err(self.if_deleted(name).await.unwrap_or(error)),
+            checked => checked.map(|()| topic_of(topic)),
+        }
     }
 
     /// One topic once it can be described, whether its partitions have leaders or not; created where the broker does so on
@@ -400,7 +402,7 @@ impl Client {
             };
             if !is_retriable(code) || started.elapsed() > patience {
                 let error = if code == unknown {
-                    missing(name)
+                    self.if_deleted(name).await.unwrap_or_else(|| missing(name))
                 } else {
                     ClientError::kafka(format!("topic {name}"), code, None)
                 };

@@ -6,11 +6,12 @@ use jackdaw_protocol::messages::create_topics_request::{
 use jackdaw_protocol::messages::create_topics_response::CreatableTopicResult;
 use jackdaw_protocol::messages::delete_topics_request::DeleteTopicState;
 use jackdaw_protocol::messages::{
-    AlterDeletedTopicRequest, BrokerId, CreateTopicsRequest, DeleteTopicsRequest, ResponseError,
+    AlterDeletedTopicRequest, BrokerId, CreateTopicsRequest, DeleteTopicsRequest, DescribeDeletedTopicsRequest,
+    ResponseError,
 };
 use uuid::Uuid;
 
-use crate::{ClientError, Connection, text, topic_name};
+use crate::{Client, ClientError, Connection, QUICK, escape, human, text, topic_name};
 
 /// The usual time that a controller gets for a change to a topic.
 pub const TIMEOUT_MS: i32 = 30_000;
@@ -51,6 +52,27 @@ impl NewTopic {
 /// The error of one topic of [`Connection::create_topics`], if it has one.
 pub fn check_created(result: &CreatableTopicResult) -> Result<(), ClientError> {
     ClientError::check(format!("topic {}", result.name.as_str()), result.error_code, result.error_message.as_deref())
+}
+
+impl Client {
+    /// The error for a missing topic that can be undeleted. It is only a better hint, so a failed request gives none.
+    pub async fn if_deleted(&self, name: &str) -> Option<ClientError> {
+        let request = DescribeDeletedTopicsRequest::default().with_include_topics(true).with_omit_partitions(true);
+        let connection = self.any().await.ok()?;
+        let response = connection.send_within(&request.with_names(vec![topic_name(name)]), QUICK).await;
+        if let Err(ClientError::Timeout { .. }) = response {
+            self.forget(&connection).await;
+        }
+        let response = response.ok()?;
+        let deleted_ms = response.topics.iter().filter(|it| it.name.as_str() == name).map(|it| it.deleted_ms).max()?;
+        let (until, argument) = (deleted_ms.saturating_add(response.retention_ms), escape::last_argument(name));
+        let hint = format!(
+            "it was deleted; until {}, `jackdaw topic undelete {argument}` brings it back, and `jackdaw topic purge \
+             {argument}` erases it",
+            human::time_text(until / 1000 * 1000)
+        );
+        Some(ClientError::kafka(format!("topic {name}"), ResponseError::UnknownTopicOrPartition.code(), Some(&hint)))
+    }
 }
 
 impl Connection {

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
 use jackdaw_client::Client;
-use jackdaw_terminal::output::{CliError, ConnectArgs, OutputArgs};
+use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
 use jackdaw_terminal::report::Report;
 use jackdaw_terminal::runtime;
 use serde_json::json;
@@ -29,7 +29,7 @@ pub struct LogDirArgs {
 
 #[derive(Debug, Subcommand)]
 enum LogDirCommand {
-    /// List the log directories with their state and disk space
+    /// List the log directories with their state, their disk space, and what strays and deleted topics take of it
     List {
         /// node.id of the broker [default: all brokers]
         #[arg(long, value_name = "NODE")]
@@ -92,7 +92,15 @@ fn size(bytes: Option<u64>) -> String {
 
 async fn list(client: &Client, broker: Option<i32>, report: &mut Report) -> Result<(), CliError> {
     let (mut rows, mut strays) = (Vec::new(), BTreeMap::new());
-    for (broker, Directory { disk, is_cordoned, current, future }) in describe(client, broker, None, report).await? {
+    let described = describe(client, broker, None, report).await?;
+    let deleted = described.iter().filter_map(|(_, it)| it.disk.deleted_topic_bytes).fold(0, u64::saturating_add);
+    if deleted > 0 {
+        output::complain(&format_args!(
+            "deleted topics take {}: `jackdaw topic list --deleted` shows them, and `jackdaw topic purge` frees their space",
+            HumanBytes(deleted)
+        ));
+    }
+    for (broker, Directory { disk, is_cordoned, current, future }) in described {
         if let Entry::Vacant(entry) = strays.entry(broker) {
             let found = directories::stray_bytes(client, broker).await;
             entry.insert(
@@ -113,14 +121,18 @@ async fn list(client: &Client, broker: Option<i32>, report: &mut Report) -> Resu
         report.entry(json!({
             "broker": broker, "path": disk.path, "state": state, "replicas": counts[0], "future_replicas": counts[1],
             "log_bytes": disk.log_bytes, "usable_bytes": disk.usable_bytes, "total_bytes": disk.total_bytes,
-            "stray_bytes": stray_bytes,
+            "stray_bytes": stray_bytes, "deleted_topic_bytes": disk.deleted_topic_bytes,
         }))?;
         let mut row = vec![broker.to_string(), disk.path, state.to_owned()];
         row.extend(counts.map(|count| count.map(|count| count.to_string()).unwrap_or_default()));
-        row.extend([disk.log_bytes, disk.usable_bytes, disk.total_bytes, stray_bytes].map(size));
+        row.extend(
+            [disk.log_bytes, disk.usable_bytes, disk.total_bytes, stray_bytes, disk.deleted_topic_bytes].map(size),
+        );
         rows.push(row);
     }
-    report.table(&["BROKER", "DIRECTORY", "STATE", "REPLICAS", "INCOMING", "SIZE", "FREE", "CAPACITY", "STRAYS"], &rows)
+    let headings =
+        ["BROKER", "DIRECTORY", "STATE", "REPLICAS", "INCOMING", "SIZE", "FREE", "CAPACITY", "STRAYS", "DELETED"];
+    report.table(&headings, &rows)
 }
 
 async fn replicas(

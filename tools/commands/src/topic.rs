@@ -1,6 +1,7 @@
 //! `jackdaw topic`: create, list, describe, alter, trim, delete and undelete topics.
 
 mod alter;
+mod delete;
 mod describe;
 mod tiers;
 pub mod trim;
@@ -9,7 +10,6 @@ mod undelete;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use jackdaw_admin::retention;
 use jackdaw_admin::topics::id_text;
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
 use jackdaw_client::{Client, ClientError, human, pattern, topic_name};
@@ -70,7 +70,9 @@ enum TopicCommand {
     /// Delete the records before an offset or a time (advance the log start offset)
     Trim(trim::TrimArgs),
     /// Delete topics and all their records
-    Delete(DeleteArgs),
+    ///
+    /// The command reports whether, and until when, `topic undelete` can bring them back.
+    Delete(delete::DeleteArgs),
     /// Bring a deleted topic back, with its records, configs and committed offsets
     Undelete(undelete::UndeleteArgs),
     /// Erase deleted topics now, so that they cannot be undeleted
@@ -98,25 +100,6 @@ struct CreateArgs {
     dry_run: bool,
 }
 
-#[derive(Debug, Args)]
-struct DeleteArgs {
-    /// Topic names or patterns; patterns never match internal topics
-    #[arg(required = true, value_name = "TOPIC")]
-    names: Vec<String>,
-    /// Do not ask for confirmation
-    #[arg(short, long)]
-    yes: bool,
-    /// Only show what would be deleted
-    #[arg(long)]
-    dry_run: bool,
-    /// Succeed if a topic does not exist
-    #[arg(long)]
-    if_exists: bool,
-    /// Erase the topics now, so that they cannot be undeleted
-    #[arg(long)]
-    purge: bool,
-}
-
 /// Runs a `topic` command.
 pub fn run(args: TopicArgs) -> ExitCode {
     runtime::run(execute(args))
@@ -134,7 +117,7 @@ async fn execute(args: TopicArgs) -> Result<(), CliError> {
         TopicCommand::Reassign(args) => cluster::topic::reassign(&client, args, &mut report).await,
         TopicCommand::Elect(args) => cluster::topic::elect(&client, args, &mut report).await,
         TopicCommand::Trim(args) => trim::trim(&client, args, &mut report).await,
-        TopicCommand::Delete(args) => delete(&client, args, &mut report).await,
+        TopicCommand::Delete(args) => delete::delete(&client, args, &mut report).await,
         TopicCommand::Undelete(args) => undelete::undelete(&client, args, &mut report).await,
         TopicCommand::Purge(args) => undelete::purge(&client, args, &mut report).await,
     };
@@ -241,59 +224,13 @@ pub async fn create_partitions(
 }
 
 /// Why a name or pattern means no topic.
-fn unknown(name: &str) -> ClientError {
+async fn unknown(client: &Client, name: &str) -> ClientError {
+    if !pattern::is_pattern(name)
+        && let Some(error) = client.if_deleted(name).await
+    {
+        return error;
+    }
     let code = ResponseError::UnknownTopicOrPartition.code();
     let none = "no topic matches; `jackdaw topic list` shows the existing topics";
     ClientError::kafka(format!("topic {name}"), code, pattern::is_pattern(name).then_some(none))
-}
-
-async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Result<(), CliError> {
-    let known = client.topics().await?;
-    let (names, missing) = pattern::choose(&args.names, &known);
-    let kept = if args.purge { undelete::kept_names(client).await? } else { Vec::new() };
-    for name in args.names.iter().filter(|name| kept.iter().any(|it| pattern::matches(name, it))) {
-        report.failed(&format!("topic {name}: an earlier deletion is still kept; erase it with `jackdaw topic purge`"));
-    }
-    for name in missing {
-        if args.if_exists {
-            report.done(format!("topic {name} does not exist"), json!({"topic": name, "result": "does not exist"}))?;
-        } else {
-            report.failed(&unknown(name));
-        }
-    }
-    if args.dry_run {
-        let protected = retention::protected(client, &names).await;
-        protected.values().for_each(|message| report.failed(message));
-        for name in names.into_iter().filter(|name| !protected.contains_key(*name)) {
-            let count = known.get(name).map_or(0, |topic| topic.partitions.len());
-            let line = format!("would delete topic {name} and the records of its partitions ({count})");
-            report.done(line, json!({"topic": name, "partitions": count, "result": "would delete"}))?;
-        }
-        return Ok(());
-    }
-    if names.is_empty() {
-        return Ok(());
-    }
-    let count = if names.len() > 1 { format!("{} topics: ", names.len()) } else { String::new() };
-    let verb = if args.purge { "Delete and purge" } else { "Delete" };
-    let question = format!("{verb} {count}{}, with all records? [y/N] ", pattern::some(&names));
-    if !args.yes && !output::confirmed(&question)? {
-        return Err(CliError::Failed("nothing was deleted".to_owned()));
-    }
-    let controller = client.controller().await?;
-    for (name, result) in controller.delete_topics(&names, TIMEOUT_MS).await? {
-        if let Err(error) = result {
-            report.failed(&error);
-        } else if let Some(topic) = known.get(&name).filter(|_| args.purge) {
-            match controller.purge_topic(topic.id).await {
-                Ok(_) => report
-                    .done(format!("deleted and purged topic {name}"), json!({"topic": name, "result": "purged"}))?,
-                Err(error) => report
-                    .failed(&format!("topic {name} is deleted, but not purged: {error}; run `jackdaw topic purge`")),
-            }
-        } else {
-            report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?;
-        }
-    }
-    Ok(())
 }

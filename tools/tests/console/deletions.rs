@@ -104,9 +104,16 @@ fn a_deleted_topic_returns_under_the_previewed_name_or_is_purged() {
     let console = Console::start(&broker, &[]);
     let [undelete, _] = delete_orders(&console);
     let read_only = Console::start(&broker, &["--read-only"]).page(DELETED);
-    assert!(read_only.contains(">Complete<") && !read_only.contains("@deleted/"), "{read_only}");
+    assert!(
+        read_only.contains(">Complete<") && read_only.contains(" KiB<") && !read_only.contains("@deleted/"),
+        "{read_only}"
+    );
     run(&broker, &["produce", "orders"], "new\n");
-    for (name, status, error) in [("orders", 400, "exists"), ("", 400, "Enter the name"), ("a b", 404, "is invalid")] {
+    for (name, status, error) in [
+        ("orders", 400, "delete it too, and return to this page"),
+        ("", 400, "Enter the name"),
+        ("a b", 404, "is invalid"),
+    ] {
         console.post(&undelete, &[("name", name)]).assert(status, error);
     }
     let (preview, form) = (console.preview(&undelete, &[("name", "mistyped")]), [("name", "old")]);

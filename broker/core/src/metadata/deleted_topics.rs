@@ -68,6 +68,7 @@ impl State {
 #[derive(Clone, Default)]
 pub(super) struct Totals {
     by_time: OrdSet<(i64, Uuid)>,
+    by_name: OrdSet<(Arc<str>, Uuid)>,
     partitions: usize,
     config_bytes: usize,
 }
@@ -75,12 +76,14 @@ pub(super) struct Totals {
 impl Summary<Uuid, DeletedTopic> for Totals {
     fn add(&mut self, id: &Uuid, topic: &Arc<DeletedTopic>) {
         self.by_time.insert((topic.deleted_ms, *id));
+        self.by_name.insert((topic.name.clone(), *id));
         self.partitions += topic.partitions.len();
         self.config_bytes += footprint::configs(&topic.configs);
     }
 
     fn remove(&mut self, id: &Uuid, topic: &Arc<DeletedTopic>) {
         self.by_time.remove(&(topic.deleted_ms, *id));
+        self.by_name.remove(&(topic.name.clone(), *id));
         self.partitions -= topic.partitions.len();
         self.config_bytes -= footprint::configs(&topic.configs);
     }
@@ -94,6 +97,12 @@ pub fn get(image: &Image, id: Uuid) -> Option<&DeletedTopic> {
 /// All deleted topics, the oldest deletion first.
 pub fn all(image: &Image) -> impl Iterator<Item = (Uuid, &DeletedTopic)> {
     image.deleted.topics.summary().by_time.iter().filter_map(|(_, id)| Some((*id, get(image, *id)?)))
+}
+
+/// The ids of the deleted topics that had this name.
+pub fn named<'a>(image: &'a Image, name: &str) -> impl Iterator<Item = Uuid> + use<'a> {
+    let name = Arc::<str>::from(name);
+    image.deleted.topics.summary().by_name.range((name.clone(), Uuid::nil())..=(name, Uuid::max())).map(|(_, id)| *id)
 }
 
 /// The last undeletion of an existing topic.

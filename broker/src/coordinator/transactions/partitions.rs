@@ -38,7 +38,7 @@ impl Transactions {
         if verify_only {
             // The leader may know of an undeletion first. This coordinator would send it no marker.
             let is_deleted =
-                |name: &str| image.topic(name).is_none() && deleted_topics::all(image).any(|(_, it)| *it.name == *name);
+                |name: &str| image.topic(name).is_none() && deleted_topics::named(image, name).next().is_some();
             if deleted_topics::has_any(image) && partitions.iter().any(|it| is_deleted(it.topic())) {
                 return Outcome::Now(vec![Err(NotAdded::NotAttempted); count]);
             }

@@ -102,11 +102,15 @@ fn a_topic_whose_log_was_evicted_continues_at_the_end_of_its_objects() {
         let bucket = Bucket::new();
         let broker = start_with_deleted(&bucket, configs);
         jackdaw(&broker, &["config", "set", "--all-brokers", NO_SPACE]);
-        until("the eviction", || discarded(broker.data_dir()).iter().all(|it| it["kept_from"].is_null()).then_some(()));
+        until("the eviction", || {
+            std::fs::read_dir(broker.data_dir())
+                .unwrap()
+                .all(|it| !it.unwrap().path().to_string_lossy().ends_with("-discarded"))
+                .then_some(())
+        });
         wait_swept(&bucket, &broker);
-        if end < 35 {
-            assert!(attempt(&broker, &["topic", "undelete", "orders"]).expect(1).err.contains("--allow-incomplete"));
-        }
+        let error = attempt(&broker, &["topic", "undelete", "orders"]).expect(1).err;
+        assert!(error.contains(&format!("only its {end} records in the bucket return")), "{error}");
         jackdaw(&broker, &["topic", "undelete", "orders", "--allow-incomplete"]);
         assert_continues(&bucket, broker, "orders", end);
     }

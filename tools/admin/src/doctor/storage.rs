@@ -11,6 +11,8 @@ use crate::disks::Disk;
 const NEARLY_FULL: f64 = 0.9;
 /// Plenty is at least this, and at least the size of the logs on the disk.
 const PLENTY_BYTES: u64 = 5 << 30;
+/// Deleted topics that take less than this part of a disk are not worth a purge.
+const PURGE_WORTH_ONE_IN: u64 = 1000;
 /// How far ahead the growth of a topic without a time limit is projected.
 const HORIZON_SECONDS: f64 = 7.0 * 24.0 * 3600.0;
 const WHEN_FULL: &str = "When it is full, the broker cannot append to the partitions on it.";
@@ -88,15 +90,23 @@ fn nearly_full(facts: &Facts, id: i32, disk: &Disk) -> Option<Finding> {
         return None;
     }
     let summary = format!("the disk of {} on broker {id} is nearly full", disk.path);
+    let deleted = disk.deleted_topic_bytes.unwrap_or(0);
+    let of_deleted =
+        if deleted > 0 { format!("deleted topics take {}, and ", HumanBytes(deleted)) } else { String::new() };
     let finding = Finding::new(Severity::Critical, "disk-nearly-full", summary)
         .with_evidence(format!(
-            "{:.0}% of {} is used and {} is left; the logs take {}",
+            "{:.0}% of {} is used and {} is left; {of_deleted}the logs take {}",
             share * 100.0,
             HumanBytes(total),
             HumanBytes(usable),
             HumanBytes(logs)
         ))
         .with_consequence(WHEN_FULL);
+    if deleted > total / PURGE_WORTH_ONE_IN {
+        let fix = "First erase the deleted topics that you will not undelete, with `jackdaw topic purge`. If that is not \
+                   enough, enlarge the disk or run the doctor again. This command lists them with their sizes.";
+        return Some(finding.with_fix(fix).with_command("jackdaw topic list --deleted"));
+    }
     let shrinkable = disk.logs.iter().filter_map(|(topic, logs)| {
         let bytes = logs.values().copied().fold(0, u64::saturating_add);
         Some((bytes, topic, smaller_limit(facts, topic, bytes.checked_div(logs.len() as u64)?)?))
@@ -151,7 +161,9 @@ fn growth<'a>(facts: &Facts, disk: &'a Disk) -> Vec<Growth<'a>> {
 
 pub(super) fn retention(facts: &Facts) -> Vec<Finding> {
     let finding = |(id, disk): (i32, &Disk)| {
-        let (usable, growing) = (disk.usable_bytes?, growth(facts, disk));
+        // Deleted topics are evicted as the logs grow.
+        let usable = disk.usable_bytes?.saturating_add(disk.deleted_topic_bytes.unwrap_or(0));
+        let growing = growth(facts, disk);
         let bytes: f64 = growing.iter().map(|it| it.bytes).sum();
         let largest = growing
             .iter()

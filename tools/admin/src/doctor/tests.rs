@@ -424,3 +424,23 @@ fn a_degraded_directory_is_found_once_with_its_delay_however_many_brokers_report
     let text = format!("{findings:?}");
     assert!(["/data of broker 2", "200 ms", "3 ms", "left the ISRs"].iter().all(|it| text.contains(it)), "{text}");
 }
+
+#[test]
+fn a_full_disk_gives_up_deleted_topics_before_live_records() {
+    let mut facts = healthy();
+    disk(&mut facts).usable_bytes = Some(4 * GIB);
+    for (deleted, advice) in [(GIB, "topic list --deleted"), (4096, "retention.bytes")] {
+        disk(&mut facts).deleted_topic_bytes = Some(deleted);
+        let finding = format!("{:?}", super::storage::disks(&facts));
+        assert!(finding.contains("deleted topics take") && finding.contains(advice), "{finding}");
+    }
+}
+
+#[test]
+fn the_space_of_deleted_topics_is_available_to_growing_logs() {
+    let mut facts = healthy();
+    disk(&mut facts).usable_bytes = Some(GIB);
+    assert_eq!(super::storage::retention(&facts).len(), 1);
+    disk(&mut facts).deleted_topic_bytes = Some(50 * GIB);
+    assert!(super::storage::retention(&facts).is_empty());
+}

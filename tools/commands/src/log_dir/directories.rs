@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use jackdaw_admin::disks::{self, Disk};
 use jackdaw_admin::members::{self, Broker};
-use jackdaw_client::{Client, ClientError, Topic, topic_name};
-use jackdaw_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
-use jackdaw_protocol::messages::{DescribeLogDirsRequest, DescribeNodeRequest};
+use jackdaw_client::{Client, ClientError, Topic};
+use jackdaw_protocol::messages::DescribeNodeRequest;
 use jackdaw_terminal::output::CliError;
 
 pub(super) type TopicPartition = (String, i32);
@@ -41,11 +40,7 @@ pub(super) async fn describe(
     broker: i32,
     only: Option<&Topic>,
 ) -> Result<Vec<Directory>, ClientError> {
-    let topics = only.map(|topic| {
-        let partitions = topic.partitions.keys().copied().collect();
-        vec![DescribableLogDirTopic::default().with_topic(topic_name(&topic.name)).with_partitions(partitions)]
-    });
-    let response = client.broker(broker).await?.send(&DescribeLogDirsRequest::default().with_topics(topics)).await?;
+    let response = client.broker(broker).await?.send(&disks::request(only)).await?;
     let mut directories = Vec::new();
     for (disk, result) in disks::in_response(&response)?.into_iter().zip(&response.results) {
         let (mut current, mut future) = (BTreeMap::new(), BTreeMap::new());

@@ -94,7 +94,9 @@ async fn topics(client: &Client, names: &[String], tally: &mut Tally) -> Result<
     if names.iter().any(|name| pattern::is_pattern(name)) {
         let known = client.topics().await?;
         let (chosen, missing) = pattern::choose(names, &known);
-        missing.iter().for_each(|name| tally.failed(&super::unknown(name)));
+        for name in missing {
+            tally.failed(&super::unknown(client, name).await);
+        }
         topics.extend(chosen.iter().filter_map(|name| known.get(*name).cloned()));
         return Ok(topics);
     }

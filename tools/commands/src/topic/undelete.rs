@@ -3,8 +3,9 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use jackdaw_admin::deleted_topics::{self, DeletedTopic};
-use jackdaw_client::{Client, ClientError, human, pattern};
+use indicatif::HumanBytes;
+use jackdaw_admin::deleted_topics::{self, DeletedTopic, Deletion, Undo};
+use jackdaw_client::{Client, escape, human, pattern};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
 use jackdaw_terminal::report::Report;
@@ -42,15 +43,19 @@ pub(super) struct PurgeArgs {
     confirmation: Confirmation,
 }
 
-fn matches(given: &str, topic: &DeletedTopic) -> bool {
-    given == topic.id || pattern::matches(given, &topic.name)
-}
-
 pub(super) async fn list(client: &Client, names: &[String], output: OutputArgs) -> Result<(), CliError> {
-    let mut deleted = deleted_topics::list(client).await?;
-    deleted.topics.retain(|topic| names.is_empty() || names.iter().any(|name| matches(name, topic)));
+    let deleted = match names {
+        [] => deleted_topics::list(client).await?,
+        names => deleted_topics::find(client, names).await?,
+    };
     if output.is_json() {
         return output::json(&deleted.topics);
+    }
+    if let bytes @ 1.. = deleted.topics.iter().filter_map(|topic| topic.disk_bytes).fold(0, u64::saturating_add) {
+        output::complain(&format_args!(
+            "these topics take {} on the brokers' disks, which `jackdaw topic purge` frees",
+            HumanBytes(bytes)
+        ));
     }
     let row = |topic: &DeletedTopic| {
         let state = match &topic.incomplete[..] {
@@ -60,18 +65,11 @@ pub(super) async fn list(client: &Client, names: &[String], output: OutputArgs) 
         };
         let [deleted, expires] = [topic.deleted_ms, topic.expires_ms].map(human::time_text);
         let (partitions, records) = (topic.partitions.to_string(), topic.records.to_string());
-        vec![topic.name.clone(), topic.id.clone(), partitions, records, deleted, expires, state]
+        let size = topic.disk_bytes.map(|bytes| HumanBytes(bytes).to_string()).unwrap_or_default();
+        vec![topic.name.clone(), topic.id.clone(), partitions, records, deleted, expires, state, size]
     };
-    let headings = ["NAME", "ID", "PARTITIONS", "RECORDS", "DELETED", "EXPIRES", "STATE"];
+    let headings = ["NAME", "ID", "PARTITIONS", "RECORDS", "DELETED", "EXPIRES", "STATE", "SIZE"];
     output::table(&headings, &Vec::from_iter(deleted.topics.iter().map(row)))
-}
-
-/// The names of the deleted topics. Apache Kafka keeps none.
-pub(super) async fn kept_names(client: &Client) -> Result<Vec<String>, ClientError> {
-    match deleted_topics::list(client).await {
-        Err(ClientError::Unsupported { .. }) => Ok(Vec::new()),
-        deleted => Ok(deleted?.topics.into_iter().map(|topic| topic.name).collect()),
-    }
 }
 
 pub(super) async fn undelete(client: &Client, args: &UndeleteArgs, report: &mut Report) -> Result<(), CliError> {
@@ -81,18 +79,33 @@ pub(super) async fn undelete(client: &Client, args: &UndeleteArgs, report: &mut 
         report.say(gap)?;
     }
     if let Some(first) = topic.incomplete.first().filter(|_| !args.allow_incomplete) {
+        let advice = match topic.awaits_broker {
+            true => "start the unavailable broker, or pass",
+            false => "no running broker has the rest, for example after an eviction for disk space; pass",
+        };
         return Err(CliError::Failed(format!(
-            "{} of the {} partitions of topic {former} are incomplete ({first}): start any unavailable broker, or pass \
-             --allow-incomplete to give up the missing records",
+            "{} of the {} partitions of topic {former} are incomplete ({first}): {advice} --allow-incomplete to give \
+             up the missing records",
             topic.incomplete.len(),
             topic.partitions
         )));
     }
     match deleted_topics::undelete(client, &topic, name, args.dry_run).await {
         Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => {
-            return Err(CliError::Failed(format!("another topic is named {name}: choose a free name with --as NEW")));
+            return Err(CliError::Failed(format!(
+                "another topic is named {name}: choose a free name with --as NEW; or stop its clients, save its records, \
+                 delete it too, and run `jackdaw topic undelete {}`",
+                escape::last_argument(&topic.id)
+            )));
         }
         result => result?,
+    }
+    if topic.is_past_retention {
+        output::complain(&format_args!(
+            "warning: topic {former} has records that are past its retention.ms, and the next retention check may delete \
+             them; to keep them, run `jackdaw topic alter --config retention.ms=-1 {}` right after the undeletion",
+            escape::last_argument(name)
+        ));
     }
     let result = if args.dry_run { "would undelete" } else { "undeleted" };
     let renamed = if name == former { String::new() } else { format!(" as {name}") };
@@ -105,8 +118,7 @@ pub(super) async fn undelete(client: &Client, args: &UndeleteArgs, report: &mut 
 async fn find(client: &Client, given: &str) -> Result<DeletedTopic, CliError> {
     let started = Instant::now();
     loop {
-        let mut topics = deleted_topics::list(client).await?.topics;
-        topics.retain(|topic| matches(given, topic));
+        let topics = deleted_topics::find(client, &[given.to_owned()]).await?.topics;
         let is_late = started.elapsed() > DELETION_WAIT;
         match &topics[..] {
             [topic] if is_late || topic.incomplete.is_empty() => return Ok(topic.clone()),
@@ -123,8 +135,10 @@ async fn find(client: &Client, given: &str) -> Result<DeletedTopic, CliError> {
 }
 
 async fn not_found(client: &Client, given: &str) -> String {
-    let advice = match deleted_topics::undo_period(client).await {
-        Ok(None) => "this cluster erases them at once; see the setting delete.topic.undo.enable",
+    let advice = match deleted_topics::undo(client).await {
+        Ok(Undo { period_ms: None, .. }) => {
+            "this cluster erases them at once; see the setting delete.topic.undo.enable"
+        }
         _ => "`jackdaw topic list --deleted` shows those that have not expired",
     };
     format!("no deleted topic matches {given}: {advice}")
@@ -150,9 +164,8 @@ async fn await_leaders(client: &Client, name: &str, mut leaderless: usize) -> Re
 }
 
 pub(super) async fn purge(client: &Client, args: &PurgeArgs, report: &mut Report) -> Result<(), CliError> {
-    let mut topics = deleted_topics::list(client).await?.topics;
-    topics.retain(|topic| args.names.iter().any(|name| matches(name, topic)));
-    for name in args.names.iter().filter(|name| !topics.iter().any(|topic| matches(name, topic))) {
+    let topics = deleted_topics::deletions(client, &args.names).await?;
+    for name in args.names.iter().filter(|name| !topics.iter().any(|topic| topic.matches(name))) {
         report.failed(&not_found(client, name).await);
     }
     let is_dry_run = args.confirmation.dry_run;
@@ -160,7 +173,7 @@ pub(super) async fn purge(client: &Client, args: &PurgeArgs, report: &mut Report
         let names = Vec::from_iter(topics.iter().map(|topic| topic.name.as_str()));
         args.confirmation.require(&format!("Erase the deleted {} for good?", pattern::some(&names)))?;
     }
-    for topic @ DeletedTopic { name, id, .. } in &topics {
+    for topic @ Deletion { name, id, .. } in &topics {
         let purged =
             if is_dry_run { Ok("would purge") } else { deleted_topics::purge(client, topic).await.map(|()| "purged") };
         match purged {

@@ -3,8 +3,9 @@
 use askama::Template;
 use axum::Extension;
 use axum::extract::Query;
-use jackdaw_admin::deleted_topics::{self, DeletedTopic, DeletedTopics};
+use jackdaw_admin::deleted_topics::{self, DeletedTopic, DeletedTopics, Undo};
 use jackdaw_client::{Client, ClientError, human};
+use jackdaw_protocol::messages::ResponseError;
 
 use super::change::{Applied, Change, Effect, Field, Halt, invalid};
 use super::listing::{Listing, Unknowns};
@@ -13,7 +14,7 @@ use crate::show::{Number, Text};
 use crate::visit::{Outcome, Problem, Visit};
 
 const BACK: (&str, &str) = ("Deleted topics", "/topics/@deleted");
-const HEADINGS: &[&str] = &["Topic", "Id", "Deleted (UTC)", "Expires (UTC)", "Records", "State"];
+const HEADINGS: &[&str] = &["Topic", "Size", "Id", "Deleted (UTC)", "Expires (UTC)", "Records", "State"];
 const MAX_NAMED_PARTITIONS: usize = 10;
 
 #[derive(Template)]
@@ -44,12 +45,13 @@ pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Que
 
 /// Whether the deletion of a topic can be undone, as a sentence.
 pub(super) async fn undo_notice(client: &Client) -> String {
-    match deleted_topics::undo_period(client).await {
-        Ok(Some(ms)) => format!(
-            "A deletion can be undone for up to {}, while the brokers have disk space for the records.",
-            human::duration(ms)
+    match deleted_topics::undo(client).await {
+        Ok(undo @ Undo { period_ms: Some(ms), .. }) => format!(
+            "A deletion can be undone for up to {}, while the brokers have disk space for the records.{}",
+            human::duration(ms),
+            undo.space_warning().map(|warning| format!(" At present, {warning}.")).unwrap_or_default()
         ),
-        Ok(None) => "A deletion cannot be undone: that needs Jackdaw with delete.topic.undo.enable=true.".to_owned(),
+        Ok(_) => "A deletion cannot be undone: that needs Jackdaw with delete.topic.undo.enable=true.".to_owned(),
         Err(_) => {
             "The cluster has not reported whether it keeps deleted topics, so a deletion may be final.".to_owned()
         }
@@ -63,7 +65,12 @@ pub(super) async fn undelete(change: &mut Change) -> Applied {
         return Err(invalid("Enter the name of the topic."));
     }
     let topic = find(&client, change.parameter("id")).await?;
-    deleted_topics::undelete(&client, &topic, &name, true).await?;
+    match deleted_topics::undelete(&client, &topic, &name, true).await {
+        Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => {
+            return Err(name_is_taken(&name, &topic));
+        }
+        validated => validated?,
+    }
     let mut effect =
         preview(&topic, format!("This topic will return as {name}, with its settings and committed offsets."));
     if !topic.incomplete.is_empty() {
@@ -76,9 +83,25 @@ pub(super) async fn undelete(change: &mut Change) -> Applied {
         ));
         effect.name_to_confirm = Some(name.clone());
     }
+    if topic.is_past_retention {
+        effect.warnings.push(
+            "The topic has records that are past its retention.ms, and the next retention check may delete them. To keep \
+             them, raise that setting right after the undeletion."
+                .to_owned(),
+        );
+    }
     change.confirm(effect)?;
     deleted_topics::undelete(&client, &topic, &name, false).await?;
     Ok(format!("Undeleted topic {} as {name}.", topic.name))
+}
+
+fn name_is_taken(name: &str, topic: &DeletedTopic) -> Halt {
+    invalid(format!(
+        "Another topic named {name} exists; a producer may have created it. Enter a free name. Or stop the clients of \
+         that topic, save its records, delete it too, and return to this page. You can undelete or purge this topic \
+         until {} UTC.",
+        whole_minutes(topic.expires_ms)
+    ))
 }
 
 pub(super) async fn purge(change: &mut Change) -> Applied {
@@ -90,12 +113,12 @@ pub(super) async fn purge(change: &mut Change) -> Applied {
         name_to_confirm: Some(topic.name.clone()),
         ..preview(&topic, "The records of this deleted topic will be erased.".to_owned())
     })?;
-    deleted_topics::purge(&client, &topic).await?;
+    deleted_topics::purge(&client, &topic.deletion).await?;
     Ok(format!("Purged topic {}.", topic.name))
 }
 
 async fn find(client: &Client, id: &str) -> Result<DeletedTopic, Halt> {
-    let found = deleted_topics::list(client).await?.topics.into_iter().find(|topic| topic.id == id);
+    let found = deleted_topics::find(client, &[id.to_owned()]).await?.topics.into_iter().find(|topic| topic.id == id);
     found.ok_or_else(|| {
         Problem::not_found("No deleted topic has this id. It may have expired, or been undeleted or purged.").into()
     })
@@ -107,7 +130,12 @@ fn preview(topic: &DeletedTopic, summary: String) -> Effect {
 
 fn row(topic: &DeletedTopic) -> Row {
     let state = if topic.incomplete.is_empty() { "Complete" } else { "Incomplete" };
-    let times = [topic.deleted_ms, topic.expires_ms].map(|ms| ms.time());
-    let [deleted, expires] = times.each_ref().map(|time| time.split('.').next().unwrap_or_default());
-    Row::new(&[&topic.name, &topic.id, deleted, expires, &topic.records.grouped(), state])
+    let [deleted, expires] = [topic.deleted_ms, topic.expires_ms].map(whole_minutes);
+    Row::new(&[&topic.name, &topic.disk_bytes.size(), &topic.id, &deleted, &expires, &topic.records.grouped(), state])
+}
+
+/// Without the seconds, the list fits into a page.
+fn whole_minutes(ms: i64) -> String {
+    let time = ms.time();
+    time.rsplit_once(':').map_or(&*time, |(minutes, _)| minutes).to_owned()
 }

@@ -1,0 +1,136 @@
+//! `jackdaw topic delete`.
+
+use clap::Args;
+use jackdaw_admin::deleted_topics::{self, Deletion, Undo};
+use jackdaw_admin::retention;
+use jackdaw_client::topics::TIMEOUT_MS;
+use jackdaw_client::{Client, ClientError, Topic, escape, human, pattern};
+use jackdaw_protocol::messages::ResponseError;
+use jackdaw_terminal::output::{self, CliError};
+use jackdaw_terminal::report::Report;
+use serde_json::json;
+
+use super::unknown;
+
+#[derive(Debug, Args)]
+pub(super) struct DeleteArgs {
+    /// Topic names or patterns; patterns never match internal topics
+    #[arg(required = true, value_name = "TOPIC")]
+    names: Vec<String>,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+    /// Only show what would be deleted
+    #[arg(long)]
+    dry_run: bool,
+    /// Succeed if a topic does not exist
+    #[arg(long)]
+    if_exists: bool,
+    /// Erase the topics now, so that they cannot be undeleted
+    #[arg(long)]
+    purge: bool,
+}
+
+pub(super) async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Result<(), CliError> {
+    let known = client.topics().await?;
+    let (names, missing) = pattern::choose(&args.names, &known);
+    let kept = if args.purge { earlier_deletions(client, &args.names).await? } else { Vec::new() };
+    for name in args.names.iter().filter(|name| kept.iter().any(|it| pattern::matches(name, &it.name))) {
+        report.failed(&format!("topic {name}: an earlier deletion is still kept; erase it with `jackdaw topic purge`"));
+    }
+    for name in missing {
+        if args.if_exists {
+            report_missing(name, report)?;
+        } else {
+            report.failed(&unknown(client, name).await);
+        }
+    }
+    // Before the deletion, whose evictions free the space.
+    let undo = if args.purge || names.is_empty() { None } else { Some(deleted_topics::undo(client).await) };
+    if let Some(warning) = undo.as_ref().and_then(|undo| undo.as_ref().ok()?.space_warning()) {
+        output::complain(&format_args!("warning: {warning}"));
+    }
+    if args.dry_run {
+        let protected = retention::protected(client, &names).await;
+        protected.values().for_each(|message| report.failed(message));
+        for name in names.into_iter().filter(|name| !protected.contains_key(*name)) {
+            let count = known.get(name).map_or(0, |topic| topic.partitions.len());
+            let line = format!("would delete topic {name} and the records of its partitions ({count})");
+            report.done(line, json!({"topic": name, "partitions": count, "result": "would delete"}))?;
+        }
+        return Ok(());
+    }
+    if names.is_empty() {
+        return Ok(());
+    }
+    let count = if names.len() > 1 { format!("{} topics: ", names.len()) } else { String::new() };
+    let verb = if args.purge { "Delete and purge" } else { "Delete" };
+    let question = format!("{verb} {count}{}, with all records? [y/N] ", pattern::some(&names));
+    if !args.yes && !output::confirmed(&question)? {
+        return Err(CliError::Failed("nothing was deleted".to_owned()));
+    }
+    let began_ms = human::now_ms();
+    let (controller, mut deleted) = (client.controller().await?, Vec::<&Topic>::new());
+    for (name, result) in controller.delete_topics(&names, TIMEOUT_MS).await? {
+        if args.if_exists && result.as_ref().is_err_and(is_gone) {
+            report_missing(&name, report)?;
+        } else if let Err(error) = result {
+            report.failed(&error);
+        } else if let Some(topic) = known.get(&name).filter(|_| args.purge) {
+            match controller.purge_topic(topic.id).await {
+                Ok(_) => report
+                    .done(format!("deleted and purged topic {name}"), json!({"topic": name, "result": "purged"}))?,
+                Err(error) => report
+                    .failed(&format!("topic {name} is deleted, but not purged: {error}; run `jackdaw topic purge`")),
+            }
+        } else {
+            report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?;
+            deleted.extend(known.get(&name));
+        }
+    }
+    let (internal, kept): (Vec<_>, Vec<_>) = deleted.into_iter().partition(|topic| topic.internal);
+    for topic in internal {
+        output::complain(&format_args!("topic {} is internal, so this cannot be undone", topic.name));
+    }
+    if let Some(undo) = undo.filter(|_| !kept.is_empty()) {
+        output::complain(&undo_hint(&undo, began_ms, &Vec::from_iter(kept.iter().map(|topic| topic.name.as_str()))));
+    }
+    Ok(())
+}
+
+/// The deleted topics that these names or patterns mean. Apache Kafka keeps none.
+async fn earlier_deletions(client: &Client, names: &[String]) -> Result<Vec<Deletion>, ClientError> {
+    match deleted_topics::deletions(client, names).await {
+        Err(ClientError::Unsupported { .. }) => Ok(Vec::new()),
+        deletions => deletions,
+    }
+}
+
+fn report_missing(name: &str, report: &mut Report) -> Result<(), CliError> {
+    report.done(format!("topic {name} does not exist"), json!({"topic": name, "result": "does not exist"}))
+}
+
+/// Whether another client has deleted the topic first. A broker of 0.2.0 reports its id as unknown.
+fn is_gone(error: &ClientError) -> bool {
+    error.is_unknown_topic() || error.code() == Some(ResponseError::UnknownTopicId)
+}
+
+/// Whether the deletion of these topics can be undone, and how.
+fn undo_hint(undo: &Result<Undo, ClientError>, deleted_ms: i64, names: &[&str]) -> String {
+    let (name, them) = match names {
+        [only] => (escape::last_argument(only), "it"),
+        _ => ("TOPIC".to_owned(), "one"),
+    };
+    match undo {
+        Ok(Undo { period_ms: Some(period_ms), .. }) => format!(
+            "until {}, while the brokers have disk space, `jackdaw topic undelete {name}` brings {them} back; \
+             `jackdaw topic purge {name}` erases {them} and frees that space",
+            human::time_text(deleted_ms.saturating_add(*period_ms) / 1000 * 1000)
+        ),
+        Ok(_) => "this cannot be undone: `jackdaw topic undelete` needs Jackdaw with delete.topic.undo.enable=true"
+            .to_owned(),
+        Err(error) => {
+            format!("cannot determine whether this can be undone ({error}); see `jackdaw topic list --deleted`")
+        }
+    }
+}
