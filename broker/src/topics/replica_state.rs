@@ -18,17 +18,14 @@
 //!  +------+                     +----------+<----- retry ------+--------+
 //! ```
 //!
-//! A reassignment or the topic's deletion returns a replica to `Absent`, and discards its log. No transition touches a disk:
-//! [`Update`] queues that work for the threads of the log directories.
+//! A reassignment or the topic's deletion returns a replica to `Absent`, and discards its log. Nothing here does IO:
+//! [`update`](super::update) carries out the actions, and queues the work for the threads of the log directories.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jackdaw_storage::Log;
 
-use super::log_queues::LogId;
-use super::registry::Topic;
-use super::update::Update;
 use crate::partition::Partition;
 
 /// A log that startup has found, with the index of its directory.
@@ -52,7 +49,7 @@ pub(super) enum State {
 
 impl State {
     /// The log of a replica that is not open.
-    fn log(&self) -> Option<StoredLog> {
+    pub(super) fn log(&self) -> Option<StoredLog> {
         match self {
             State::Withheld(log) | State::AwaitingCopyId { log, .. } => log.clone(),
             _ => None,
@@ -167,10 +164,25 @@ impl Replicas {
     pub(super) fn awaits_any_copy_id(&self) -> bool {
         self.waiting.values().any(|state| matches!(state, State::AwaitingCopyId { .. }))
     }
+}
 
+/// The transitions.
+impl Replicas {
     /// `Absent` to `Withheld`.
     pub(super) fn withhold(&mut self, index: usize, log: Option<StoredLog>) {
         self.waiting.insert(index, State::Withheld(log));
+    }
+
+    /// `Absent`, `Withheld` or `Failed` to `AwaitingCopyId`.
+    pub(super) fn await_copy_id(&mut self, index: usize, log: Option<StoredLog>) {
+        let last_error = self.state(index).error().cloned();
+        self.waiting.insert(index, State::AwaitingCopyId { log, last_error });
+    }
+
+    /// Any state without a log to `Creating`.
+    pub(super) fn begin_creation(&mut self, index: usize) {
+        let last_error = self.state(index).error().cloned();
+        self.waiting.insert(index, State::Creating { last_error });
     }
 
     /// `Creating` to `Failed`. Returns whether this was the first attempt.
@@ -178,87 +190,16 @@ impl Replicas {
         self.waiting.insert(index, State::Failed(error)).is_some_and(|before| before.is_first_attempt())
     }
 
-    /// `Absent`, `Withheld` or `Failed` to `AwaitingCopyId`.
-    fn await_copy_id(&mut self, index: usize, log: Option<StoredLog>) {
-        let last_error = self.state(index).error().cloned();
-        self.waiting.insert(index, State::AwaitingCopyId { log, last_error });
-    }
-}
-
-/// The transitions that queue work, or that need the rest of the broker.
-impl Update<'_> {
-    /// Does [`Action::Open`], with the log that startup has just `found`, or else that of a withheld replica.
-    pub(super) fn open_when_recorded(&mut self, topic: &mut Topic, index: usize, found: Option<StoredLog>) {
-        let log = found.or_else(|| topic.replicas.state(index).log());
-        if self.hosting.request_copy_id_to_open(&self.registry.image, &topic.image, index, log.is_some()) {
-            topic.replicas.await_copy_id(index, log);
-        } else {
-            self.open_or_create(topic, index, log);
-        }
+    /// `Creating`, or any state with a log, to `Open`.
+    pub(super) fn open(&mut self, index: usize, partition: Arc<Partition>) {
+        self.waiting.remove(&index);
+        Arc::make_mut(&mut self.hosted)[index] = Some(partition);
     }
 
-    /// Leaves `AwaitingCopyId`, if the replica is still in it. Returns the log that was found, which must now get its id.
-    pub(super) fn copy_id_recorded(&mut self, topic: &mut Topic, index: usize) -> Option<StoredLog> {
-        let State::AwaitingCopyId { log, .. } = topic.replicas.state(index).clone() else { return None };
-        self.open_or_create(topic, index, log.clone());
-        log
-    }
-
-    /// Leaves `Failed`, if the replica is in it.
-    pub(super) fn retry(&mut self, topic: &mut Topic, index: usize) {
-        if !matches!(topic.replicas.state(index), State::Failed(_)) {
-            return;
-        }
-        if self.hosting.request_copy_id_to_retry(&self.registry.image, (topic.id(), index as i32)) {
-            topic.replicas.await_copy_id(index, None);
-        } else {
-            self.open_or_create(topic, index, None);
-        }
-    }
-
-    /// To `Open` with a log, and to `Creating` without one.
-    fn open_or_create(&mut self, topic: &mut Topic, index: usize, log: Option<StoredLog>) {
-        if let Some((dir, log)) = log {
-            log.update_config(topic.config.shared_log());
-            let is_new = log.learn_topic_id(topic.id());
-            self.open(topic, topic.new_partition(index, log, &self.hosting.dirs[dir]), is_new);
-        } else {
-            let last_error = topic.replicas.state(index).error().cloned();
-            topic.replicas.waiting.insert(index, State::Creating { last_error });
-            self.queue_creation(LogId { topic: topic.name().clone(), topic_id: topic.id(), index });
-        }
-    }
-
-    /// To `Open`, with the settings and the role that are published by now.
-    pub(super) fn open(&self, topic: &mut Topic, partition: Arc<Partition>, needs_sync: bool) {
-        let (index, image) = (partition.index() as usize, &self.registry.image);
-        if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
-            partition.update_config(topic.config.clone());
-        }
-        partition.tiered_replica().set_heads(&self.hosting.view, &image.tiered);
-        partition.tiered_replica().set_uncertain_election(image);
-        self.hosting.update_role(&partition, &topic.image.partitions[index]);
-        if needs_sync {
-            partition.sync_soon();
-        }
-        topic.replicas.waiting.remove(&index);
-        Arc::make_mut(&mut topic.replicas.hosted)[index] = Some(partition);
-    }
-
-    /// Does [`Action::Remove`]: from any state to `Absent`.
-    pub(super) fn remove_replica(&mut self, topic: &mut Topic, index: usize) {
-        self.discard_log(topic, index);
-        if topic.replicas.waiting.remove(&index).is_none() {
-            Arc::make_mut(&mut topic.replicas.hosted)[index] = None;
-        }
-    }
-
-    /// Queues the deletion of a replica's log. A log that is still being created is deleted when its creation ends.
-    pub(super) fn discard_log(&mut self, topic: &Topic, index: usize) {
-        if let Some(open) = &topic.replicas.hosted[index] {
-            self.delete_log(open.clone());
-        } else if let Some((dir, log)) = topic.replicas.state(index).log() {
-            self.delete_log(topic.new_partition(index, log, &self.hosting.dirs[dir]));
+    /// Any state to `Absent`.
+    pub(super) fn remove(&mut self, index: usize) {
+        if self.waiting.remove(&index).is_none() {
+            Arc::make_mut(&mut self.hosted)[index] = None;
         }
     }
 }

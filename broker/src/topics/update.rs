@@ -11,6 +11,7 @@ use super::hosting::Hosting;
 use super::log_queues::{Job, LogId, LogQueues};
 use super::placement::{Candidate, choose};
 use super::registry::{Registry, Topic};
+use super::replica_state::{State, StoredLog};
 use crate::partition::{Flusher, Partition};
 
 /// A change of the registry in progress. There is one at a time.
@@ -115,7 +116,7 @@ impl<'a> Update<'a> {
     }
 
     /// While the log's name is busy, [`Update::finish`] queues the creation later.
-    pub(super) fn queue_creation(&mut self, log: LogId) {
+    fn queue_creation(&mut self, log: LogId) {
         if !self.queues.is_free(&log) {
             return;
         }
@@ -157,5 +158,78 @@ impl<'a> Update<'a> {
             candidate.partitions = *load;
         }
         &self.candidates
+    }
+}
+
+/// The effects of a replica's [transitions](super::replica_state).
+impl Update<'_> {
+    /// Opens a replica as soon as the metadata names its copy: the log that startup has just `found`, a withheld one, or a new one.
+    pub(super) fn open_when_recorded(&mut self, topic: &mut Topic, index: usize, found: Option<StoredLog>) {
+        let log = found.or_else(|| topic.replicas.state(index).log());
+        if self.hosting.request_copy_id_to_open(&self.registry.image, &topic.image, index, log.is_some()) {
+            topic.replicas.await_copy_id(index, log);
+        } else {
+            self.open_or_create(topic, index, log);
+        }
+    }
+
+    /// Continues with a replica that still awaits its copy id. Returns the log that was found, which must now get that id.
+    pub(super) fn copy_id_recorded(&mut self, topic: &mut Topic, index: usize) -> Option<StoredLog> {
+        let State::AwaitingCopyId { log, .. } = topic.replicas.state(index).clone() else { return None };
+        self.open_or_create(topic, index, log.clone());
+        log
+    }
+
+    /// Repeats a creation that has failed, unless a retry is in flight.
+    pub(super) fn retry(&mut self, topic: &mut Topic, index: usize) {
+        if !matches!(topic.replicas.state(index), State::Failed(_)) {
+            return;
+        }
+        if self.hosting.request_copy_id_to_retry(&self.registry.image, (topic.id(), index as i32)) {
+            topic.replicas.await_copy_id(index, None);
+        } else {
+            self.open_or_create(topic, index, None);
+        }
+    }
+
+    fn open_or_create(&mut self, topic: &mut Topic, index: usize, log: Option<StoredLog>) {
+        if let Some((dir, log)) = log {
+            log.update_config(topic.config.shared_log());
+            let is_new = log.learn_topic_id(topic.id());
+            self.open(topic, topic.new_partition(index, log, &self.hosting.dirs[dir]), is_new);
+        } else {
+            topic.replicas.begin_creation(index);
+            self.queue_creation(LogId { topic: topic.name().clone(), topic_id: topic.id(), index });
+        }
+    }
+
+    /// Opens a partition, with the settings and the role that are published by now.
+    pub(super) fn open(&self, topic: &mut Topic, partition: Arc<Partition>, needs_sync: bool) {
+        let (index, image) = (partition.index() as usize, &self.registry.image);
+        if !Arc::ptr_eq(&partition.topic_config(), &topic.config) {
+            partition.update_config(topic.config.clone());
+        }
+        partition.tiered_replica().set_heads(&self.hosting.view, &image.tiered);
+        partition.tiered_replica().set_uncertain_election(image);
+        self.hosting.update_role(&partition, &topic.image.partitions[index]);
+        if needs_sync {
+            partition.sync_soon();
+        }
+        topic.replicas.open(index, partition);
+    }
+
+    /// Removes a replica that was reassigned, and deletes its log.
+    pub(super) fn remove_replica(&mut self, topic: &mut Topic, index: usize) {
+        self.discard_log(topic, index);
+        topic.replicas.remove(index);
+    }
+
+    /// Queues the deletion of a replica's log. A log that is still being created is deleted when its creation ends.
+    fn discard_log(&mut self, topic: &Topic, index: usize) {
+        if let Some(open) = &topic.replicas.hosted()[index] {
+            self.delete_log(open.clone());
+        } else if let Some((dir, log)) = topic.replicas.state(index).log() {
+            self.delete_log(topic.new_partition(index, log, &self.hosting.dirs[dir]));
+        }
     }
 }

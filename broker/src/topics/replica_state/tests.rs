@@ -52,10 +52,11 @@ fn every_state_and_combination_of_facts_has_exactly_the_action_of_the_table() {
 fn a_replica_keeps_its_error_during_a_retry_and_reports_it_once() {
     let mut replicas = Replicas::default();
     replicas.grow_to(2);
-    replicas.waiting.insert(1, State::Creating { last_error: None });
+    replicas.begin_creation(1);
     assert!(replicas.fail(1, "full".into()));
     replicas.await_copy_id(1, None);
     assert_eq!(Vec::from_iter(replicas.errors()), [(1, &Arc::from("full"))]);
     assert!(!replicas.state(1).is_first_attempt());
+    replicas.begin_creation(1);
     assert!(!replicas.fail(1, "still full".into()));
 }
