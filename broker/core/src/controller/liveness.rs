@@ -227,8 +227,10 @@ impl Liveness {
     pub fn missed(&mut self, now: Duration, by: i32, missed: &[i32]) -> bool {
         // A probe takes the same link as a follower in this process, so it could not confirm that follower's report.
         let is_local = self.sessions.get(&by).is_some_and(|it| !it.is_elsewhere());
+        // A long session must not delay the detection that a short `broker.unresponsive.timeout.ms` is set for.
+        let heartbeat_due = (self.session / 3).min(MISSED_FOR.max(self.unresponsive_timeout * 2));
         for (broker, session) in &mut self.sessions {
-            let sends_heartbeats = session.connection.is_some() && now < session.heard + self.session / 3;
+            let sends_heartbeats = session.connection.is_some() && now < session.heard + heartbeat_due;
             if missed.contains(broker) && session.is_elsewhere() && !(is_local && sends_heartbeats) {
                 session.missed_by.insert(by, now);
             } else {

@@ -237,6 +237,16 @@ fn the_broker_of_this_process_is_asked_nothing() {
 }
 
 #[test]
+fn a_long_session_does_not_delay_the_report_of_the_controllers_own_follower() {
+    let mut liveness = Liveness::new(Duration::from_secs(60));
+    liveness.set_unresponsive_timeout(Duration::from_millis(1500));
+    liveness.heard(at(0), 1, 100, Some(10));
+    liveness.heard(at(0), 3, 300, None);
+    assert!(!liveness.missed(at(2_999), 3, &[1]), "its next heartbeat may still arrive");
+    assert!(liveness.missed(at(3_000), 3, &[1]));
+}
+
+#[test]
 fn a_controller_that_cannot_connect_to_others_fences_no_broker_that_sends_heartbeats() {
     let mut liveness = two();
     liveness.heard(at(0), 3, 300, None);
