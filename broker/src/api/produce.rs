@@ -6,7 +6,7 @@
 //!
 //! Requests that one connection sent together are one [`ProduceRun`]: each partition is appended to once per run, with
 //! one write, however many requests there are. Batches stay as received; their records are walked over, and taken out
-//! only where the topic's settings ask for it: see [`intake`].
+//! only where the topic's settings ask for it.
 
 use std::borrow::Cow;
 use std::sync::Arc;

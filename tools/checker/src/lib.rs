@@ -1,7 +1,7 @@
 //! Checks a history for anomalies. A history records what the clients of a log did and observed while faults were injected.
 //!
 //! A history is text with one JSON object per line ([`entry::Entry`]; tools/checker/HISTORY.md describes the format).
-//! [`read`] packs it into a [`History`], and [`check`] returns a [`Report`] on that. This crate does not connect to a
+//! [`read()`] packs it into a [`History`], and [`check`] returns a [`Report`] on that. This crate does not connect to a
 //! broker, read a clock or open a file, and nothing in it is specific to Jackdaw: it also checks histories of Apache
 //! Kafka. It has no task and shares no code with the broker; `tests/cargo/tidy` checks this. `jackdaw chaos check` is
 //! its command.

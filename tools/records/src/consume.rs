@@ -1,7 +1,7 @@
 //! `jackdaw consume`: records to lines.
 //!
 //! Tasks fetch from the leaders ([`fetcher`], [`leader`]). The [`session`] prints ([`sink`], [`format`]), and in a consumer
-//! group it sends heartbeats, commits and rebalances ([`member`], [`assignor`]). [`start`] determines the first offsets.
+//! group it sends heartbeats, commits and rebalances ([`jackdaw_client::consumer`]). [`start`] determines the first offsets.
 //! A share group has its own loop ([`share`]). [`decode`] applies schemas.
 
 mod decode;

@@ -1,8 +1,8 @@
 //! `jackdaw produce`: lines to records.
 //!
 //! A thread reads and parses lines ([`input`]), this task sorts them into batches by partition ([`batches`],
-//! [`partitioner`]), and one task for each partition sends them ([`sender`]). Every queue between them is bounded, so that a stream of any
-//! length takes a bounded amount of memory.
+//! [`jackdaw_client::partitioner`]), and one task for each partition sends them ([`sender`]). Every queue between them is bounded, so
+//! that a stream of any length takes a bounded amount of memory.
 
 pub mod batches;
 mod encode;

@@ -20,7 +20,7 @@ pub(crate) use racks::Racks;
 /// Partitions by topic id. The assignors return no topic without partitions.
 pub type Assignment = BTreeMap<Uuid, BTreeSet<i32>>;
 
-/// The name of the share groups' assignor, [`simple`].
+/// The name of the share groups' assignor, [`simple()`].
 pub const SIMPLE: &str = "simple";
 
 /// What an assignor needs to know about a member.

@@ -14,6 +14,7 @@ use super::{Common, NewSchema};
 
 /// Show the differences between two schemas
 #[derive(Debug, Args)]
+#[allow(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help")]
 pub(super) struct DiffArgs {
     /// SUBJECT[:VERSION] or an existing file. Without NEW, this version is compared with the one before it
     old: String,
@@ -28,6 +29,7 @@ pub(super) struct DiffArgs {
 ///
 /// The exit code is 0 if it is compatible, 1 if it is not, and 3 if it could not be checked.
 #[derive(Debug, Args)]
+#[allow(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help")]
 pub(super) struct CheckArgs {
     /// SUBJECT[:VERSION], whose compatibility level applies, or an existing file with the old schema
     #[arg(value_name = "SUBJECT|OLD_FILE")]
