@@ -32,7 +32,9 @@ fn all_work(address: &str, topic: &str) {
     records_work(address, topic, 3);
     let described: serde_json::Value = serde_json::from_str(&run(&["topic", "describe", topic, "--json"])).unwrap();
     assert_eq!(described[0]["configs"], serde_json::json!({"cleanup.policy": "compact"}));
-    run(&["topic", "delete", topic, "--yes"]);
+    let delete = ["topic", "delete", topic, "--yes", "-b", address];
+    let hint = commands::run(Command::new(binary()).args(delete), "").expect(0).err;
+    assert!(hint.starts_with("jackdaw: this cannot be undone") && hint.lines().count() == 1, "{hint}");
 }
 
 /// Records go in, and come out alone and in a group.
