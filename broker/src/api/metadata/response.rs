@@ -13,7 +13,7 @@ use jackdaw_protocol::wire::Writer;
 
 use super::listing::{CLUSTER_OPERATIONS_IN, Listed, Listing};
 use crate::api::Context;
-use crate::api::shared::topology::{self, Brokers, OPERATIONS_NOT_ASKED};
+use crate::api::shared::topology::{self, Brokers, NO_LEADER, OPERATIONS_NOT_ASKED};
 use crate::cluster::metadata_cache::Variant;
 use crate::metrics::requests::ErrorCounts;
 use crate::net::Outgoing;
@@ -61,6 +61,10 @@ fn found(brokers: &Brokers, topic: &Topic, takes_writes: bool, version: i16) -> 
     };
     let partition = |(index, image)| {
         let mut view = topology::view(brokers, topic, index, image, takes_writes);
+        if view.awaits_log {
+            // A producer that waits for a leader sends nothing that would be rejected, so its first batches stay in order.
+            (view.error, view.leader) = (Some(ResponseError::LeaderNotAvailable), BrokerId(NO_LEADER));
+        }
         if version == 0 && !view.offline.is_empty() {
             // Clients of Kafka 0.8 look each replica up in the list of brokers, and fail if it is missing.
             view.replicas.retain(|id| !view.offline.contains(id));

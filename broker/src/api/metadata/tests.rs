@@ -5,14 +5,15 @@ use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, 
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::record::{Endpoint, PartitionState, Record, Registration};
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
-use jackdaw_protocol::messages::{Encodable, ResponseError};
+use jackdaw_protocol::messages::{DescribeTopicPartitionsRequest, Encodable, ResponseError};
+use jackdaw_storage::Operation;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 use proptest::test_runner::TestRunner;
 use uuid::Uuid;
 
 use super::*;
-use crate::testing::{TestBroker, topic};
+use crate::testing::{TestBroker, topic, until};
 
 /// Brokers 11 and 12 have the client's listener, 13 lacks it, and 14 is not registered.
 const OTHERS: [i32; 4] = [11, 12, 13, 14];
@@ -153,4 +154,23 @@ async fn only_very_large_responses_are_built_off_the_request_worker() {
         let small = response.topics.iter().find(|found| found.name == Some(topic("small"))).unwrap();
         assert_eq!(small.partitions[0].error_code, ResponseError::ListenerNotFound.code());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_metadata_withholds_the_leader_while_its_log_is_created() {
+    let (test, hang) = TestBroker::with_two_dirs(&[]).await;
+    let this = test.broker().node_id();
+    hang.begin(Operation::Create, "new-0");
+    test.publish(vec![created("new", vec![vec![this]])]).await;
+    hang.reached().await;
+    let for_producers = async || {
+        let partition = test.serve(12, request(None)).await.topics.remove(0).partitions.remove(0);
+        (partition.error_code, partition.leader_id.0)
+    };
+    assert_eq!(for_producers().await, (ResponseError::LeaderNotAvailable.code(), -1));
+    let described = test.serve(0, DescribeTopicPartitionsRequest::default()).await;
+    assert_eq!(described.topics[0].partitions[0].leader_id.0, this);
+    hang.resume();
+    until("the log is created", || test.broker().topics.find("new", 0).is_ok()).await;
+    assert_eq!(for_producers().await, (0, this));
 }

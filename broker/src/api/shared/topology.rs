@@ -15,7 +15,7 @@ use crate::topics::{FindError, Topic};
 /// "Not asked for" in the field of allowed operations.
 pub(crate) const OPERATIONS_NOT_ASKED: i32 = i32::MIN;
 /// The leader's id where there is none.
-const NO_LEADER: i32 = -1;
+pub(crate) const NO_LEADER: i32 = -1;
 
 /// A broker as clients of the listener they came in on reach it.
 #[derive(Clone)]
@@ -167,6 +167,8 @@ pub(crate) struct PartitionView {
     pub(crate) replicas: Vec<BrokerId>,
     pub(crate) isr: Vec<BrokerId>,
     pub(crate) offline: Vec<BrokerId>,
+    /// This broker is the leader, and its log does not exist yet.
+    pub(crate) awaits_log: bool,
 }
 
 /// Partition `index` of a topic. With its log directory offline here it has no leader, as in Kafka, so that producers choose
@@ -184,10 +186,8 @@ pub(crate) fn view(
     let hosted = partition.replicas.contains(&this).then(|| topic.partition(index as i32));
     let failed = matches!(&hosted, Some(Ok(hosted)) if !hosted.flusher().dir().is_online());
     let offline = matches!(hosted, Some(Err(FindError::Offline))) || failed && takes_writes;
-    // Clients that wait for a leader send nothing that would be rejected while the log is created.
-    let is_creating = hosted.is_some() && topic.is_creating(index);
     let leader = match partition.leader {
-        leader if leader == this && (offline || is_creating) => Err(ResponseError::LeaderNotAvailable),
+        leader if leader == this && offline => Err(ResponseError::LeaderNotAvailable),
         leader => brokers.reach(leader).map(|()| leader).map_err(|absent| match absent {
             Absent::Dead => ResponseError::LeaderNotAvailable,
             Absent::NoListener => ResponseError::ListenerNotFound,
@@ -203,6 +203,7 @@ pub(crate) fn view(
         replicas: ids(&partition.replicas),
         isr: ids(isr),
         offline: partition.replicas.iter().copied().filter(is_offline).map(BrokerId).collect(),
+        awaits_log: partition.leader == this && topic.is_creating(index),
     }
 }
 
