@@ -104,7 +104,7 @@ judge() { # KIND NAME CMD...
   rm -f "$logs/$2.status"
   echo "$1 $2" >>"$ran"
   echo "${JACKDAW_BIN:-}" >"$scratch/binary-$2" # for a retry
-  rm -f "$logs/$2".again-*
+  rm -rf "$logs/$2".again-* "$logs/$2.first"
   attempt "${@:2}" && return
   ! is_loss "$1" "$2" || lost "$2"
 }
@@ -170,6 +170,8 @@ second_tries() { # each by itself, as nothing else runs any more
     read -r status _ <"$logs/$name.status"
     if ((status == 0)) || is_loss "$kind" "$name"; then continue; fi
     mapfile -t pieces < <(pieces "$kind" "$name")
+    # A retry may overwrite the directory of the first attempt, or resume from it.
+    if ((${#pieces[@]})) && [[ -d $logs/$name ]]; then cp -a "$logs/$name" "$logs/$name.first"; fi
     for piece in "${pieces[@]}"; do
       ((tries > 0)) || say "retrying the failed tests, one at a time"
       ((++tries <= 12)) || { echo "   too many failures: the others are not retried"; return; }
