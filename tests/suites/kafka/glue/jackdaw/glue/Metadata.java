@@ -14,6 +14,7 @@ import kafka.server.KafkaApis;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.DescribeQuorumResponseData;
+import org.apache.kafka.common.message.DescribeTopicPartitionsRequestData;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponsePartition;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
 import org.apache.kafka.common.network.ListenerName;
@@ -61,6 +62,31 @@ public final class Metadata extends View {
             t -> t.partitions().stream().filter(p -> index.equals(p.partitionIndex())).findFirst());
   }
 
+  /**
+   * Waits while the leader creates its log. Metadata has no leader meanwhile, but Kafka's metadata
+   * cache has one from the start, and tests read it only once.
+   */
+  private Optional<MetadataResponsePartition> createdPartition(String topic, int index)
+      throws InterruptedException {
+    while (true) {
+      var found = partition(topic, index);
+      if (found.isEmpty() || found.get().leaderId() >= 0 || !describesLeader(topic, index)) {
+        return found;
+      }
+      Thread.sleep(5);
+    }
+  }
+
+  private boolean describesLeader(String topic, int index) {
+    var request = new DescribeTopicPartitionsRequestData();
+    request.topics().add(new DescribeTopicPartitionsRequestData.TopicRequest().setName(topic));
+    DescribeTopicPartitionsResponse response =
+        call(new DescribeTopicPartitionsRequest.Builder(request), 0);
+    return response.data().topics().stream()
+        .flatMap(described -> described.partitions().stream())
+        .anyMatch(p -> p.partitionIndex() == index && p.leaderId() >= 0);
+  }
+
   private Optional<org.apache.kafka.common.Node> aliveBroker(Object id, Object listener) {
     return Optional.ofNullable(metadata(List.of()).brokersById().get(id))
         .map(
@@ -95,7 +121,7 @@ public final class Metadata extends View {
         .on(
             "getLeaderAndIsr",
             a ->
-                partition(a[0], a[1])
+                createdPartition((String) a[0], (int) a[1])
                     .map(
                         p ->
                             new LeaderAndIsr(
