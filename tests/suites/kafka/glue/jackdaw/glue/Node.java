@@ -143,15 +143,15 @@ public final class Node {
       if (process != null && !runsBroker) stopProcess(true);
       if (process == null) launch(true);
     }
-    await(
-        "become an unfenced broker",
-        () -> {
-          MetadataResponse metadata =
-              call(new MetadataRequest.Builder(List.of(), false).build((short) 12));
-          return metadata.brokersById().containsKey(id);
-        });
+    await("become an unfenced broker", () -> listsBroker(id));
     setFeatures();
     brokerReady = true;
+  }
+
+  private boolean listsBroker(int broker) {
+    MetadataResponse metadata =
+        call(new MetadataRequest.Builder(List.of(), false).build((short) 12));
+    return metadata.brokersById().containsKey(broker);
   }
 
   /**
@@ -167,6 +167,12 @@ public final class Node {
       lane.unsupported = "stops only the broker of a combined node";
     }
     startController();
+    if ("false".equals(settings.given.get("controlled.shutdown.enable"))) return;
+    // Tests expect a fenced broker now, but the others may still be reconnecting to the controller.
+    await(
+        "fence its broker",
+        () ->
+            cluster.nodes.stream().noneMatch(other -> other.brokerReady && other.listsBroker(id)));
   }
 
   public synchronized void stopController() {
