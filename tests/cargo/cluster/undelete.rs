@@ -222,10 +222,46 @@ fn deletion_and_the_errors_after_it_name_the_undeletion_and_the_purge() {
         ("topic delete orders --yes", 1),
     ] {
         let hint = hints(&cluster, line, code);
-        let wanted = ["until 20", "`jackdaw topic undelete orders`", "`jackdaw topic purge orders`"];
+        let id = deleted(&cluster)[0]["id"].as_str().unwrap().to_owned();
+        let wanted = ["until 20", &format!("`jackdaw topic undelete {id}`"), &format!("`jackdaw topic purge {id}`")];
         assert!(wanted.iter().all(|it| hint.contains(it)) && !hint.contains("topic create"), "{line}: {hint}");
     }
     assert!(hints(&cluster, "consume other --exit", 1).contains("topic create other"));
+}
+
+/// Deletes the topic of `start`, recreates its name with two records, and deletes that too. Returns the second hint.
+fn delete_twice(cluster: &Cluster) -> String {
+    delete(cluster);
+    cluster.create_topic(TOPIC, 1, 1, &[]);
+    cluster.produce(TOPIC, 0, &numbered(0, 2));
+    hints(cluster, "topic delete orders --yes", 0)
+}
+
+#[test]
+fn printed_purge_command_spares_an_earlier_topic_of_the_same_name() {
+    let cluster = start(ClusterOptions::nodes(1));
+    let hint = delete_twice(&cluster);
+    let purge = hint.split('`').find_map(|it| it.strip_prefix("jackdaw ").filter(|it| it.contains("purge"))).unwrap();
+    let error = hints(&cluster, "topic describe orders", 1);
+    assert!(error.contains("deleted 2 times") && error.contains(purge), "{error}");
+    hints(&cluster, &format!("{purge} --yes"), 0);
+    cluster.jackdaw(&["topic", "undelete", TOPIC]);
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(5));
+}
+
+#[test]
+fn purge_shows_each_topic_of_a_name_before_it_asks() {
+    let cluster = start(ClusterOptions::nodes(1));
+    delete_twice(&cluster);
+    wait_entries(&cluster, 1, 3);
+    // Without a terminal, it fails where it would ask.
+    let shown = hints(&cluster, "topic purge orders", 2);
+    assert!(shown.contains("2 deleted topics are named orders"), "{shown}");
+    for (topic, records) in deleted(&cluster).iter().zip([", 5 records", ", 2 records"]) {
+        let line = shown.lines().find(|line| line.contains(topic["id"].as_str().unwrap())).unwrap();
+        assert!(line.contains("deleted at 20") && line.ends_with(records), "{line}");
+    }
+    assert_eq!(deleted(&cluster).len(), 2);
 }
 
 #[test]

@@ -148,11 +148,7 @@ fn summary(topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
     }
 }
 
-/// Kafka shows ids as unpadded base64url of their 16 bytes.
-pub fn id_text(id: uuid::Uuid) -> String {
-    use base64::Engine;
-    base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(id.as_bytes())
-}
+pub use jackdaw_client::topics::id_text;
 
 /// The inverse of [`id_text`].
 pub(crate) fn parse_id(text: &str) -> Option<uuid::Uuid> {

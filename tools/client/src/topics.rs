@@ -1,5 +1,7 @@
 //! Creates and deletes topics. The caller selects the connection, usually `Client::controller`.
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jackdaw_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
@@ -54,6 +56,21 @@ pub fn check_created(result: &CreatableTopicResult) -> Result<(), ClientError> {
     ClientError::check(format!("topic {}", result.name.as_str()), result.error_code, result.error_message.as_deref())
 }
 
+/// A topic id as Kafka shows it: unpadded base64url of its 16 bytes.
+pub fn id_text(id: Uuid) -> String {
+    URL_SAFE_NO_PAD.encode(id.as_bytes())
+}
+
+/// How to undelete or purge a topic, which the text calls `subject`. The commands have its id, because its name may also mean
+/// earlier topics.
+pub fn undo_commands(id: Uuid, subject: &str, until_ms: i64) -> String {
+    let (id, until) = (escape::last_argument(&id_text(id)), human::time_text(until_ms / 1000 * 1000));
+    format!(
+        "until {until}, while the brokers have disk space, `jackdaw topic undelete {id}` brings {subject} back; \
+         `jackdaw topic purge {id}` erases it and frees that space"
+    )
+}
+
 impl Client {
     /// The error for a missing topic that can be undeleted. It is only a better hint, so a failed request gives none.
     pub async fn if_deleted(&self, name: &str) -> Option<ClientError> {
@@ -64,13 +81,14 @@ impl Client {
             self.forget(&connection).await;
         }
         let response = response.ok()?;
-        let deleted_ms = response.topics.iter().filter(|it| it.name.as_str() == name).map(|it| it.deleted_ms).max()?;
-        let (until, argument) = (deleted_ms.saturating_add(response.retention_ms), escape::last_argument(name));
-        let hint = format!(
-            "it was deleted; until {}, `jackdaw topic undelete {argument}` brings it back, and `jackdaw topic purge \
-             {argument}` erases it",
-            human::time_text(until / 1000 * 1000)
-        );
+        let deletions = Vec::from_iter(response.topics.iter().filter(|it| it.name.as_str() == name));
+        let last = deletions.iter().max_by_key(|it| it.deleted_ms)?;
+        let (times, which) = match deletions.len() {
+            1 => (String::new(), "it"),
+            count => (format!(" {count} times"), "the last one"),
+        };
+        let until = last.deleted_ms.saturating_add(response.retention_ms);
+        let hint = format!("it was deleted{times}; {}", undo_commands(last.topic_id, which, until));
         Some(ClientError::kafka(format!("topic {name}"), ResponseError::UnknownTopicOrPartition.code(), Some(&hint)))
     }
 }

@@ -3,7 +3,7 @@
 use clap::Args;
 use jackdaw_admin::deleted_topics::{self, Deletion, Undo};
 use jackdaw_admin::retention;
-use jackdaw_client::topics::TIMEOUT_MS;
+use jackdaw_client::topics::{TIMEOUT_MS, id_text, undo_commands};
 use jackdaw_client::{Client, ClientError, Topic, escape, human, pattern};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_terminal::output::{self, CliError};
@@ -35,8 +35,8 @@ pub(super) async fn delete(client: &Client, args: &DeleteArgs, report: &mut Repo
     let known = client.topics().await?;
     let (names, missing) = pattern::choose(&args.names, &known);
     let kept = if args.purge { earlier_deletions(client, &args.names).await? } else { Vec::new() };
-    for name in args.names.iter().filter(|name| kept.iter().any(|it| pattern::matches(name, &it.name))) {
-        report.failed(&format!("topic {name}: an earlier deletion is still kept; erase it with `jackdaw topic purge`"));
+    for Deletion { name, id, .. } in &kept {
+        report.failed(&format!("topic {name}: an earlier deletion is still kept; {} erases it", purge_command(id)));
     }
     for name in missing {
         if args.if_exists {
@@ -80,8 +80,10 @@ pub(super) async fn delete(client: &Client, args: &DeleteArgs, report: &mut Repo
             match controller.purge_topic(topic.id).await {
                 Ok(_) => report
                     .done(format!("deleted and purged topic {name}"), json!({"topic": name, "result": "purged"}))?,
-                Err(error) => report
-                    .failed(&format!("topic {name} is deleted, but not purged: {error}; run `jackdaw topic purge`")),
+                Err(error) => {
+                    let command = purge_command(&id_text(topic.id));
+                    report.failed(&format!("topic {name} is deleted, but not purged: {error}; run {command}"))
+                }
             }
         } else {
             report.done(format!("deleted topic {name}"), json!({"topic": name, "result": "deleted"}))?;
@@ -93,7 +95,7 @@ pub(super) async fn delete(client: &Client, args: &DeleteArgs, report: &mut Repo
         output::complain(&format_args!("topic {} is internal, so this cannot be undone", topic.name));
     }
     if let Some(undo) = undo.filter(|_| !kept.is_empty()) {
-        output::complain(&undo_hint(&undo, began_ms, &Vec::from_iter(kept.iter().map(|topic| topic.name.as_str()))));
+        output::complain(&undo_hint(&undo, began_ms, &kept));
     }
     Ok(())
 }
@@ -106,6 +108,10 @@ async fn earlier_deletions(client: &Client, names: &[String]) -> Result<Vec<Dele
     }
 }
 
+fn purge_command(id: &str) -> String {
+    format!("`jackdaw topic purge {}`", escape::last_argument(id))
+}
+
 fn report_missing(name: &str, report: &mut Report) -> Result<(), CliError> {
     report.done(format!("topic {name} does not exist"), json!({"topic": name, "result": "does not exist"}))
 }
@@ -116,17 +122,16 @@ fn is_gone(error: &ClientError) -> bool {
 }
 
 /// Whether the deletion of these topics can be undone, and how.
-fn undo_hint(undo: &Result<Undo, ClientError>, deleted_ms: i64, names: &[&str]) -> String {
-    let (name, them) = match names {
-        [only] => (escape::last_argument(only), "it"),
-        _ => ("TOPIC".to_owned(), "one"),
-    };
+fn undo_hint(undo: &Result<Undo, ClientError>, deleted_ms: i64, topics: &[&Topic]) -> String {
     match undo {
-        Ok(Undo { period_ms: Some(period_ms), .. }) => format!(
-            "until {}, while the brokers have disk space, `jackdaw topic undelete {name}` brings {them} back; \
-             `jackdaw topic purge {name}` erases {them} and frees that space",
-            human::time_text(deleted_ms.saturating_add(*period_ms) / 1000 * 1000)
-        ),
+        Ok(Undo { period_ms: Some(period_ms), .. }) => match (topics, deleted_ms.saturating_add(*period_ms)) {
+            ([only], until_ms) => undo_commands(only.id, "it", until_ms),
+            (_, until_ms) => format!(
+                "until {}, while the brokers have disk space, `jackdaw topic undelete ID` brings one back; \
+                 `jackdaw topic purge ID` erases one and frees that space; `jackdaw topic list --deleted` shows their ids",
+                human::time_text(until_ms / 1000 * 1000)
+            ),
+        },
         Ok(_) => "this cannot be undone: `jackdaw topic undelete` needs Jackdaw with delete.topic.undo.enable=true"
             .to_owned(),
         Err(error) => {

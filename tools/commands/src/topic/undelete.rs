@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use indicatif::HumanBytes;
 use jackdaw_admin::deleted_topics::{self, DeletedTopic, Deletion, Undo};
-use jackdaw_client::{Client, escape, human, pattern};
+use jackdaw_client::{Client, escape, human};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
 use jackdaw_terminal::report::Report;
@@ -169,9 +169,13 @@ pub(super) async fn purge(client: &Client, args: &PurgeArgs, report: &mut Report
         report.failed(&not_found(client, name).await);
     }
     let is_dry_run = args.confirmation.dry_run;
+    warn_of_shared_names(&args.names, &topics);
+    if !args.confirmation.yes && !topics.is_empty() {
+        describe_deletions(client, &topics).await?;
+    }
     if !is_dry_run && !topics.is_empty() {
-        let names = Vec::from_iter(topics.iter().map(|topic| topic.name.as_str()));
-        args.confirmation.require(&format!("Erase the deleted {} for good?", pattern::some(&names)))?;
+        let count = if topics.len() > 1 { format!("these {} topics", topics.len()) } else { "this topic".to_owned() };
+        args.confirmation.require(&format!("Erase {count} for good?"))?;
     }
     for topic @ Deletion { name, id, .. } in &topics {
         let purged =
@@ -182,6 +186,26 @@ pub(super) async fn purge(client: &Client, args: &PurgeArgs, report: &mut Report
             }
             Err(error) => report.failed(&error),
         }
+    }
+    Ok(())
+}
+
+fn warn_of_shared_names(given: &[String], topics: &[Deletion]) {
+    for name in given {
+        if let count @ 2.. = topics.iter().filter(|topic| topic.name == *name).count() {
+            output::complain(&format_args!(
+                "warning: {count} deleted topics are named {name}, and the name means all of them; an id means only one"
+            ));
+        }
+    }
+}
+
+/// Shows what a purge would erase.
+async fn describe_deletions(client: &Client, topics: &[Deletion]) -> Result<(), CliError> {
+    let ids = Vec::from_iter(topics.iter().map(|topic| topic.id.clone()));
+    for DeletedTopic { name, id, deleted_ms, records, .. } in deleted_topics::find(client, &ids).await?.topics {
+        let time = human::time_text(deleted_ms);
+        output::complain(&format_args!("topic {name} with id {id}: deleted at {time}, {records} records"));
     }
     Ok(())
 }
