@@ -44,7 +44,7 @@ fn without_topics(brokers: &Brokers, listing: &Listing, ctx: &Context<'_>) -> Me
             .with_rack(node.rack)
     };
     MetadataResponse::default()
-        .with_brokers(brokers.alive().into_iter().map(broker).collect())
+        .with_brokers(brokers.listed().into_iter().map(broker).collect())
         .with_cluster_id(Some(StrBytes::from_string(ctx.broker.cluster_id().to_owned())))
         .with_controller_id(brokers.controller(ctx.broker.channel.controller_id()))
         .with_cluster_authorized_operations(listing.cluster_operations)

@@ -144,6 +144,12 @@ impl Brokers {
         self.image.brokers.keys().filter_map(|id| self.node(*id).ok()).collect()
     }
 
+    /// The brokers of a Metadata response, of which there is always one. librdkafka forgets the brokers that a response omits,
+    /// and without any it never connects again.
+    pub(crate) fn listed(&self) -> Vec<Node> {
+        Some(self.alive()).filter(|alive| !alive.is_empty()).unwrap_or_else(|| vec![self.this.clone()])
+    }
+
     /// The brokers that are registered and fenced, in order of their ids.
     pub(crate) fn fenced(&self) -> Vec<Node> {
         let fenced = self.image.brokers.iter().filter(|(_, known)| known.fenced);

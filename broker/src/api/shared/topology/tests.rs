@@ -65,3 +65,10 @@ fn a_broker_that_has_heard_of_none_tells_of_itself() {
     assert_eq!(alone.alive().len(), 1);
     assert_eq!(alone.controller(Some(1)), BrokerId(1));
 }
+
+#[test]
+fn metadata_lists_this_broker_while_all_are_fenced() {
+    let ids = |known| Vec::from_iter(brokers("A", known).listed().into_iter().map(|node| node.id));
+    assert_eq!(ids(vec![registered(1, &["A"], true), registered(2, &["A"], true)]), [1]);
+    assert_eq!(ids(vec![registered(1, &["A"], true), registered(2, &["A"], false)]), [2]);
+}

@@ -7,10 +7,12 @@ import sys
 import time
 import traceback
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import OFFSET_END, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 # The least of retry.backoff.ms by default, with its jitter.
 RETRY_BACKOFF_SECONDS = 0.08
+# Less than the time that the harness waits for a helper to exit.
+LAST_REQUEST_SECONDS = 8
 
 options = json.loads(sys.argv[1])
 rng = random.Random(options["seed"])
@@ -260,8 +262,32 @@ def consume():
         member.consumer.close()
 
 
+def outlive() -> None:
+    """A producer and a consumer refresh their metadata through all faults, and must still reach a broker after the last one."""
+    topic = options["topics"][0]
+    consumer = Consumer({**common, "group.id": "long-lived", "enable.auto.commit": False})
+    consumer.assign([TopicPartition(topic, options["keys"][0][2], OFFSET_END)])
+    clients = {"producer": Producer(common), "consumer": consumer}
+
+    def reaches_broker(name: str) -> bool:
+        try:
+            return bool(clients[name].list_topics(topic, timeout=0.5).brokers)
+        except KafkaException:
+            return False
+
+    while ask("values 0") not in ("stop", ""):
+        consumer.consume(500, 0.2)
+        for name in clients:
+            reaches_broker(name)
+    deadline = time.monotonic() + LAST_REQUEST_SECONDS
+    while (stuck := [name for name in clients if not reaches_broker(name)]) and time.monotonic() < deadline:
+        time.sleep(0.1)
+    for name in stuck:
+        complain(f"a {name} that has run through all faults reaches no broker")
+
+
 try:
-    {"producer": produce, "writer": transact, "member": consume}[options["role"]]()
+    {"producer": produce, "writer": transact, "member": consume, "long-lived": outlive}[options["role"]]()
 except Exception:
     complain(traceback.format_exc())
     sys.exit(1)

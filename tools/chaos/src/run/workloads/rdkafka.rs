@@ -36,17 +36,20 @@ pub(crate) enum Role {
     Member,
     /// Writes in transactions, by the protocol before KIP-890.
     Writer,
+    /// Keeps the same clients through all faults, while the other roles replace theirs after an error.
+    LongLived,
 }
 
 impl Role {
     /// Whether it ends when nothing more is to be written.
     pub(crate) fn writes(self) -> bool {
-        self != Role::Member
+        matches!(self, Role::Producer | Role::Writer)
     }
 }
 
-/// Two producers, a group of two, and who writes in transactions, if anybody does.
-pub(crate) const ROLES: &[Role] = &[Role::Producer, Role::Producer, Role::Member, Role::Member, Role::Writer];
+/// The helpers of a run. One without transactions has no writer.
+pub(crate) const ROLES: &[Role] =
+    &[Role::Producer, Role::Producer, Role::Member, Role::Member, Role::Writer, Role::LongLived];
 
 /// The group of the members.
 pub(crate) const GROUP: &str = "librdkafka";
@@ -87,6 +90,7 @@ impl Helper {
             Role::Producer => "producer",
             Role::Member => "member",
             Role::Writer => "writer",
+            Role::LongLived => "long-lived",
         };
         let options = serde_json::json!({
             "role": name, "bootstrap": load.bootstrap.join(","), "seed": load.seed ^ u64::from(number),
