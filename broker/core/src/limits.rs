@@ -19,8 +19,8 @@
 //! - **Down-converted responses**: 8 MiB of records each, built on half of the cores; they wait while unread responses
 //!   exceed `admin.response.max.bytes`.
 //! - **Requests in flight on one connection**: 256; beyond that it is not read, and TCP holds the client back.
-//! - **Responses queued on one connection, including waiting requests**: 4 MiB; slices of maps do not count, and a
-//!   consumer's response copies about 1 MiB from tail buffers.
+//! - **Responses queued on one connection, including waiting requests**: 4 MiB; slices of maps and of tail buffers
+//!   do not count.
 //! - **One response**: an item that a request repeats is described once (`broker/src/api/shared/response_budget.rs`);
 //!   error messages: 1 MiB; lists and descriptions: `admin.response.max.bytes`. Metadata is bounded only by the topics
 //!   that exist, because clients take a missing topic for a deleted one.
@@ -53,7 +53,8 @@
 //!   without a request. A set of mostly rejected partitions is not retained.
 //! - **The journal of a directory**: `log.journal.max.bytes` on disk, 4 MiB for a frame in memory; half of the open
 //!   segment files.
-//! - **Tail buffers**: 64 KiB for each log that is being written, and `log.journal.buffer.bytes` for all.
+//! - **Tail buffers**: 64 KiB for each log that is being written, and `log.journal.buffer.bytes` for all, including
+//!   those that unread responses hold.
 //!
 //! # State that clients create
 //!

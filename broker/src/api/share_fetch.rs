@@ -31,7 +31,6 @@ use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
 use crate::clients::racks;
 use crate::net::Outgoing;
-use crate::partition::fetch_set::MAX_COPIED_BYTES;
 use crate::partition::traffic::{Cause, Flow};
 use crate::share;
 use crate::share::leader::partition::{Admission, Attachment, ShareError, Visit, Wanted};
@@ -257,7 +256,6 @@ impl Fetch {
     /// Acquires records, or with `only_measures` returns [`Round::Respond`] if there are enough for `min_bytes`.
     fn visit_pending(&mut self, state: &mut SessionState, only_measures: bool, is_last: bool) -> Round {
         let (mut round, mut measured, mut demand) = (Round::Wait, 0, self.demand);
-        let mut copied = 0;
         let now_ms = share_session::now_ms(&self.broker);
         for _ in 0..state.collect_pending() {
             let Some((id, attachment)) = state.next_pending() else { break };
@@ -293,7 +291,6 @@ impl Fetch {
                 Ok(Visit::Acquired(records, acquired)) => {
                     demand.max_records -= acquired.iter().map(|range| range.last - range.first + 1).sum::<i64>();
                     self.bytes += records.len();
-                    copied += if records.is_unique() { records.len() } else { 0 };
                     let result = self.results.entry(id);
                     (result.records, result.acquired, round) = (records, acquired, Round::Respond);
                 }
@@ -305,7 +302,7 @@ impl Fetch {
                 }
             }
             self.throttle_time_ms = throttle_time_ms;
-            let is_full = demand.max_records <= 0 || self.bytes >= self.max_bytes.max(1) || copied >= MAX_COPIED_BYTES;
+            let is_full = demand.max_records <= 0 || self.bytes >= self.max_bytes.max(1);
             if is_enough || is_full || throttle_time_ms > 0 {
                 return Round::Respond;
             }

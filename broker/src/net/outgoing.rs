@@ -109,7 +109,7 @@ impl Outgoing {
     }
 
     /// Appends one answer whose body is given in parts, none of which is copied. Encoded fields and records alternate:
-    /// every second part is taken for a slice of a map or cache, which holds no memory of its own, unless it is
+    /// every second part is taken for a slice of a map, a tail buffer or a cache, which holds no memory of its own, unless it is
     /// the only reference to a copy.
     pub fn frame_of_parts(
         &mut self,

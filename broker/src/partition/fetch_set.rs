@@ -24,10 +24,6 @@ use super::traffic::Flow;
 use super::{FetchWaiter, Partition, Reader, Wakeups, Watch};
 use crate::tiering::reads::download::{self, Download, Polled};
 
-/// A consumer's response ends once it has this many bytes from the buffers of logs. Unlike slices of maps, they take memory until
-/// the client has read them.
-pub(crate) const MAX_COPIED_BYTES: usize = 1 << 20;
-
 /// Compares shared values by address. It keeps the address from being reused, but does not keep the value alive.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity(Weak<dyn Any + Send + Sync>);
@@ -300,8 +296,6 @@ impl FetchSet {
         let mut loadable = bounds.max_bytes.max(1);
         // The memory that its tiered records and its downloads hold.
         let mut held = 0;
-        // The records that it has copied from the buffers of logs for a consumer.
-        let mut copied = 0;
         let mut unsynced = Vec::new();
         for slot in pending {
             self.reads += 1;
@@ -309,7 +303,7 @@ impl FetchSet {
             let (wanted, member) = self.partitions.entry_mut(slot);
             let (offset, progress) = (wanted.params.fetch_offset, &mut round.progress);
             let limit = Limit {
-                max_bytes: if copied < MAX_COPIED_BYTES { bounds.max_bytes.saturating_sub(progress.bytes) } else { 0 },
+                max_bytes: bounds.max_bytes.saturating_sub(progress.bytes),
                 at_least_one: progress.bytes == 0 || bounds.each_gets_a_batch,
                 cache: member.cache(offset),
             };
@@ -352,7 +346,6 @@ impl FetchSet {
             let mut is_idle = offset >= read.bound && !read.is_redirect();
             let (reader, read_committed) = match client {
                 ReadFor::Consumer(consumer) => {
-                    copied += if !read.is_remote && read.records.is_unique() { read.records.len() } else { 0 };
                     progress.awaits_disk |= read.is_cold;
                     progress.leaves_records |= progress.bytes < bounds.min_bytes && read.leaves_records(offset);
                     (Reader::Consumer, consumer.read_committed)

@@ -1,4 +1,4 @@
-//! Read: whole batches, unchanged, and not copied unless they are buffered. It never takes the append lock.
+//! Read: whole batches, unchanged, in the memory of a map or a tail buffer. It never takes the append lock.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

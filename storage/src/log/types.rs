@@ -59,7 +59,7 @@ pub struct TimestampOffset {
     pub leader_epoch: i32,
 }
 
-/// Whole batches of one segment, not copied unless they are buffered: the bytes are the segment's memory map, and keep it alive.
+/// Whole batches of one segment. The bytes are those of its memory map or its tail buffer, and keep that alive.
 ///
 /// If a page of the map cannot be read, the log directory goes offline and the bytes become zeros. So they are valid only if
 /// [`LogDir::is_online`](crate::LogDir::is_online) still holds after they were used. An offline directory returns copies.

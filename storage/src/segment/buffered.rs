@@ -3,10 +3,9 @@
 use std::io::{ErrorKind, IoSlice};
 use std::sync::Arc;
 
-use bytes::BytesMut;
 use jackdaw_protocol::records::Header;
 
-use super::tail_buffer::{BUFFER_MAX, Buffered, TailBuffer, Unwritten};
+use super::tail_buffer::{self, BUFFER_MAX, Buffered, TailBuffer, Unwritten};
 use super::{End, Found, Segment};
 use crate::disk::Overlay as _;
 use crate::error::StorageError;
@@ -117,14 +116,13 @@ impl Segment {
         if len == 0 || len > BUFFER_MAX || found.position + len as u32 != file_end.size {
             return found;
         }
-        match self.buffer().read(file_end.offset, max_bytes.saturating_sub(len), false, upper_bound) {
-            Buffered::Batches(rest, _) if !rest.is_empty() => {
-                let mut bytes = BytesMut::with_capacity(len + rest.len());
-                bytes.extend_from_slice(&found.bytes);
-                bytes.extend_from_slice(&rest);
-                Found { bytes: bytes.freeze(), is_mapped: false, ..found }
-            }
-            _ => found,
+        let rest = match self.buffer().read(file_end.offset, max_bytes.saturating_sub(len), false, upper_bound) {
+            Buffered::Batches(rest, _) if !rest.is_empty() => rest,
+            _ => return found,
+        };
+        match self.disk.buffer_budget.get().and_then(|budget| tail_buffer::try_join(&found.bytes, &rest, budget)) {
+            Some(bytes) => Found { bytes, is_mapped: false, ..found },
+            None => found,
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The last batches of an active segment, in memory. Fetches and the journal copy them from here, so a small append needs no
-//! file call, and the file gets them later in one write. No IO.
+//! The last batches of an active segment, in memory. Fetches share them, and the journal copies them, so a small append
+//! needs no file call, and the file gets them later in one write. No IO.
 //!
 //! # Invariants
 //!
@@ -7,6 +7,7 @@
 //! - A batch leaves the buffer only after the file has it. So a reader that loads the segment's end, and then consults the buffer,
 //!   finds every byte below that end in one of the two.
 //! - Only the holder of the log's append lock changes a buffer. Readers therefore never wait for its write to the file.
+//! - Memory that a reader holds never changes: the next append continues in a copy. The budget counts both until they are dropped.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -37,34 +38,79 @@ impl BufferBudget {
         Arc::new(BufferBudget { limit, used: AtomicUsize::new(0) })
     }
 
-    /// The bytes that buffers hold now.
+    /// The bytes that buffers and their readers hold now.
     pub fn used(&self) -> usize {
         self.used.load(Ordering::Relaxed)
     }
+
+    fn try_charge(&self, bytes: usize) -> bool {
+        let raised = |used: usize| Some(used + bytes).filter(|used| *used <= self.limit);
+        self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, raised).is_ok()
+    }
 }
 
-/// One buffer's part of the budget.
-struct Charge {
+/// Whole batches in memory that the budget counts.
+struct Chunk {
+    bytes: Vec<u8>,
     budget: Arc<BufferBudget>,
-    bytes: usize,
+    charge: usize,
 }
 
-impl Charge {
-    fn try_raise_to(&mut self, bytes: usize) -> bool {
-        let BufferBudget { limit, used } = &*self.budget;
-        let raised = |used: usize| Some(used + bytes - self.bytes).filter(|used| used <= limit);
-        let is_raised = used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, raised).is_ok();
-        if is_raised {
-            self.bytes = bytes;
+impl Chunk {
+    /// The concatenation of `parts`, with space for `capacity` bytes. `None` if the budget lacks that.
+    fn try_new(parts: &[&[u8]], capacity: usize, budget: &Arc<BufferBudget>) -> Option<Chunk> {
+        let charge = charge_for(capacity);
+        budget.try_charge(charge).then(|| {
+            let mut bytes = Vec::with_capacity(capacity);
+            parts.iter().for_each(|part| bytes.extend_from_slice(part));
+            Chunk { bytes, budget: Arc::clone(budget), charge }
+        })
+    }
+
+    fn try_grow(&mut self, capacity: usize) -> bool {
+        let fits = self.budget.try_charge(charge_for(capacity) - self.charge);
+        if fits {
+            self.charge = charge_for(capacity);
+            self.bytes.reserve_exact(capacity - self.bytes.len());
         }
-        is_raised
+        fits
     }
 }
 
-impl Drop for Charge {
-    fn drop(&mut self) {
-        self.budget.used.fetch_sub(self.bytes, Ordering::Relaxed);
+fn charge_for(capacity: usize) -> usize {
+    capacity + capacity / LIST_SHARE
+}
+
+/// For an append that a reader has overtaken after its reservation. It cannot fail any more, so the copy may exceed the budget,
+/// and no further reservation succeeds while that lasts.
+impl Clone for Chunk {
+    fn clone(&self) -> Chunk {
+        self.budget.used.fetch_add(self.charge, Ordering::Relaxed);
+        let mut bytes = Vec::with_capacity(self.bytes.capacity());
+        bytes.extend_from_slice(&self.bytes);
+        Chunk { bytes, budget: Arc::clone(&self.budget), charge: self.charge }
     }
+}
+
+impl Drop for Chunk {
+    fn drop(&mut self) {
+        self.budget.used.fetch_sub(self.charge, Ordering::Relaxed);
+    }
+}
+
+/// A reader's reference to a chunk.
+struct SharedChunk(Arc<Chunk>);
+
+impl AsRef<[u8]> for SharedChunk {
+    fn as_ref(&self) -> &[u8] {
+        &self.0.bytes
+    }
+}
+
+/// Joins batches of a file and of a buffer, if `budget` has space for the copy.
+pub(super) fn try_join(first: &[u8], second: &[u8], budget: &Arc<BufferBudget>) -> Option<Bytes> {
+    let chunk = Chunk::try_new(&[first, second], first.len() + second.len(), budget)?;
+    Some(Bytes::from_owner(SharedChunk(Arc::new(chunk))))
 }
 
 /// A batch to add, in the two parts in which an append has it.
@@ -89,11 +135,16 @@ pub(crate) struct TailBuffer(RwLock<Content>);
 struct Content {
     /// The segment's end before the first batch.
     start: End,
-    bytes: Vec<u8>,
-    /// The last offset of each batch, and where it ends in `bytes`.
+    chunk: Option<Arc<Chunk>>,
+    /// The last offset of each batch, and where it ends in the chunk.
     batches: Vec<(i64, u32)>,
     unwritten: Option<Unwritten>,
-    charge: Option<Charge>,
+}
+
+impl Content {
+    fn bytes(&self) -> &[u8] {
+        self.chunk.as_ref().map_or(&[], |chunk| &chunk.bytes)
+    }
 }
 
 /// The batches that the file lacks.
@@ -110,7 +161,7 @@ pub(crate) struct Unwritten {
 impl TailBuffer {
     /// Whether it holds memory.
     pub(crate) fn is_allocated(&self) -> bool {
-        self.0.read().charge.is_some()
+        self.0.read().chunk.is_some()
     }
 
     pub(crate) fn unwritten(&self) -> Option<Unwritten> {
@@ -120,19 +171,14 @@ impl TailBuffer {
     /// Whether `len` more bytes fit. It grows as far as the budget allows, and calls `on_allocation` if it held no memory before.
     pub(crate) fn try_reserve(&self, len: usize, budget: &Arc<BufferBudget>, on_allocation: impl FnOnce()) -> bool {
         let mut content = self.0.write();
-        let needed = content.bytes.len() + len;
-        if needed <= content.bytes.capacity() {
-            return true;
-        }
+        let (needed, is_new) = (content.bytes().len() + len, content.chunk.is_none());
         let Some(capacity) = CAPACITIES.into_iter().find(|capacity| *capacity >= needed) else { return false };
-        let is_new = content.charge.is_none();
-        let charge = content.charge.get_or_insert_with(|| Charge { budget: Arc::clone(budget), bytes: 0 });
-        if !charge.try_raise_to(capacity + capacity / LIST_SHARE) {
-            content.charge.take_if(|_| is_new);
-            return false;
+        if let Some(chunk) = content.chunk.as_mut().and_then(Arc::get_mut) {
+            let has_space = needed <= chunk.bytes.capacity();
+            return if has_space { budget.used() <= budget.limit } else { chunk.try_grow(capacity) };
         }
-        let additional = capacity - content.bytes.len();
-        content.bytes.reserve_exact(additional);
+        let Some(chunk) = Chunk::try_new(&[content.bytes()], capacity, budget) else { return false };
+        content.chunk = Some(Arc::new(chunk));
         drop(content);
         if is_new {
             on_allocation();
@@ -149,13 +195,14 @@ impl TailBuffer {
         deferred: Option<(u32, i64)>,
     ) {
         let content = &mut *self.0.write();
-        if content.bytes.is_empty() {
+        let bytes = &mut Arc::make_mut(content.chunk.as_mut().expect("the space was reserved")).bytes;
+        if bytes.is_empty() {
             content.start = end;
         }
         for BufferedBatch { head, rest, last_offset } in batches {
-            content.bytes.extend_from_slice(head);
-            content.bytes.extend_from_slice(rest);
-            content.batches.push((last_offset, content.bytes.len() as u32));
+            bytes.extend_from_slice(head);
+            bytes.extend_from_slice(rest);
+            content.batches.push((last_offset, bytes.len() as u32));
         }
         if let Some((since_period, appended_ms)) = deferred {
             content.unwritten.get_or_insert(Unwritten { from: end, since_period, appended_ms }).appended_ms =
@@ -167,18 +214,23 @@ impl TailBuffer {
     pub(super) fn write_with<E>(&self, write: impl FnOnce(&[u8], u32) -> Result<(), E>) -> Result<(), E> {
         let content = self.0.read();
         let Some(Unwritten { from, .. }) = content.unwritten else { return Ok(()) };
-        write(&content.bytes[(from.size - content.start.size) as usize..], from.size)?;
+        write(&content.bytes()[(from.size - content.start.size) as usize..], from.size)?;
         drop(content);
         self.0.write().unwritten = None;
         Ok(())
     }
 
-    /// Drops the batches, which the file must have, and keeps the memory.
+    /// Drops the batches, which the file must have, and keeps the memory unless a reader holds it.
     pub(super) fn clear(&self) {
         let mut content = self.0.write();
         debug_assert!(content.unwritten.is_none());
-        content.bytes.clear();
-        content.batches.clear();
+        match content.chunk.as_mut().and_then(Arc::get_mut) {
+            Some(chunk) => {
+                chunk.bytes.clear();
+                content.batches.clear();
+            }
+            None => *content = Content::default(),
+        }
     }
 
     /// The same, and returns the memory to the budget.
@@ -187,18 +239,20 @@ impl TailBuffer {
         debug_assert!(content.unwritten.is_none());
     }
 
-    /// A copy of the batches that [`Segment::read`](super::Segment::read) returns for these arguments.
+    /// The batches that [`Segment::read`](super::Segment::read) returns for these arguments.
     pub(super) fn read(&self, offset: i64, max_bytes: usize, at_least_one: bool, upper_bound: i64) -> Buffered {
         let content = self.0.read();
-        if content.bytes.is_empty() || offset < content.start.offset {
+        let Some(chunk) = content.chunk.as_ref().filter(|it| !it.bytes.is_empty() && offset >= content.start.offset)
+        else {
             return Buffered::InFile(content.unwritten.map(|unwritten| unwritten.from));
-        }
+        };
         let (before, rest) = content.batches.split_at(content.batches.partition_point(|(last, _)| *last < offset));
         let from = before.last().map_or(0, |(_, end)| *end);
         let allowed = &rest[..rest.partition_point(|(last, _)| *last < upper_bound)];
         let fitting = allowed.partition_point(|(_, end)| (end - from) as usize <= max_bytes);
         let to = allowed.iter().take(fitting.max(at_least_one.into())).next_back().map_or(from, |(_, end)| *end);
-        Buffered::Batches(Bytes::copy_from_slice(&content.bytes[from as usize..to as usize]), content.start.size + from)
+        let share = || Bytes::from_owner(SharedChunk(Arc::clone(chunk))).slice(from as usize..to as usize);
+        Buffered::Batches(if from < to { share() } else { Bytes::new() }, content.start.size + from)
     }
 }
 
@@ -207,10 +261,10 @@ impl Overlay for TailBuffer {
         let content = self.0.read();
         let start = u64::from(content.start.size);
         let (from, to) =
-            (position.max(start), (position + target.len() as u64).min(start + content.bytes.len() as u64));
+            (position.max(start), (position + target.len() as u64).min(start + content.bytes().len() as u64));
         (from < to).then(|| {
             let range = (from - position) as usize..(to - position) as usize;
-            target[range.clone()].copy_from_slice(&content.bytes[(from - start) as usize..(to - start) as usize]);
+            target[range.clone()].copy_from_slice(&content.bytes()[(from - start) as usize..(to - start) as usize]);
             range
         })
     }

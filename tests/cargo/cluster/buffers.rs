@@ -73,8 +73,8 @@ fn without_a_budget_for_buffers_each_record_is_in_its_files_when_it_is_acknowled
 }
 
 #[test]
-fn a_consumers_response_copies_about_one_mebibyte_from_buffers() {
-    const PARTITIONS: i32 = 200;
+fn a_consumers_response_has_all_buffered_records_that_its_limits_allow() {
+    const PARTITIONS: i32 = 300;
     let cluster = Cluster::start(1);
     cluster.create_topic(TOPIC, PARTITIONS, 1, &[]);
     let batch = Batch::of(["x".repeat(7_000)]).bytes();
@@ -82,18 +82,17 @@ fn a_consumers_response_copies_about_one_mebibyte_from_buffers() {
     let first = produce.topic_data[0].partition_data[0].clone();
     produce.topic_data[0].partition_data = (0..PARTITIONS).map(|index| first.clone().with_index(index)).collect();
 
-    // On a slow machine, the buffers may have been written before the fetch.
-    let bytes = cluster.wait_for("a response that leaves buffered records for the next", |cluster| {
+    // A new log writes its first records at once.
+    for _ in 0..3 {
         let produced = cluster.client(1).call(7, &produce).responses.remove(0).partition_responses;
+        assert!(produced.iter().all(|it| it.error_code == 0));
         let mut fetch = requests::fetch_request(TOPIC, 0, 0, 0, 1);
         fetch.topics[0].partitions =
             produced.iter().map(|it| requests::fetch_partition(it.index, it.base_offset)).collect();
         let fetched = cluster.client(1).call(11, &fetch).responses.remove(0).partitions;
         let bytes: usize = fetched.iter().filter_map(|it| it.records.as_ref()).map(|records| records.len()).sum();
-        let is_valid = fetched.iter().all(|it| it.error_code == 0) && produced.iter().all(|it| it.error_code == 0);
-        (is_valid && bytes < PARTITIONS as usize * batch.len()).then_some(bytes)
-    });
-    assert!(bytes >= 1 << 20, "{bytes}");
+        assert_eq!(bytes, PARTITIONS as usize * batch.len());
+    }
 }
 
 #[test]

@@ -247,6 +247,36 @@ fn appends_are_written_at_once_beyond_the_budget_until_an_idle_log_returns_its_b
 }
 
 #[test]
+fn readers_share_a_buffer_and_keep_its_charge_until_the_last_one_drops_it() {
+    let node = Node::new(LogConfig::default());
+    let log = node.log(0);
+    node.acknowledge(&log, "first");
+    let (one_buffer, read) = (node.budget.used(), || log.read(0, 1 << 20, true, 1).unwrap().bytes);
+    let (held, other) = (read(), read());
+    assert_eq!((held.as_ptr(), node.budget.used()), (other.as_ptr(), one_buffer));
+
+    node.acknowledge(&log, "second");
+    assert_eq!((&held, node.budget.used()), (&read(), 2 * one_buffer));
+    log.flush().unwrap();
+    assert_eq!((&held, node.budget.used()), (&read(), one_buffer));
+    drop((held, other));
+    assert_eq!(node.budget.used(), 0);
+}
+
+#[test]
+fn append_is_written_at_once_while_readers_hold_the_whole_budget() {
+    let node = Node::on(|_| SegmentCalls::default(), LogConfig::default(), 6 << 10);
+    let log = node.log(0);
+    node.acknowledge(&log, "first");
+    let held = log.read(0, 1 << 20, true, 1).unwrap().bytes;
+    node.acknowledge(&log, "second");
+    assert_eq!((unwritten(&log), &held), (0, &log.read(0, 1 << 20, true, 1).unwrap().bytes));
+    drop(held);
+    node.acknowledge(&log, "third");
+    assert!(unwritten(&log) > 0);
+}
+
+#[test]
 fn the_file_of_a_busy_log_lags_by_at_most_20_seconds_and_is_complete_after_a_shutdown() {
     let node = Node::new(LogConfig::default());
     let log = node.log(0);
