@@ -6,7 +6,8 @@
 //!
 //! Version 0 returns a list instead: the segment boundaries up to that time, newest first, by the files' modification times.
 //!
-//! An offset that is looked for and not found is -1 with timestamp -1 and no error.
+//! An offset that is looked for and not found is -1 with timestamp -1 and no error. Applications then seek to the end, so only
+//! a leader that is sure of its leadership responds with that to a lookup by time.
 //!
 //! Other brokers add [`fields::WANTS_RECORD_TIMES`] to a partition, for the lag of their groups in seconds. It reads
 //! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster. So are [`fields::WANTS_COMMITTED_ENDS`] and
@@ -17,16 +18,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use jackdaw_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use jackdaw_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, ResponseError, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_storage::TimestampOffset;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
+use crate::broker::Broker;
 use crate::control_plane::upgrade::comparison::compare_logs;
 use crate::partition::Partition;
 use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
@@ -48,6 +51,7 @@ const STORAGE_ERROR_SINCE: i16 = 3;
 const LEADER_EPOCH_SINCE: i16 = 4;
 const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
 const UNKNOWN: i64 = -1;
+const LEADERSHIP_POLL: Duration = Duration::from_millis(10);
 
 /// What a request means by "latest".
 #[derive(Clone, Copy)]
@@ -89,18 +93,46 @@ struct Search {
 }
 
 impl Search {
-    fn finish(
+    async fn finish(
         self,
         mut result: Result<Found, ResponseError>,
         times: Option<Vec<i64>>,
-        visible: Visible,
-        version: i16,
+        (visible, version): (Visible, i16),
+        (broker, deadline): (&Broker, Instant),
     ) -> (TopicName, ListOffsetsPartitionResponse) {
         if let (Ok(Found::Offset(found)), 0.. | MAX_TIMESTAMP) = (&mut result, self.request.timestamp) {
             // A record that the client cannot fetch yet is not found.
             *found = found.filter(|found| found.offset < visible.end(&self.partition));
+            let is_for_consumer = matches!(visible, Visible::Stable | Visible::HighWatermark);
+            if found.is_none() && is_for_consumer && !is_current_leader(broker, &self.partition, deadline).await {
+                result = Err(offset_not_available(version));
+            }
         }
         (self.topic, response(&self.request, result, version).with_field(fields::RECORD_TIMES, times))
+    }
+}
+
+/// Whether no other leader can have later records. A healthy leader lacks the proof only briefly, so this waits for it.
+async fn is_current_leader(broker: &Broker, partition: &Partition, deadline: Instant) -> bool {
+    if partition.leads_others() && !partition.flusher().is_available() {
+        return false;
+    }
+    let confirmation = async {
+        if !partition.knows_end() {
+            broker.lifecycle.hurry();
+        }
+        while !partition.knows_end() {
+            sleep(LEADERSHIP_POLL).await;
+        }
+    };
+    // The active controller's node gets no proof from its heartbeats. If it was paused, it has noticed that by the deadline.
+    timeout_at(deadline, confirmation).await.is_ok() || (broker.cluster.is_active_controller() && partition.is_leader())
+}
+
+fn offset_not_available(version: i16) -> ResponseError {
+    match version {
+        OFFSET_NOT_AVAILABLE_SINCE.. => ResponseError::OffsetNotAvailable,
+        _ => ResponseError::LeaderNotAvailable,
     }
 }
 
@@ -131,11 +163,12 @@ impl Handler for ListOffsetsRequest {
         // Versions below 10 have no timeout.
         let timeout_ms = u64::try_from(self.timeout_ms).ok().filter(|ms| *ms > 0);
         let within = Duration::from_millis(timeout_ms.unwrap_or(ctx.broker.config().remote.list_offsets_timeout_ms));
-        let tiered = ctx.broker.cold_reads.tiered.clone();
+        let broker = ctx.broker.clone();
         let searching = spawn::task(async move {
             let (mut found, mut remote, mut times_left) =
                 (Vec::with_capacity(searches.len()), Vec::new(), MAX_RECORD_TIMES);
-            let tiered = &*tiered;
+            let tiered = &*broker.cold_reads.tiered;
+            let (client, leadership) = ((visible, version), (&*broker, sleep(limits::FOLLOWERS_ASK_WITHIN).deadline()));
             for mut search in searches {
                 let Search { partition, request, timed_offsets, .. } = &mut search;
                 // The leader may have changed while the lookup was queued.
@@ -156,9 +189,9 @@ impl Handler for ListOffsetsRequest {
                         if let Some(times) = &mut times {
                             remote_record_times(tiered, &search, times).await;
                         }
-                        search.finish(result.unwrap_or(Err(ResponseError::RequestTimedOut)), times, visible, version)
+                        search.finish(result.unwrap_or(Err(ResponseError::RequestTimedOut)), times, client, leadership).await
                     }),
-                    local => found.push(search.finish(local, times, visible, version)),
+                    local => found.push(search.finish(local, times, client, leadership).await),
                 }
             }
             // All at once, so that the store's latency counts once. Its cache bounds their memory.
@@ -306,10 +339,7 @@ fn check(
     let is_early = matches!(asked.timestamp, EARLIEST | EARLIEST_LOCAL | LATEST_TIERED | EARLIEST_PENDING_UPLOAD);
     if !is_early && !matches!(visible, Visible::LogEnd) {
         partition.check_high_watermark().map_err(|error| match not_served(error) {
-            // Clients of before do not know the code.
-            ResponseError::OffsetNotAvailable if version < OFFSET_NOT_AVAILABLE_SINCE => {
-                ResponseError::LeaderNotAvailable
-            }
+            ResponseError::OffsetNotAvailable => offset_not_available(version),
             code => code,
         })?;
     }

@@ -39,6 +39,7 @@ mod size_rule;
 mod stored_state;
 mod throttles;
 mod tiered;
+mod time_lookups;
 mod transactions;
 mod undelete;
 mod voters;
