@@ -108,7 +108,8 @@ scenario_installers() { # NAME
     first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
     migration) echo 'benches/peers/kafka install 4.3.1' ;;
     migration-from-2.8) printf '%s\n' 'benches/peers/kafka install '{4.3.1,2.8.2} ;;
-    client-telemetry | gray-failures*) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
+    client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
+    gray-failures*) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka kafkajs ;;
     handover) printf 'tests/clients/%s/defaults install\n' sarama-1.61.1 kafka-python-{1.4.7,3.0.12} ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
     emulated-tools | tiered-history | undelete) echo 'tests/clients/java/tool 4.3.1 install' ;;

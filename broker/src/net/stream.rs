@@ -4,11 +4,13 @@ use std::io::{self, IoSlice};
 use std::os::fd::{AsRawFd, RawFd};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use jackdaw_broker_core::limits;
 use jackdaw_storage::{MapFaults, SENDFILE_MIN, check_records, send_from_file, write_records};
 use rustix::net::{SendAncillaryBuffer, SendFlags, sendmsg};
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsStream, server};
@@ -63,11 +65,21 @@ impl Stream {
         }
     }
 
-    pub(crate) fn descriptor(&self) -> RawFd {
+    fn socket(&self) -> &TcpStream {
         match self {
-            Stream::Plain(stream) => stream.as_raw_fd(),
-            Stream::Tls(stream) => stream.get_ref().0.stream.as_raw_fd(),
+            Stream::Plain(stream) => stream,
+            Stream::Tls(stream) => &stream.get_ref().0.stream,
         }
+    }
+
+    pub(crate) fn descriptor(&self) -> RawFd {
+        self.socket().as_raw_fd()
+    }
+
+    /// Makes dropping it reset the connection, which discards unsent bytes.
+    pub(crate) fn reset_on_close(&self) {
+        // It fails only if the connection has already ended.
+        let _ = SockRef::from(self.socket()).set_linger(Some(Duration::ZERO));
     }
 
     pub(crate) fn is_over_tls(&self) -> bool {

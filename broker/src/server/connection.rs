@@ -199,6 +199,9 @@ impl Connection {
         }
         if self.may_owe_answers(&closing) {
             pre_auth::until(end, self.take_leave(is_barred)).await;
+        } else if matches!(closing, Closing::StaleMetadata | Closing::Refused(_)) {
+            // kafkajs tries its next bootstrap server after a reset, but not after an orderly close.
+            self.stream.reset_on_close();
         }
         closing
     }

@@ -7,6 +7,8 @@ use jackdaw_broker_core::metadata::record::{Endpoint, Record, Registration};
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_storage::{Operation, Origin};
 use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use uuid::Uuid;
 
 use super::*;
@@ -96,6 +98,10 @@ async fn a_broker_that_applies_no_metadata_is_fenced_and_serves_no_client_until_
     until("the broker is fenced", is_fenced).await;
     assert_eq!(topics.quorum().catalog().image().topic("t").unwrap().partitions[0].leader, 2);
     assert!(!is_served().await);
+    let mut client = TcpStream::connect(("127.0.0.1", u16::try_from(test.port()).unwrap())).await.unwrap();
+    client.write_all(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff").await.unwrap();
+    let error = client.read_u8().await.unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset, "only that sends kafkajs to another broker");
 
     drop(resume);
     until("the broker is unfenced", || !is_fenced()).await;
