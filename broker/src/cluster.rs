@@ -18,6 +18,7 @@ use jackdaw_broker_core::config::{Config, Roles};
 use jackdaw_quorum::Leadership;
 use tokio::sync::watch;
 
+use crate::peer::NodeIdentity;
 use crate::topics::MetadataQuorum;
 
 #[doc(hidden)]
@@ -34,6 +35,7 @@ pub struct Controller {
 
 /// This node's place in the cluster.
 pub struct Cluster {
+    id: String,
     node_id: i32,
     roles: Roles,
     voters: BTreeMap<i32, String>,
@@ -44,9 +46,10 @@ pub struct Cluster {
 
 impl Cluster {
     /// A node of the configured roles, with its part in the quorum.
-    pub(crate) fn new(config: &Config, quorum: Arc<MetadataQuorum>) -> Cluster {
+    pub(crate) fn new(config: &Config, id: &str, quorum: Arc<MetadataQuorum>) -> Cluster {
         let voters = config.controller_quorum_voters.iter().map(|voter| (voter.id, voter.address.clone()));
         Cluster {
+            id: id.to_owned(),
             node_id: config.node_id,
             roles: config.process_roles,
             voters: voters.collect(),
@@ -54,6 +57,11 @@ impl Cluster {
             leadership: quorum.leadership(),
             quorum,
         }
+    }
+
+    /// The node of this cluster that has this id.
+    pub(crate) fn identity_of(&self, node_id: i32) -> NodeIdentity {
+        NodeIdentity { cluster_id: self.id.clone(), node_id }
     }
 
     /// This node's `node.id`.

@@ -5,15 +5,16 @@
 //! the request timeout, after which an unresponsive connection is closed.
 //!
 //! - `connection`: one connection and its task. `large_buffer`: the memory of its large responses.
-//! - `authentication`: SASL authentication on that connection.
+//! - `authentication`: SASL authentication on that connection. `identity`: the check of which node has responded.
 
 pub(crate) mod authentication;
 pub(crate) mod connection;
+mod identity;
 mod large_buffer;
 
 use std::future::Future;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::messages::Request;
 use socket2::{SockRef, TcpKeepalive};
-use tokio::net::{TcpStream, ToSocketAddrs, lookup_host};
+use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -31,6 +32,7 @@ use tokio::time::Instant;
 use crate::net::stream::Stream;
 use crate::net::tls::{Dial, Failure};
 use connection::Link;
+pub(crate) use identity::NodeIdentity;
 
 /// How a node calls another one.
 #[derive(Clone, Debug)]
@@ -168,6 +170,7 @@ struct Door {
     host: String,
     port: u16,
     config: PeerConfig,
+    expected: Option<NodeIdentity>,
 }
 
 #[derive(Default)]
@@ -184,7 +187,17 @@ struct Dialing {
 impl Peer {
     /// Knows an address; the connection is made by the first call.
     pub fn new(host: impl Into<String>, port: u16, config: PeerConfig) -> Peer {
-        let door = Arc::new(Door { host: host.into(), port, config });
+        Peer::expecting(None, host, port, config)
+    }
+
+    /// A peer that rejects a connection if its host name has led to another node than the `expected` one.
+    pub(crate) fn expecting(
+        expected: Option<NodeIdentity>,
+        host: impl Into<String>,
+        port: u16,
+        config: PeerConfig,
+    ) -> Peer {
+        let door = Arc::new(Door { host: host.into(), port, config, expected });
         Peer { door, link: parking_lot::Mutex::default(), dialing: Mutex::default() }
     }
 
@@ -249,6 +262,10 @@ impl Peer {
 
     /// A deadline that passed: while connections fail, that is what is wrong.
     async fn missed(&self, after: Duration) -> PeerError {
+        if !self.is_connected() && jackdaw_dns::is_waiting_for(&self.door.host) {
+            let reason = format!("cannot resolve {}: no name server has responded yet", self.door.host);
+            return PeerError::Unreachable { address: self.address(), reason };
+        }
         let resting = self.dialing.try_lock().ok().and_then(|dialing| Some(dialing.resting.as_ref()?.0.clone()));
         resting.unwrap_or_else(|| PeerError::TimedOut { address: self.address(), after })
     }
@@ -329,7 +346,11 @@ impl Door {
 
     /// A connection that is ready for requests.
     async fn open(self: Arc<Door>) -> Result<Arc<Link>, PeerError> {
-        let (stream, session) = self.dial().await?;
+        let (mut stream, session) = self.dial().await?;
+        // An IP address changes only with the metadata or the settings, and then gets another peer.
+        if let Some(expected) = self.expected.as_ref().filter(|_| self.host.parse::<IpAddr>().is_err()) {
+            identity::check(&mut stream, expected, self.address(), &self.config).await?;
+        }
         let link = Arc::new(Link::start(stream, self.address(), &self.config));
         if let (Some(login), Some(session)) = (&self.config.login, session) {
             tokio::spawn(authentication::renew(Arc::downgrade(&link), self.host.clone(), login.clone(), session));
@@ -353,10 +374,12 @@ impl Door {
     async fn dial_alone(&self) -> Result<Stream, PeerError> {
         let after = self.config.connect_timeout;
         let address = || self.address();
-        let stream = reach((self.host.as_str(), self.port), after).await.map_err(|error| match error.kind() {
+        let unreachable = |error: io::Error| PeerError::Unreachable { address: address(), reason: error.to_string() };
+        let addresses = jackdaw_dns::resolve(&self.host, self.port).await.map_err(unreachable)?;
+        let stream = reach(&addresses, after).await.map_err(|error| match error.kind() {
             io::ErrorKind::TimedOut => PeerError::TimedOut { address: address(), after },
             io::ErrorKind::ConnectionRefused => PeerError::Refused { address: address() },
-            _ => PeerError::Unreachable { address: address(), reason: error.to_string() },
+            _ => unreachable(error),
         })?;
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!(address = self.address(), %error, "cannot set TCP_NODELAY");
@@ -376,10 +399,8 @@ impl Door {
 
 /// A connection to the first address of a host that takes one. A silent one has only its part of the time: it may be of
 /// IPv6, where only IPv4 gets through.
-async fn reach(host: impl ToSocketAddrs, within: Duration) -> io::Result<TcpStream> {
+async fn reach(found: &[SocketAddr], within: Duration) -> io::Result<TcpStream> {
     let silence = || io::Error::from(io::ErrorKind::TimedOut);
-    let found = tokio::time::timeout(within, lookup_host(host)).await.map_err(|_| silence())??;
-    let found: Vec<SocketAddr> = found.collect();
     // Those who are far away need some time, too.
     let part = within / found.len().clamp(1, 4) as u32;
     let (mut is_silent, mut refusal) = (false, None);

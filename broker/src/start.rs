@@ -285,7 +285,7 @@ impl Broker {
         let tiering = Tiering::open(&config, &cluster_id, &folder)?;
         let quorum = Arc::new(join::join(&config, &tls, threads, &folder, &log_dirs, &cluster_id, earlier.as_ref())?);
         let budget = config.queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
-        let cluster = Arc::new(Cluster::new(&config, quorum.clone()));
+        let cluster = Arc::new(Cluster::new(&config, &cluster_id, quorum.clone()));
         let slots = config.max_incremental_fetch_session_cache_slots;
         let config = Arc::new(ArcSwap::from_pointee(config));
         let topics = Topics::open_supervised(

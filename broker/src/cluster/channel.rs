@@ -94,6 +94,9 @@ enum Calls {
     Schemas { appends: bool },
 }
 
+/// The expected node if one is known, its host and port, and the purpose of the connection.
+type PeerKey = (Option<i32>, String, u16, Calls);
+
 /// Connections to the controller and to other brokers.
 pub struct Channel {
     config: Arc<ArcSwap<Config>>,
@@ -101,7 +104,7 @@ pub struct Channel {
     tls: Arc<Tls>,
     /// What a voter said last of who leads, where nobody tells this node.
     found: ArcSwapOption<ControllerNode>,
-    peers: Mutex<HashMap<(String, u16, Calls), Arc<Peer>>>,
+    peers: Mutex<HashMap<PeerKey, Arc<Peer>>>,
     #[cfg(test)]
     forced: ArcSwapOption<Active>,
 }
@@ -173,11 +176,11 @@ impl Channel {
 
     /// The connection to a controller's listener that all short calls share. A caller that polls needs one of its own.
     pub fn controller(&self, host: &str, port: u16) -> Arc<Peer> {
-        self.to_controller(host, port, Calls::Short)
+        self.to_controller((None, host.to_owned(), port, Calls::Short))
     }
 
     /// The connection to a controller's listener for requests of the API `key`.
-    pub(crate) fn controller_for(&self, key: i16, host: &str, port: u16) -> Arc<Peer> {
+    pub(crate) fn controller_for(&self, key: i16, node: &ControllerNode) -> Arc<Peer> {
         let calls = match key {
             BrokerHeartbeatRequest::KEY | BrokerRegistrationRequest::KEY => Calls::Heartbeats,
             EnvelopeRequest::KEY | CreateTopicsRequest::KEY | DescribeMirrorsRequest::KEY => Calls::Forwarded,
@@ -185,30 +188,35 @@ impl Channel {
             AdvanceTieredHeadsRequest::KEY => Calls::Tiering,
             _ => Calls::Short,
         };
-        self.to_controller(host, port, calls)
+        self.to_controller((Some(node.id), node.host.clone(), node.port, calls))
     }
 
-    fn to_controller(&self, host: &str, port: u16, calls: Calls) -> Arc<Peer> {
+    fn to_controller(&self, key: PeerKey) -> Arc<Peer> {
         let login = self.config.load().sasl.to_controllers.clone();
         let config = || PeerConfig { login, tls: self.tls.to_controllers(), ..self.peer_config() };
-        self.shared(host, port, calls, config)
+        self.shared(key, config)
     }
 
     /// The same to a broker's.
     pub fn peer(&self, host: &str, port: u16) -> Arc<Peer> {
-        self.shared(host, port, Calls::Short, || self.peer_config())
+        self.shared((None, host.to_owned(), port, Calls::Short), || self.peer_config())
     }
 
-    fn shared(&self, host: &str, port: u16, calls: Calls, config: impl FnOnce() -> PeerConfig) -> Arc<Peer> {
+    /// A connection to a broker for one caller alone.
+    pub(crate) fn unshared(&self, broker: i32, (host, port): (String, u16)) -> Peer {
+        Peer::expecting(Some(self.cluster.identity_of(broker)), host, port, self.peer_config())
+    }
+
+    fn shared(&self, key: PeerKey, config: impl FnOnce() -> PeerConfig) -> Arc<Peer> {
         let mut peers = self.peers.lock();
-        let key = (host.to_owned(), port, calls);
         if let Some(peer) = peers.get(&key) {
             return peer.clone();
         }
         if peers.len() >= KEPT_PEERS {
             peers.retain(|_, peer| Arc::strong_count(peer) > 1);
         }
-        let peer = Arc::new(Peer::new(host, port, config()));
+        let (node, host, port, _) = &key;
+        let peer = Arc::new(Peer::expecting(node.map(|id| self.cluster.identity_of(id)), host, *port, config()));
         peers.insert(key, peer.clone());
         peer
     }
@@ -269,13 +277,13 @@ impl Channel {
 
     fn to_broker(&self, image: &Image, broker: i32, calls: Calls) -> Option<Arc<Peer>> {
         let (host, port) = self.broker_address(image, broker)?;
-        Some(self.shared(&host, port, calls, || self.peer_config()))
+        Some(self.shared((Some(broker), host, port, calls), || self.peer_config()))
     }
 
     /// The connection to the active controller's listener, if another node is it.
     pub fn controller_peer(&self) -> Option<Arc<Peer>> {
         match self.active() {
-            Active::At(node) => Some(self.to_controller(&node.host, node.port, Calls::Heartbeats)),
+            Active::At(node) => Some(self.controller_for(BrokerHeartbeatRequest::KEY, &node)),
             Active::Here | Active::Unknown => None,
         }
     }

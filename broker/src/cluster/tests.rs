@@ -75,9 +75,12 @@ fn create(running: &[Running], name: &str, replicas: i16) {
 #[tokio::test(flavor = "multi_thread")]
 async fn isr_changes_do_not_share_a_connection_with_forwarded_requests() {
     use jackdaw_protocol::messages::{AlterPartitionRequest, CreateTopicsRequest, EnvelopeRequest, Request};
+
+    use super::channel::ControllerNode;
     let test = crate::testing::TestBroker::start(&[]).await;
     // Nothing is sent, so no connection opens.
-    let peer = |key| test.broker().channel.controller_for(key, "127.0.0.1", u16::try_from(test.port()).unwrap());
+    let node = ControllerNode { id: 1, host: "127.0.0.1".to_owned(), port: u16::try_from(test.port()).unwrap() };
+    let peer = |key| test.broker().channel.controller_for(key, &node);
     for key in [EnvelopeRequest::KEY, CreateTopicsRequest::KEY] {
         assert!(!std::sync::Arc::ptr_eq(&peer(key), &peer(AlterPartitionRequest::KEY)));
     }

@@ -144,8 +144,8 @@ pub async fn call_controller<R: ControllerRequest>(
 ) -> Result<R::Response, ChannelError> {
     let channel = &broker.channel;
     let until = broker.clock.monotonic() + within;
+    let mut left = within;
     loop {
-        let left = until.saturating_sub(broker.clock.monotonic());
         let controller = channel.active();
         let last = match attempt(broker, &controller, request, left).await? {
             Attempt::Answered(response) => return Ok(response),
@@ -166,6 +166,11 @@ pub async fn call_controller<R: ControllerRequest>(
                 () = tokio::time::sleep(left) => {}
             }
         }
+        left = until.saturating_sub(broker.clock.monotonic());
+        // An attempt without time would hide the cause.
+        if left.is_zero() && channel.active() == controller {
+            return Err(ChannelError::NoController { within, last });
+        }
     }
 }
 
@@ -185,7 +190,7 @@ async fn attempt<R: ControllerRequest>(
         Active::Unknown => return Ok(Attempt::Again("the active controller is unknown".to_owned())),
         Active::Here => call_here(broker, request, version).await.map_err(ChannelError::Here)?,
         Active::At(node) => {
-            let peer = broker.channel.controller_for(request.connection_key(), &node.host, node.port);
+            let peer = broker.channel.controller_for(request.connection_key(), node);
             let answer = broker.channel.or_elsewhere(controller, peer.call(request, version, left)).await;
             match answer {
                 None => return Ok(Attempt::Again("the controller changed".to_owned())),

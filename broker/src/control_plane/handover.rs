@@ -22,7 +22,6 @@ use super::lifecycle::reason;
 use super::members;
 use crate::broker::Broker;
 use crate::partition::Partition;
-use crate::peer::Peer;
 use crate::spawn;
 
 /// How long a leader waits for its followers.
@@ -62,9 +61,9 @@ pub(crate) fn prepare(broker: &Broker, decide: impl FnOnce(&Image) -> Vec<Record
 pub(crate) fn prepare_for(broker: &Broker, image: &Image, records: &[Record]) -> Prepared {
     let prepared = Prepared(records.iter().filter_map(|record| replaced_by(image, record)).collect());
     let call = |(leader, request): (i32, PrepareHandoverRequest)| {
-        let (host, port) = members::address(broker, leader, image.brokers.get(&leader)?.registration.epoch)?;
+        let address = members::address(broker, leader, image.brokers.get(&leader)?.registration.epoch)?;
         // Not a shared connection: the response waits, and an earlier release closes it.
-        let peer = Peer::new(host, port, broker.channel.peer_config());
+        let peer = broker.channel.unshared(leader, address);
         Some(async move {
             let error = match peer.call(&request, 0, REQUEST_TIMEOUT).await {
                 Ok(response) if response.error_code == 0 => return,

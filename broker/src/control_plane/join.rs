@@ -1,7 +1,9 @@
 //! Joins the cluster at startup: determines the cluster id and this node's role in the quorum, and waits for the
 //! metadata that the node needs before it serves requests.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+mod transport;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,21 +12,22 @@ use futures_util::future::join_all;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_protocol::extensions::fields::{self, Extended};
-use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_MESSAGE, QUORUM_WHO};
+use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerId};
-use jackdaw_quorum::{Call, CallError, Options, Quorum, Target, Transport, Voters};
+use jackdaw_quorum::{Options, Quorum, Voters};
 use jackdaw_storage::LogDir;
-use parking_lot::Mutex;
 
 use super::call::call_controller;
 use crate::broker::Broker;
+use crate::cluster::channel::ControllerNode;
 use crate::cluster::preflight::{self, Misfit, Who};
 use crate::net::Tls;
-use crate::peer::{Peer, PeerConfig, PeerError};
+use crate::peer::{Peer, PeerConfig};
 use crate::spawn;
 use crate::topics::quorum::{Threads, VoterOptions};
 use crate::topics::store::{MetadataError, Store, is_metadata};
 use crate::topics::{MetadataQuorum, log_dirs};
+use transport::QuorumTransport;
 
 /// What one node has to say who it is.
 const ASK: Duration = Duration::from_millis(1000);
@@ -39,14 +42,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 const ROUNDS_A_REPORT: u32 = 50;
 /// How long a voter may hold back its answer to an observer that knows everything.
 const LONG_POLL: Duration = Duration::from_millis(500);
-/// A leader that hears nobody any more shall not keep the others from electing another one by what it said before and is sent again.
-const UNHEARD: Duration = Duration::from_secs(1);
 /// Bytes of commands in one answer to an observer.
 const PULL_BYTES: u64 = 4 << 20;
-/// Such an answer may be so long on the way.
-const PULL: Duration = Duration::from_secs(60);
-/// An observer gives a voter up of which nothing comes for so long.
-const SILENCE: Duration = Duration::from_millis(1500);
 
 async fn ask(tls: &Tls, address: &str, from: &Config, within: Duration) -> Result<Who, String> {
     let (host, port) = host_and_port(address).ok_or_else(|| format!("{address} is not a valid host:port"))?;
@@ -111,7 +108,21 @@ async fn check_own_address(config: &Config, tls: &Tls, own: &Who) -> Result<(), 
 }
 
 fn check_answer(config: &Config, own: &Who, at: (Option<i32>, &str), there: &Who) -> Result<(), Misfit> {
-    preflight::check(own, config.log_dirs.first().map(|dir| &**dir).unwrap_or("".as_ref()), at, there)
+    match preflight::check(own, config.log_dirs.first().map(|dir| &**dir).unwrap_or("".as_ref()), at, there) {
+        // A node that has run before may have moved together with the others, and its connections check each node again.
+        Err(Misfit::OtherNode { named, address, there }) if !own.is_new && has_host_name(&address) => {
+            tracing::warn!(
+                voter = named, address, found = there,
+                "another node responds at a voter's address: its DNS record is outdated, or controller.quorum.voters is wrong"
+            );
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+fn has_host_name(address: &str) -> bool {
+    host_and_port(address).is_some_and(|(host, _)| host.parse::<std::net::IpAddr>().is_err())
 }
 
 /// The answers of all other controllers that the configuration names. Where the quorum knows one of this node's id, that one
@@ -198,7 +209,7 @@ pub(crate) fn join(
     }
     let directory_id = log_dirs::fresh_id(log_dirs, folder);
     let quorum = Options { directory_id, ..quorum_options(config, folder, cluster_id) };
-    let transport = Arc::new(Wire::new(config, tls));
+    let transport = Arc::new(QuorumTransport::new(config, tls, cluster_id));
     // Not `imported`: a startup that was interrupted may have left an empty quorum/. A quorum that has an identity ignores this.
     let has_records = earlier.is_some_and(|earlier| !earlier.is_empty());
     let seeds = has_records && is_founder && !is_alone(config);
@@ -238,63 +249,16 @@ fn node_id(id: i32) -> u64 {
     u64::try_from(id).unwrap_or_default()
 }
 
-/// The way to the other nodes of the quorum.
-struct Wire {
-    config: PeerConfig,
-    peers: Mutex<HashMap<String, Arc<Peer>>>,
-}
-
-impl Wire {
-    fn new(config: &Config, tls: &Tls) -> Wire {
-        let (login, tls) = (config.sasl.to_controllers.clone(), tls.to_controllers());
-        let name = format!("controller-{}", config.node_id);
-        Wire { config: PeerConfig { unheard: UNHEARD, login, tls, ..PeerConfig::new(name) }, peers: Mutex::default() }
-    }
-
-    /// For an observer. Its connections end by silence, and not by answers that take long over a slow link.
-    fn of_observer(self) -> Wire {
-        Wire { config: PeerConfig { request_timeout: SILENCE, ..self.config }, ..self }
-    }
-
-    /// A voter's answer to an observer.
-    async fn pull(&self, address: &str, request: Bytes) -> Result<Bytes, String> {
-        let target = Target { id: 0, address: address.to_owned() };
-        self.call(target, request, PULL).await.map_err(|error| error.to_string())
-    }
-
-    fn peer(&self, address: &str) -> Option<Arc<Peer>> {
-        let (host, port) = host_and_port(address)?;
-        let mut peers = self.peers.lock();
-        let new = || Arc::new(Peer::new(host, port, self.config.clone()));
-        Some(peers.entry(address.to_owned()).or_insert_with(new).clone())
-    }
-}
-
-impl Transport for Wire {
-    fn call(&self, target: Target, request: Bytes, deadline: Duration) -> Call<'_> {
-        Box::pin(async move {
-            let unreachable = || CallError::Unreachable(format!("node {} has no address", target.id));
-            let peer = self.peer(&target.address).ok_or_else(unreachable)?;
-            peer.call_raw(QUORUM_KEY, QUORUM_MESSAGE, request, deadline).await.map_err(|error| match error {
-                PeerError::Refused { .. } | PeerError::Unreachable { .. } | PeerError::Insecure { .. } => {
-                    CallError::Unreachable(error.to_string())
-                }
-                error => CallError::NoAnswer(error.to_string()),
-            })
-        })
-    }
-}
-
 /// Follows the quorum from a broker that is no voter: asks one voter after the other, and stays with one that answers.
 pub(crate) async fn observe(broker: Arc<Broker>) {
     let Some(observer) = broker.topics.quorum().as_observer().cloned() else { return };
-    let wire = Wire::new(&broker.config(), &broker.tls).of_observer();
+    let transport = QuorumTransport::new(&broker.config(), &broker.tls, broker.cluster_id()).for_observer();
     for turn in 0usize.. {
         let servers = broker.cluster.bootstrap_servers();
         let Some(address) = servers.get(turn % servers.len().max(1)) else { return };
         loop {
             let request = observer.request(PULL_BYTES, LONG_POLL);
-            let answer = broker.topics.quorum().stats().count(request.len(), wire.pull(address, request)).await;
+            let answer = broker.topics.quorum().stats().count(request.len(), transport.pull(address, request)).await;
             let taken = answer.and_then(|answer| observer.take(&answer).map_err(|error| error.to_string()));
             if observer.is_superseded() {
                 let reason = "the metadata quorum was replaced by `jackdaw cluster recover`: restart this broker";
@@ -313,13 +277,13 @@ pub(crate) async fn observe(broker: Arc<Broker>) {
 /// sought at once, and not after the election timeout.
 pub(crate) async fn watch_leader(broker: Arc<Broker>) {
     let Some(quorum) = broker.topics.quorum().as_voter().cloned() else { return };
-    let wire = Wire::new(&broker.config(), &broker.tls);
+    let transport = QuorumTransport::new(&broker.config(), &broker.tls, broker.cluster_id());
     let mut leadership = quorum.leadership();
     loop {
         let known = *leadership.borrow_and_update();
         let leader = known.leader.filter(|leader| *leader != node_id(broker.node_id()));
         let address = leader.and_then(|leader| broker.cluster.voters().remove(&i32::try_from(leader).ok()?));
-        let peer = address.and_then(|address| wire.peer(&address));
+        let peer = address.and_then(|address| transport.peer(leader, &address));
         let watch = async {
             let (Some(leader), Some(peer)) = (leader, peer) else { return std::future::pending().await };
             let gone = || {
@@ -380,10 +344,11 @@ fn without_vote(broker: &Broker, why: &str) {
 
 /// Requests the version of the active controller's metadata.
 pub(crate) async fn controller_version(broker: &Broker) -> Option<u64> {
-    let address = broker.cluster.active_controller()?.address?;
-    let (host, port) = host_and_port(&address)?;
+    let controller = broker.cluster.active_controller()?;
+    let (host, port) = host_and_port(controller.address.as_deref()?)?;
+    let node = ControllerNode { id: controller.id, host: host.to_owned(), port };
     // The connection is kept, so a retry can use it if this attempt times out while connecting.
-    let who = who(&broker.channel.controller(host, port), ASK).await.ok()?;
+    let who = who(&broker.channel.controller_for(QUORUM_KEY, &node), ASK).await.ok()?;
     who.active.then_some(who.version)
 }
 

@@ -279,3 +279,16 @@ async fn what_nobody_waits_for_any_more_is_not_sent() {
     assert_eq!(&peer.call_raw(3, 0, Bytes::from_static(b"3"), LONG).await.unwrap()[..], b"3");
     server.await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn name_that_leads_to_another_node_gets_no_connection() {
+    let test = crate::testing::TestBroker::start(&[]).await;
+    let (own_cluster, port) = (test.broker().cluster_id(), u16::try_from(test.port()).unwrap());
+    for (cluster_id, node_id, is_right) in [(own_cluster, 1, true), (own_cluster, 2, false), ("other", 1, false)] {
+        let expected = NodeIdentity { cluster_id: cluster_id.to_owned(), node_id };
+        let peer = Peer::expecting(Some(expected), "localhost", port, config());
+        let result = peer.call(&ApiVersionsRequest::default(), 0, LONG).await;
+        assert_eq!(peer.is_connected(), is_right, "{result:?}");
+        assert_eq!(result.is_err_and(|error| error.to_string().contains("leads to another node")), !is_right);
+    }
+}

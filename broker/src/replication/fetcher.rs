@@ -387,8 +387,7 @@ impl Fetcher {
         };
         if self.peer.as_ref().is_none_or(|(known, _)| *known != address) {
             self.session.restart();
-            let config = self.broker.channel.peer_config();
-            self.peer = Some((address.clone(), Peer::new(address.0.clone(), address.1, config)));
+            self.peer = Some((address.clone(), self.broker.channel.unshared(self.leader, address)));
         }
         self.peer_checked_at = image.version;
         Ok(())

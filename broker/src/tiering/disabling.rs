@@ -23,7 +23,6 @@ use jackdaw_storage::Log;
 use uuid::Uuid;
 
 use crate::broker::Broker;
-use crate::peer::Peer;
 use crate::spawn;
 use rule::Obstacle;
 
@@ -147,8 +146,8 @@ async fn request_logs(
     partitions: Vec<PartitionId>,
 ) -> Option<HashMap<(i32, PartitionId), LocalLog>> {
     // A connection of its own, because the responses wait for a disk.
-    let (host, port) = broker.channel.broker_address(image, id)?;
-    let (peer, mut logs) = (Peer::new(host, port, broker.channel.peer_config()), HashMap::new());
+    let address = broker.channel.broker_address(image, id)?;
+    let (peer, mut logs) = (broker.channel.unshared(id, address), HashMap::new());
     for partitions in partitions.chunks(PARTITIONS_PER_REQUEST) {
         let requested = partitions.to_vec();
         let reported = if id == broker.node_id() {

@@ -46,7 +46,8 @@ async fn connect_and_send(uri: &Uri, settings: &Settings, request: Request<Full<
     uri.host().ok_or("the URL has no host")?;
     let is_secure = uri.scheme_str() == Some("https");
     let address = connection::address(uri, is_secure);
-    let socket = TcpStream::connect(&address).await.map_err(|error| error.to_string())?;
+    let addresses = jackdaw_dns::resolve_address(&address).await.map_err(|error| error.to_string())?;
+    let socket = TcpStream::connect(&addresses[..]).await.map_err(|error| error.to_string())?;
     let mut tls = None;
     if is_secure {
         // This may decrypt a key, and read the system's CAs.

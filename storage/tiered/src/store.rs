@@ -1,6 +1,7 @@
 //! The object store: a bucket or a directory, with deadlines, retries, counters and a runtime of its own.
 
 mod config;
+mod connector;
 mod listing;
 mod multipart;
 mod ranges;

@@ -20,6 +20,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
             "jackdaw-quorum",
             "jackdaw-schemas",
             "jackdaw-security",
+            "jackdaw-dns",
             "jackdaw-kerberos",
             "jackdaw-oauth",
             "jackdaw-tiered",
@@ -73,7 +74,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "tools/client",
-        &["jackdaw-oauth", "jackdaw-protocol", "jackdaw-schemas", "jackdaw-security"],
+        &["jackdaw-dns", "jackdaw-oauth", "jackdaw-protocol", "jackdaw-schemas", "jackdaw-security"],
         &["clap", "kafka-protocol"],
     ),
     (
@@ -133,15 +134,16 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
     ),
     ("tools/records", &["jackdaw-client", "jackdaw-protocol", "jackdaw-terminal"], &["kafka-protocol"]),
     ("tools/terminal", &["jackdaw-client", "jackdaw-schemas", "jackdaw-security"], &["kafka-protocol"]),
-    ("storage/tiered", &["jackdaw-protocol", "jackdaw-storage"], &["clap", "memmap2", "kafka-protocol"]),
+    ("storage/tiered", &["jackdaw-dns", "jackdaw-protocol", "jackdaw-storage"], &["clap", "memmap2", "kafka-protocol"]),
     ("broker/balancer", &[], &["tokio", "mio", "socket2", "rustix", "tracing", "clap", "kafka-protocol"]),
     ("schemas", &[], &["tokio", "mio", "socket2", "rustix", "tracing", "clap", "kafka-protocol"]),
+    ("dns", &[], &["mio", "socket2", "clap", "kafka-protocol"]),
     ("broker/quorum", &[], &["mio", "socket2", "clap", "kafka-protocol"]),
     ("security", &[], &["tokio", "mio", "socket2", "clap", "kafka-protocol"]),
     ("security/kerberos", &["jackdaw-security"], &["mio", "socket2", "clap", "kafka-protocol"]),
     (
         "security/oauth",
-        &["jackdaw-kerberos", "jackdaw-protocol", "jackdaw-security"],
+        &["jackdaw-dns", "jackdaw-kerberos", "jackdaw-protocol", "jackdaw-security"],
         &["mio", "socket2", "clap", "kafka-protocol"],
     ),
     // A judge that shares no code with what it judges.

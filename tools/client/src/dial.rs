@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 
 /// How long an address may stay silent before the next one is tried too (RFC 8305).
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 /// A connection to `host:port`.
 pub(crate) async fn connect(address: &str) -> io::Result<TcpStream> {
-    connect_to_any(lookup_host(address).await?.collect()).await
+    connect_to_any(jackdaw_dns::resolve_address(address).await?).await
 }
 
 /// The first connection that succeeds, or else the last error.

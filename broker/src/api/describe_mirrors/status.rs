@@ -62,7 +62,7 @@ async fn relay(broker: &Broker, request: &DescribeMirrorsRequest) -> Option<Hash
     if image.mirrors.is_empty() || image.is_active(controller.id) || first != Some(broker.node_id()) {
         return None;
     }
-    let peer = broker.channel.controller_for(DescribeMirrorsRequest::KEY, &controller.host, controller.port);
+    let peer = broker.channel.controller_for(DescribeMirrorsRequest::KEY, &controller);
     let mirrors = peer.call(request, 0, CONTROLLER_TIMEOUT).await.ok()?.mirrors;
     Some(mirrors.into_iter().map(|mirror| (mirror.name.to_string(), mirror)).collect())
 }

@@ -55,9 +55,9 @@ pub(super) async fn run(broker: &Broker, mut is_in_doubt: watch::Receiver<bool>)
 fn some_other_brokers(broker: &Broker) -> Vec<Peer> {
     let image = broker.topics.image();
     let others = image.brokers.keys().filter(|id| **id != broker.node_id());
-    let addresses = others.filter_map(|id| broker.channel.broker_address(&image, *id));
+    let addresses = others.filter_map(|id| Some((*id, broker.channel.broker_address(&image, *id)?)));
     let chosen = addresses.choose_multiple(&mut rand::rng(), COMPARED);
-    chosen.into_iter().map(|(host, port)| Peer::new(host, port, broker.channel.peer_config())).collect()
+    chosen.into_iter().map(|(id, address)| broker.channel.unshared(id, address)).collect()
 }
 
 async fn compare(broker: &Broker, peers: &[Peer]) -> ClientAccess {

@@ -3,6 +3,7 @@
 use jackdaw_broker_core::config::testing::config;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use super::transport::SILENCE;
 use super::*;
 
 #[test]
@@ -52,7 +53,7 @@ async fn news_that_take_long_to_come_arrive_as_long_as_something_of_them_comes()
         }
         stream
     };
-    let wire = Wire { config: PeerConfig::new("test"), peers: Mutex::default() }.of_observer();
+    let wire = QuorumTransport::with(PeerConfig::new("test"), "c").for_observer();
     let (answer, _stream) = tokio::join!(wire.pull(&address, Bytes::new()), voter);
     assert_eq!(answer.as_deref(), Ok(&b"news"[..]));
 }
@@ -78,4 +79,16 @@ async fn a_leader_that_ends_is_missed_at_once_and_one_that_never_answered_is_not
     let other = Peer::new("127.0.0.1", port, PeerConfig::new("test"));
     let watching = tell_when_gone(&other, || panic!("nobody was there"));
     assert!(tokio::time::timeout(PAUSE, watching).await.is_err());
+}
+
+#[test]
+fn node_that_has_run_before_starts_although_a_voters_name_leads_to_another_node() {
+    let settings = config(&[]);
+    let other = Who { node: 3, ..Who::default() };
+    let check = |cluster: Option<&str>, address| {
+        check_answer(&settings, &introduce(&settings, cluster.map(str::to_owned)), (Some(2), address), &other)
+    };
+    assert_eq!(check(Some("A"), "node-2:9093"), Ok(()));
+    assert!(check(Some("A"), "10.0.0.2:9093").is_err());
+    assert!(check(None, "node-2:9093").is_err());
 }

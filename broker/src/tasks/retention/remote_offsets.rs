@@ -44,9 +44,9 @@ pub(super) async fn committed(broker: &Broker, partitions: &Partitions) -> Commi
     let others = image.brokers.iter().filter(|(id, known)| **id != broker.node_id() && !known.fenced);
     let addresses: Vec<_> =
         others.filter_map(|(id, _)| Some((*id, broker.channel.broker_address(&image, *id)?))).collect();
-    let asked = addresses.into_iter().map(|(id, (host, port))| async move {
+    let asked = addresses.into_iter().map(|(id, address)| async move {
         // Its own connection: on the shared one, the verification of transactions would wait for these large responses.
-        let peer = Peer::new(host, port, broker.channel.peer_config());
+        let peer = broker.channel.unshared(id, address);
         let fetched = ask(&peer, partitions).await;
         peer.disconnect();
         fetched.unwrap_or_else(|error| {

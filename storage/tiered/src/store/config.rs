@@ -11,6 +11,7 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{BackoffConfig, ClientConfigKey, ObjectStore, RetryConfig, StaticCredentialProvider};
 
+use super::connector::Connector;
 use super::stats::describe;
 use crate::error::{Error, Result};
 
@@ -121,7 +122,7 @@ impl StoreConfig {
         // Not every S3-compatible server has bulk deletion.
         let mut builder = AmazonS3Builder::from_env()
             .with_bucket_name(bucket)
-            .with_retry(self.retry())
+            .with_retry(self.retry()).with_http_connector(Connector)
             .with_disable_bulk_delete(true);
         if let Some(endpoint) = &self.endpoint {
             // This key overrides all of the environment's variables for the endpoint.
@@ -153,7 +154,7 @@ impl StoreConfig {
         for (key, value) in self.http_options() {
             builder = builder.with_config(GoogleConfigKey::Client(key), value);
         }
-        match builder.with_bucket_name(bucket).with_retry(self.retry()).build() {
+        match builder.with_bucket_name(bucket).with_retry(self.retry()).with_http_connector(Connector).build() {
             Ok(client) => Ok(Arc::new(client)),
             // The JSON parser's message can quote the private key.
             Err(error) if error.to_string().contains("invalid type") => {
@@ -167,7 +168,7 @@ impl StoreConfig {
         // A token or a credential type in the environment would override the key in the settings.
         let has_key = self.access_key.is_some() && self.secret_key.is_some();
         let builder = if has_key { MicrosoftAzureBuilder::new() } else { MicrosoftAzureBuilder::from_env() };
-        let mut builder = builder.with_container_name(container).with_retry(self.retry());
+        let mut builder = builder.with_container_name(container).with_retry(self.retry()).with_http_connector(Connector);
         if let Some(endpoint) = &self.endpoint {
             builder = builder.with_endpoint(endpoint.clone());
         }
