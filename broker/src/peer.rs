@@ -2,7 +2,8 @@
 //!
 //! Requests are pipelined and responses arrive in order, so a long poll blocks later requests and needs its own
 //! [`Peer`]. Every wait is bounded: by the call's deadline, the connect timeout, the number of requests in flight, and
-//! the request timeout, after which an unresponsive connection is closed.
+//! the request timeout, after which an unresponsive connection is closed. A deadline limits silence, so a long message on a
+//! slow link takes as long as its bytes keep moving.
 //!
 //! - `connection`: one connection and its task. `large_buffer`: the memory of its large responses.
 //! - `authentication`: SASL authentication on that connection. `identity`: the check of which node has responded.
@@ -31,8 +32,11 @@ use tokio::time::Instant;
 
 use crate::net::stream::Stream;
 use crate::net::tls::{Dial, Failure};
-use connection::Link;
+use connection::{Link, Progress};
 pub(crate) use identity::NodeIdentity;
+
+/// The kernel takes only this much of a request ahead of the link, so that the writes show its progress.
+const UNSENT_BYTES: u32 = 32 << 10;
 
 /// How a node calls another one.
 #[derive(Clone, Debug)]
@@ -171,6 +175,8 @@ struct Door {
     port: u16,
     config: PeerConfig,
     expected: Option<NodeIdentity>,
+    /// Of all its connections.
+    progress: Progress,
 }
 
 #[derive(Default)]
@@ -197,7 +203,7 @@ impl Peer {
         port: u16,
         config: PeerConfig,
     ) -> Peer {
-        let door = Arc::new(Door { host: host.into(), port, config, expected });
+        let door = Arc::new(Door { host: host.into(), port, config, expected, progress: Progress::default() });
         Peer { door, link: parking_lot::Mutex::default(), dialing: Mutex::default() }
     }
 
@@ -221,11 +227,20 @@ impl Peer {
 
     /// Sends the body of a request and waits for the body of its answer.
     pub async fn call_raw(&self, key: i16, version: i16, body: Bytes, within: Duration) -> Result<Bytes, PeerError> {
-        let call = async { self.link().await?.call(key, version, body).await };
-        match tokio::time::timeout(within, call).await {
-            Ok(answer) => answer,
-            Err(_) => Err(self.missed(within).await),
+        match self.unless_silent(within, async { self.link().await?.call(key, version, body).await }).await {
+            Some(answer) => answer,
+            None => Err(self.missed(within).await),
         }
+    }
+
+    /// Waits for `work`, unless a whole period of `silence` passes in which no part of a long message moves.
+    pub(crate) async fn unless_silent<F: Future>(&self, silence: Duration, work: F) -> Option<F::Output> {
+        self.door.progress.unless_silent(silence, std::pin::pin!(work)).await
+    }
+
+    /// A number that changes while a long message moves.
+    pub(crate) fn progress(&self) -> u64 {
+        self.door.progress.get()
     }
 
     /// Makes the connection if there is none.
@@ -351,7 +366,7 @@ impl Door {
         if let Some(expected) = self.expected.as_ref().filter(|_| self.host.parse::<IpAddr>().is_err()) {
             identity::check(&mut stream, expected, self.address(), &self.config).await?;
         }
-        let link = Arc::new(Link::start(stream, self.address(), &self.config));
+        let link = Arc::new(Link::start(stream, self.address(), &self.config, self.progress.clone()));
         if let (Some(login), Some(session)) = (&self.config.login, session) {
             tokio::spawn(authentication::renew(Arc::downgrade(&link), self.host.clone(), login.clone(), session));
         }
@@ -383,6 +398,9 @@ impl Door {
         })?;
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!(address = self.address(), %error, "cannot set TCP_NODELAY");
+        }
+        if let Err(error) = SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES) {
+            tracing::debug!(address = self.address(), %error, "cannot set TCP_NOTSENT_LOWAT");
         }
         if let Err(error) = end_when_unheard(&stream, self.config.unheard) {
             tracing::debug!(address = self.address(), %error, "cannot set TCP_USER_TIMEOUT or SO_KEEPALIVE");

@@ -1,7 +1,7 @@
 //! Replication by Kafka's leader and follower fetch.
 //!
 //! - `fetchers`, `fetcher`, `round`: the tasks that follow other brokers. `assigned`, `replicas`: the partitions of one
-//!   fetcher, and which of them have changed. `session`: pure, what goes into a request.
+//!   fetcher, and which of them have changed. `session`: pure, what goes into a request. `silence`: whether a response is arriving.
 //! - `isr`: asks the controller for changes of ISRs. `corruption`: finds the corrupt batches that stall followers.
 //! - `leader_offsets`: reads high watermarks and record times from the leaders, for the lag of groups.
 //!
@@ -82,6 +82,7 @@ mod recovery;
 mod replicas;
 mod round;
 pub mod session;
+mod silence;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,6 +97,8 @@ use crate::tiering::tasks::steps;
 #[doc(hidden)]
 pub use crate::compat::replication::*;
 
+/// The version of Fetch between brokers: topic ids, broker epochs, divergence.
+const FETCH_VERSION: i16 = 17;
 const MISSING_LOGS_EVERY: Duration = Duration::from_secs(5);
 
 /// The long-lived tasks of replication, for the caller to spawn.

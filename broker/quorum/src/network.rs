@@ -158,7 +158,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     async fn new_client(&mut self, target: u64, node: &Peer) -> Line {
         let target = Target { id: target, address: self.address(target, node) };
         let way = Way { target, directory: node.directory, network: self.clone() };
-        Line { way: Arc::new(way), appends: JoinSet::new() }
+        Line { way: Arc::new(way), appends: JoinSet::new(), heartbeats: JoinSet::new() }
     }
 }
 
@@ -169,6 +169,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 pub(crate) struct Line {
     way: Arc<Way>,
     appends: JoinSet<Appended>,
+    /// Sent in place of a heavy append that is in flight.
+    heartbeats: JoinSet<()>,
 }
 
 /// What became of an append.
@@ -296,6 +298,8 @@ impl RaftNetwork<TypeConfig> for Line {
         }
         if self.appends.is_empty() || request.len() <= HEAVY {
             self.append((vote, prev, last), request.clone());
+        } else {
+            self.heartbeat(vote, prev);
         }
         loop {
             let Some(Ok(appended)) = self.appends.join_next().await else {
@@ -316,11 +320,7 @@ impl RaftNetwork<TypeConfig> for Line {
                 Ok(Answer::Append(answer)) => {
                     // What the others would say is of a time before this.
                     self.appends = JoinSet::new();
-                    if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
-                        let mut heard = self.way.network.heard.lock();
-                        let heard = heard.entry(self.way.target.id).or_default();
-                        heard.followed = heard.followed.max(Some(appended.sent));
-                    }
+                    self.way.renew_lease(&answer, appended.sent);
                     return Ok(match answer {
                         AppendEntriesResponse::Success if appended.last < last => {
                             AppendEntriesResponse::PartialSuccess(appended.last)
@@ -381,9 +381,30 @@ impl Line {
             Appended { vote, prev, last, sent, answer }
         });
     }
+
+    /// On a slow link, an append can take longer than the leader's lease and the follower's election timeout.
+    fn heartbeat(&mut self, vote: Vote<u64>, prev_log_id: Option<LogId<u64>>) {
+        while self.heartbeats.try_join_next().is_some() {}
+        let (way, sent) = (Arc::clone(&self.way), now());
+        let empty = AppendEntriesRequest { vote, prev_log_id, entries: Vec::new(), leader_commit: None };
+        self.heartbeats.spawn(async move {
+            if let Ok(Answer::Append(response)) = way.ask(Ask::Append(empty), &[], way.network.append_timeout).await {
+                way.renew_lease(&response, sent);
+            }
+        });
+    }
 }
 
 impl Way {
+    /// Records that the member still followed when an append was `sent`, unless its response says otherwise.
+    fn renew_lease(&self, response: &AppendEntriesResponse<u64>, sent: Instant) {
+        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+            let mut heard = self.network.heard.lock();
+            let heard = heard.entry(self.target.id).or_default();
+            heard.followed = heard.followed.max(Some(sent));
+        }
+    }
+
     async fn send_snapshot(
         &self,
         vote: Vote<u64>,

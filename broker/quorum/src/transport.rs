@@ -32,8 +32,8 @@ pub type Call<'a> = Pin<Box<dyn Future<Output = Result<Bytes, CallError>> + Send
 
 /// Sends requests of the quorum to other nodes.
 pub trait Transport: Send + Sync + 'static {
-    /// Gives `request` to [`Quorum::handle`](crate::Quorum::handle) of the node, and its answer back. It ends within the deadline,
-    /// and may be dropped before. Requests may be lost, repeated and overtaken.
+    /// Gives `request` to [`Quorum::handle`](crate::Quorum::handle) of the node, and its answer back. It ends once no byte has moved
+    /// for the deadline, and may be dropped before. Requests may be lost, repeated and overtaken.
     fn call(&self, target: Target, request: Bytes, deadline: Duration) -> Call<'_>;
 }
 

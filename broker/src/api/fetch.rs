@@ -9,7 +9,8 @@
 //! however small the limits (KIP-74).
 //!
 //! A follower's request without a session and without partitions ends the poll before it on the same connection. The follower
-//! can then add partitions to its session at once.
+//! can then add partitions to its session at once. On any connection it also counts as progress of that follower, which sends it
+//! while a long response arrives (`replication/silence.rs`).
 
 mod legacy;
 mod replica;
@@ -155,6 +156,7 @@ impl Fetch {
         resolve(&mut set, &client, &registry, ctx);
         if let Some(((id, epoch), arrived)) = replica {
             if request.session_epoch == FINAL_EPOCH && request.partitions.is_empty() {
+                broker.topics.view().note_transfer(id);
                 end_poll(ctx);
             }
             let session = if let Session::Resumed(id) = session { Some(id) } else { None };

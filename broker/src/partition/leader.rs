@@ -626,6 +626,13 @@ impl Leader {
         self.propose_change(around, added, removed)
     }
 
+    /// Counts a response that is arriving at a follower as its progress. `last_transfer` returns when one was last reported.
+    pub(super) fn note_transfers(&mut self, last_transfer: impl Fn(i32) -> Option<Duration>) {
+        for follower in self.followers.iter_mut().filter(|follower| follower.stands_since.is_some()) {
+            follower.stands_since = follower.stands_since.max(last_transfer(follower.id));
+        }
+    }
+
     /// Proposes to remove the followers that alone block acks=all: they have made no progress for `replica.stall.time.max.ms`,
     /// and the others, at least two and `min.insync.replicas`, have more. That is a broker that is frozen, partitioned or out of
     /// disk space; a busy one makes progress, here or on another partition of its session.

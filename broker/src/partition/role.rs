@@ -539,6 +539,7 @@ impl Partition {
             // Clients are to ask the others who leads.
             self.synced(Err(NotDurable::CutOff));
         }
+        leading.state.lock().note_transfers(|follower| leading.view.last_transfer(follower));
         let proposal = self.around(leading, |around| leading.state.lock().propose_without_stuck(around));
         if let Some(proposal) = proposal {
             let (topic, partition, stopped) = (self.topic(), self.index(), &proposal.removed);

@@ -121,6 +121,8 @@ pub struct View {
     has_waits: Notify,
     /// Brokers that do not answer this one, which follows them.
     missed: Mutex<BTreeSet<i32>>,
+    /// When each follower has last reported that a long response is arriving.
+    transfers: Mutex<HashMap<i32, Duration>>,
     /// Since then the controller has not answered a heartbeat, in milliseconds of the monotonic clock; 0 if it has.
     unanswered_since: AtomicU64,
     full: Mutex<Full>,
@@ -164,6 +166,7 @@ impl View {
             waited_for: Mutex::default(),
             has_waits: Notify::new(),
             missed: Mutex::default(),
+            transfers: Mutex::default(),
             unanswered_since: AtomicU64::new(0),
             full: Mutex::default(),
             has_full: Notify::new(),
@@ -449,6 +452,14 @@ impl View {
     /// Brokers that do not answer this one, which follows them.
     pub(crate) fn missed(&self) -> Vec<i32> {
         self.missed.lock().iter().copied().collect()
+    }
+
+    pub(crate) fn note_transfer(&self, follower: i32) {
+        self.transfers.lock().insert(follower, self.now());
+    }
+
+    pub(super) fn last_transfer(&self, follower: i32) -> Option<Duration> {
+        self.transfers.lock().get(&follower).copied()
     }
 
     /// Waits until roles have changed, and takes all that partitions are to do now.

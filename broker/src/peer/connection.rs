@@ -6,7 +6,9 @@
 use std::collections::VecDeque;
 use std::future::Future;
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -42,9 +44,36 @@ struct Pending {
     _place: OwnedSemaphorePermit,
 }
 
+/// Counts the reads and writes that have left a message incomplete. While it rises, a late response is only slow.
+#[derive(Clone, Default)]
+pub(super) struct Progress(Arc<AtomicU64>);
+
+impl Progress {
+    pub(super) fn get(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    fn note(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Waits for `work`, unless a whole period of `silence` passes without progress.
+    pub(super) async fn unless_silent<F: Future>(&self, silence: Duration, mut work: Pin<&mut F>) -> Option<F::Output> {
+        loop {
+            let before = self.get();
+            match tokio::time::timeout(silence, &mut work).await {
+                Ok(result) => return Some(result),
+                Err(_) if self.get() == before => return None,
+                Err(_) => {}
+            }
+        }
+    }
+}
+
 /// What the two directions of a link share.
 struct Flight {
     address: String,
+    progress: Progress,
     pending: Mutex<VecDeque<Pending>>,
 }
 
@@ -76,13 +105,13 @@ impl Exclusive<'_> {
 
 impl Link {
     /// Takes over a connected socket.
-    pub(crate) fn start(stream: Stream, address: String, config: &PeerConfig) -> Link {
+    pub(super) fn start(stream: Stream, address: String, config: &PeerConfig, progress: Progress) -> Link {
         let (requests, queue) = mpsc::unbounded_channel();
         let (end, ended) = watch::channel(None);
         let (first_answer, answered) = watch::channel(false);
         let places = Arc::new(Semaphore::new(config.max_in_flight.max(1)));
         let (client_id, timeout, limit) = (config.client_id.clone(), config.request_timeout, config.max_answer_bytes);
-        let flight = Flight { address: address.clone(), pending: Mutex::new(VecDeque::new()) };
+        let flight = Flight { address: address.clone(), progress, pending: Mutex::new(VecDeque::new()) };
         let close = Arc::new(Notify::new());
         let link = Link { requests, places, sending: RwLock::new(()), ended, close: close.clone(), answered, address };
         tokio::spawn(async move {
@@ -242,7 +271,14 @@ async fn write_requests(
         });
         let mut bytes = head.chain(request.body);
         let sent = async {
-            to.write_all_buf(&mut bytes).await?;
+            while bytes.has_remaining() {
+                if to.write_buf(&mut bytes).await? == 0 {
+                    return Err(io::ErrorKind::WriteZero.into());
+                }
+                if bytes.has_remaining() {
+                    flight.progress.note();
+                }
+            }
             to.flush().await
         };
         if let Err(error) = sent.await {
@@ -306,6 +342,8 @@ async fn read_answers(
         };
         if input.is_empty() {
             large.keep(std::mem::take(&mut input), size).into_iter().for_each(buffers::give);
+        } else {
+            flight.progress.note();
         }
     }
 }
@@ -329,8 +367,8 @@ async fn read_some(
     if let Some(read) = until_response_is_due.await {
         return read.map_err(failed);
     }
-    match tokio::time::timeout(timeout, reading).await {
-        Ok(read) => read.map_err(failed),
-        Err(_) => Err(PeerError::TimedOut { address: flight.address.clone(), after: timeout }),
+    match flight.progress.unless_silent(timeout, reading).await {
+        Some(read) => read.map_err(failed),
+        None => Err(PeerError::TimedOut { address: flight.address.clone(), after: timeout }),
     }
 }

@@ -292,3 +292,48 @@ async fn name_that_leads_to_another_node_gets_no_connection() {
         assert_eq!(result.is_err_and(|error| error.to_string().contains("leads to another node")), !is_right);
     }
 }
+
+#[tokio::test]
+async fn deadline_counts_from_the_last_byte_of_a_response() {
+    const DEADLINE: Duration = Duration::from_millis(500);
+    let (listener, peer) = listen().await;
+    let server = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        for sent in [30, 10] {
+            let (id, _) = request(&mut stream).await;
+            stream.write_all(&[34_i32.to_be_bytes(), id.to_be_bytes()].concat()).await.unwrap();
+            for _ in 0..sent {
+                tokio::time::sleep(DEADLINE / 10).await;
+                stream.write_u8(7).await.unwrap();
+            }
+        }
+        stream
+    };
+    let call = || peer.call_raw(0x7000, 0, Bytes::new(), DEADLINE);
+    let ((slow, stopped), _stream) = tokio::join!(async { (call().await, call().await) }, server);
+    assert_eq!(slow.unwrap(), [7; 30][..]);
+    assert!(matches!(stopped, Err(PeerError::TimedOut { .. })), "{stopped:?}");
+}
+
+#[tokio::test]
+async fn deadline_counts_from_the_last_byte_of_a_request() {
+    const DEADLINE: Duration = Duration::from_millis(500);
+    const PART_BYTES: usize = 64 << 10;
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.set_recv_buffer_size(PART_BYTES as u32).unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let listener = socket.listen(1).unwrap();
+    let peer = Peer::new("127.0.0.1", listener.local_addr().unwrap().port(), config());
+    let server = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let mut frame = vec![0; stream.read_u32().await.unwrap() as usize];
+        for part in frame.chunks_mut(PART_BYTES) {
+            tokio::time::sleep(DEADLINE / 20).await;
+            stream.read_exact(part).await.unwrap();
+        }
+        answer(&mut stream, i32::from_be_bytes(*frame[4..].first_chunk().unwrap()), b"ok").await;
+        stream
+    };
+    let (response, _stream) = tokio::join!(peer.call_raw(0x7000, 0, vec![0; 60 * PART_BYTES].into(), DEADLINE), server);
+    assert_eq!(response.unwrap(), b"ok"[..]);
+}

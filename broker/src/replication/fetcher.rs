@@ -7,8 +7,6 @@
 //! A partition that has failed, is being truncated or waits for a slow disk leaves the fetch session and delays no other.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,6 +27,7 @@ use super::progress::Progress;
 use super::replicas::{FIRST_PAUSE, Pause, Replica, Replicas};
 use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult, Truncation};
 use super::session::{Ask, FetchSession};
+use super::{FETCH_VERSION, silence};
 use crate::broker::Broker;
 use crate::control_plane::lifecycle::reason;
 use crate::diskless::follower::Downloader;
@@ -37,8 +36,6 @@ use crate::partition::{Partition, Wakeups, sync_replicas};
 use crate::peer::{Peer, PeerError};
 use crate::spawn;
 
-/// The version of Fetch between brokers: topic ids, broker epochs, divergence.
-const VERSION: i16 = 17;
 /// New partitions interrupt a poll after this time.
 const PATIENCE: Duration = Duration::from_millis(5);
 /// A leader that does not end a poll within this time loses the connection, and the session starts over.
@@ -46,11 +43,6 @@ const POLL_END_TIMEOUT: Duration = Duration::from_millis(100);
 /// The request after an interrupted one does not wait at the leader, and is interrupted only after this time. So a stream of
 /// new partitions cannot starve the others if the leader is far away or has much to send.
 const LONG_PATIENCE: Duration = Duration::from_secs(1);
-/// A leader whose response is this late is reported to the controller, but not while it may still rely on the last request
-/// ([`limits::FOLLOWERS_ASK_WITHIN`]). The controller finds out whether it is only busy.
-const SILENT_AFTER: Duration = Duration::from_millis(500);
-/// Arrived bytes are read within this time.
-const READ_WITHIN: Duration = Duration::from_millis(100);
 /// After this time, a round continues without the partitions whose append or sync has not ended.
 const DISK_PATIENCE: Duration = Duration::from_millis(250);
 /// The longest poll while a job runs, so that its partitions return to the session soon.
@@ -409,27 +401,20 @@ impl Fetcher {
         }
         let Some((_, peer)) = &self.peer else { return Answered::Interrupted };
         let timeout = self.socket_timeout + wait;
-        let silence = self.notice_silence(wait);
+        let silence = silence::watch(&self.broker, self.leader, peer, wait, || self.empty_request());
         let patience = if self.gave_up { LONG_PATIENCE } else { PATIENCE };
         let has_others = async {
             self.assigned.urgent_change().await;
-            tokio::time::sleep(patience).await;
-            if request.session_epoch != INITIAL_EPOCH {
-                // An empty request ends the poll, whose response arrives first.
-                let empty = Ask {
-                    session_id: NO_SESSION,
-                    session_epoch: FINAL_EPOCH,
-                    partitions: Vec::new(),
-                    forgotten: Vec::new(),
-                };
-                if peer.call(&self.request(empty, Duration::ZERO), VERSION, POLL_END_TIMEOUT).await.is_ok() {
-                    std::future::pending::<()>().await;
-                }
+            // A response that is arriving is not abandoned.
+            peer.unless_silent(patience, std::future::pending::<()>()).await;
+            if request.session_epoch != INITIAL_EPOCH && peer.call(&self.empty_request(), FETCH_VERSION, POLL_END_TIMEOUT).await.is_ok() {
+                // That request has ended the poll, whose response arrives first.
+                std::future::pending::<()>().await;
             }
         };
         let answer = tokio::select! {
             biased;
-            answer = peer.call(&request, VERSION, timeout) => Some(answer),
+            answer = peer.call(&request, FETCH_VERSION, timeout) => Some(answer),
             () = has_others => None,
             never = silence => match never {},
         };
@@ -452,30 +437,15 @@ impl Fetcher {
             matches!(error, PeerError::Refused { .. } | PeerError::Unreachable { .. } | PeerError::Closed { .. });
         self.failing_since = self.failing_since.filter(|_| self.pause.failures > 0).or(Some(now));
         let has_lasted = self.failing_since.is_some_and(|since| now >= since + limits::FOLLOWERS_ASK_WITHIN);
-        if is_link && has_lasted && self.broker.topics.view().miss(self.leader, true) {
-            self.broker.lifecycle.hurry();
+        if is_link && has_lasted {
+            silence::report(&self.broker, self.leader, true);
         }
     }
 
-    /// Lets the controller know if the leader does not answer a request that it may answer after `wait`.
-    fn notice_silence(&self, wait: Duration) -> impl Future<Output = Infallible> + use<> {
-        let (broker, leader) = (self.broker.clone(), self.leader);
-        async move {
-            let limit = (wait + SILENT_AFTER).max(limits::FOLLOWERS_ASK_WITHIN);
-            tokio::time::sleep(limit).await;
-            // Was it this process that stood still? Then the answer is there, and is read now.
-            tokio::time::sleep(READ_WITHIN).await;
-            if broker.topics.view().miss(leader, true) {
-                tracing::warn!(
-                    leader,
-                    "replica fetch from the leader failed: no response within {} ms; the leader may be paused, \
-                     overloaded or unreachable",
-                    limit.as_millis()
-                );
-                broker.lifecycle.hurry();
-            }
-            std::future::pending().await
-        }
+    /// A request without a session and without partitions: see `api/fetch.rs`.
+    fn empty_request(&self) -> FetchRequest {
+        let empty = Ask { session_id: NO_SESSION, session_epoch: FINAL_EPOCH, partitions: Vec::new(), forgotten: Vec::new() };
+        self.request(empty, Duration::ZERO)
     }
 
     fn request(&self, ask: Ask<Key>, wait: Duration) -> FetchRequest {
@@ -530,10 +500,8 @@ impl Fetcher {
             return;
         }
         self.pause = Pause::default();
-        if self.broker.topics.view().miss(self.leader, false) {
-            // The controller replaces a leader that stays reported.
-            self.broker.lifecycle.hurry();
-        }
+        // The controller replaces a leader that stays reported.
+        silence::report(&self.broker, self.leader, false);
         self.session.answered(response.session_id);
         let (now, now_ms) = (self.broker.clock.monotonic(), self.broker.clock.now_ms());
         let for_threads = self.take_inline(response, now, now_ms);

@@ -36,6 +36,7 @@ mod schemas;
 mod share_fetch;
 mod share_groups;
 mod size_rule;
+mod slow_links;
 mod stored_state;
 mod throttles;
 mod tiered;

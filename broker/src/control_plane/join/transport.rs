@@ -19,12 +19,20 @@ const UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(1);
 /// An observer gives up on a voter that sends no byte for this long.
 pub(super) const SILENCE: Duration = Duration::from_millis(1500);
 const PULL_TIMEOUT: Duration = Duration::from_secs(60);
+/// A longer request has a connection of its own, so that heartbeats pass it on a slow link.
+const LONG_REQUEST_BYTES: usize = 64 << 10;
+
+#[derive(PartialEq, Eq, Hash)]
+struct Route {
+    node: Option<u64>,
+    address: String,
+    is_for_long_requests: bool,
+}
 
 pub(super) struct QuorumTransport {
     config: PeerConfig,
     cluster_id: String,
-    /// By expected node and address.
-    peers: Mutex<HashMap<(Option<u64>, String), Arc<Peer>>>,
+    peers: Mutex<HashMap<Route, Arc<Peer>>>,
 }
 
 impl QuorumTransport {
@@ -49,18 +57,26 @@ impl QuorumTransport {
 
     /// `None` if the address is invalid.
     pub(super) fn peer(&self, node: Option<u64>, address: &str) -> Option<Arc<Peer>> {
-        let (host, port) = host_and_port(address)?;
-        let new = || {
-            let identity = |node_id| NodeIdentity { cluster_id: self.cluster_id.clone(), node_id };
-            let expected = node.and_then(|id| i32::try_from(id).ok()).map(identity);
-            Arc::new(Peer::expecting(expected, host, port, self.config.clone()))
-        };
-        Some(self.peers.lock().entry((node, address.to_owned())).or_insert_with(new).clone())
+        self.peer_on(Route { node, address: address.to_owned(), is_for_long_requests: false })
+    }
+
+    fn peer_on(&self, route: Route) -> Option<Arc<Peer>> {
+        let mut peers = self.peers.lock();
+        if let Some(peer) = peers.get(&route) {
+            return Some(peer.clone());
+        }
+        let (host, port) = host_and_port(&route.address)?;
+        let identity = |node_id| NodeIdentity { cluster_id: self.cluster_id.clone(), node_id };
+        let expected = route.node.and_then(|id| i32::try_from(id).ok()).map(identity);
+        let peer = Arc::new(Peer::expecting(expected, host, port, self.config.clone()));
+        peers.insert(route, peer.clone());
+        Some(peer)
     }
 
     async fn send(&self, node: Option<u64>, address: &str, request: Bytes, within: Duration) -> Result<Bytes, CallError> {
         let no_address = || CallError::Unreachable(format!("node {} has no address", node.unwrap_or_default()));
-        let peer = self.peer(node, address).ok_or_else(no_address)?;
+        let route = Route { node, address: address.to_owned(), is_for_long_requests: request.len() > LONG_REQUEST_BYTES };
+        let peer = self.peer_on(route).ok_or_else(no_address)?;
         peer.call_raw(QUORUM_KEY, QUORUM_MESSAGE, request, within).await.map_err(|error| match error {
             PeerError::Refused { .. } | PeerError::Unreachable { .. } | PeerError::Insecure { .. } => {
                 CallError::Unreachable(error.to_string())

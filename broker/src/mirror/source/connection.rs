@@ -137,8 +137,8 @@ impl SourceConnection {
         after: Duration,
         work: impl Future<Output = Result<T, SourceError>>,
     ) -> Result<T, SourceError> {
-        let result = tokio::time::timeout(after, work).await;
-        result.unwrap_or_else(|_| Err(PeerError::TimedOut { address: self.address(), after }.into()))
+        let result = self.peer.unless_silent(after, work).await;
+        result.unwrap_or_else(|| Err(PeerError::TimedOut { address: self.address(), after }.into()))
     }
 
     fn negotiate<R: SourceRequest>(

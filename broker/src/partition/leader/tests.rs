@@ -472,6 +472,17 @@ fn a_follower_that_makes_progress_on_other_partitions_is_not_stalled() {
 }
 
 #[test]
+fn a_follower_that_is_receiving_a_long_response_is_not_stalled() {
+    let (mut leader, _) = leader_with_session();
+    fetch(&mut leader, 2, 120, 120, 2);
+    for second in 2..8 {
+        leader.note_transfers(|_| Some(at(second)));
+        assert_eq!(look(&mut leader, second * 1000, second * 1000 + 800, 100), None);
+    }
+    assert_eq!(look(&mut leader, 8000, 20_000, 100).unwrap().0, 8200);
+}
+
+#[test]
 fn the_stall_time_is_a_setting() {
     let settings = jackdaw_broker_core::config::testing::config(&[("replica.stall.time.max.ms", "5000")]);
     let (mut leader, _) = leader_with_session();

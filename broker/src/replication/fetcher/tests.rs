@@ -107,7 +107,7 @@ async fn far_away(topic: Uuid) -> u16 {
                     // The correlation id, no tags, and the body.
                     let mut answer = bytes::BytesMut::from(&request[4..8]);
                     answer.extend_from_slice(&[0]);
-                    answer_for(topic, 0).encode(&mut answer, VERSION).unwrap();
+                    answer_for(topic, 0).encode(&mut answer, FETCH_VERSION).unwrap();
                     let _ = stream.write_u32(answer.len() as u32).await;
                     let _ = stream.write_all(&answer).await;
                 }

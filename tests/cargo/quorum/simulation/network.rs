@@ -30,6 +30,8 @@ pub struct Net {
     pub cut: BTreeSet<(u64, u64)>,
     /// By how much longer a message takes to or from a node.
     pub far: BTreeMap<u64, Duration>,
+    /// The time that each byte of a request takes. It does not count towards the deadline.
+    pub time_per_byte: Duration,
     pub nodes: BTreeMap<u64, Quorum<Ledger>>,
     pub calls: u64,
 }
@@ -45,7 +47,7 @@ impl Net {
     pub fn new(seed: u64) -> Arc<Mutex<Net>> {
         let (weather, cut) = (Weather { delay_ms: 2, ..Weather::default() }, BTreeSet::new());
         let (rng, far, nodes) = (StdRng::seed_from_u64(seed), BTreeMap::new(), BTreeMap::new());
-        Arc::new(Mutex::new(Net { rng, weather, cut, far, nodes, calls: 0 }))
+        Arc::new(Mutex::new(Net { rng, weather, cut, far, time_per_byte: Duration::ZERO, nodes, calls: 0 }))
     }
 
     fn fate(&mut self, from: u64, to: u64) -> Fate {
@@ -85,6 +87,10 @@ impl Transport for Wire {
         Box::pin(async move {
             if !alive.load(Ordering::SeqCst) {
                 return Err(CallError::Unreachable("this machine is off".to_owned()));
+            }
+            let transfer = net.lock().time_per_byte * request.len() as u32;
+            if !transfer.is_zero() {
+                tokio::time::sleep(transfer).await;
             }
             let way = net.lock().fate(from, to);
             if way.lost {

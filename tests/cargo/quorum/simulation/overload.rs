@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::simulation::oracle::command;
 use crate::simulation::world::World;
 
 const STALL: Duration = Duration::from_millis(2_500);
@@ -72,4 +73,15 @@ async fn voters_that_were_paused_themselves_do_not_suspect_the_leader() {
         world.pass(Duration::from_secs(3)).await;
         assert_eq!(term(&world).await, before, "seed {seed}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_stays_while_a_large_command_crosses_slow_links() {
+    let world = World::of(3, 4).await;
+    let (leader, before) = (world.leader().await.1, term(&world).await);
+    world.net.lock().time_per_byte = Duration::from_micros(10);
+    let proposal = leader.propose(command(0, &"x".repeat(500_000)));
+    let reply = tokio::time::timeout(Duration::from_secs(60), proposal).await.unwrap();
+    assert!(reply.is_ok(), "{reply:?}");
+    assert_eq!(term(&world).await, before);
 }
