@@ -1,7 +1,7 @@
 //! One partition: its log, its role, and the requests that wait for its records or acknowledgements.
 //!
 //! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
-//!   them to the log. `role_change`: changes of role while a write is in flight. `handover`: planned changes of leader.
+//!   them to the log. `role_change`: changes of role while a write is in flight. `handover`: replacing a leader that works.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
@@ -142,6 +142,8 @@ pub struct Partition {
     is_lag_watched: AtomicBool,
     /// The leader epoch of the last handover; -1 if there was none.
     handover_epoch: AtomicI32,
+    /// The end of the last record that this process has acknowledged with acks=1, as far as the log still has it.
+    acks_1_end: AtomicI64,
     /// On a follower: the link to the fetcher.
     fetcher_link: Mutex<FetcherLink>,
     /// Consumers, who wait for the high watermark.
@@ -204,6 +206,7 @@ impl Partition {
             consumed: AtomicU64::new(0),
             is_lag_watched: AtomicBool::new(false),
             handover_epoch: AtomicI32::new(-1),
+            acks_1_end: AtomicI64::new(0),
             fetcher_link: Mutex::default(),
             fetchers: FetchWaiters::default(),
             replica_fetchers: FetchWaiters::default(),

@@ -7,7 +7,8 @@
 //! A broker measures only its own disks and its own scheduling, so distance never counts. A follower that is frozen or partitioned
 //! cannot report, and its leader removes it after the same time (`broker/src/partition/leader.rs`).
 //!
-//! The ISR may shrink at any time, so a wrong verdict costs a copy for a while, and never a record.
+//! The ISR may shrink at any time, and a leader waits for its successor (`broker/src/control_plane/handover.rs`). So a wrong verdict
+//! costs a copy or a pause, and never a record.
 
 pub mod detector;
 pub mod reports;

@@ -251,7 +251,11 @@ pub const CLEANER_REST_MIN: Duration = Duration::from_millis(10);
 /// How long a stopping broker waits for its connections to end.
 pub const STOP_DEADLINE: Duration = Duration::from_secs(5);
 
-/// How long a stopping broker tries to hand its partitions over.
+/// A leader stops waiting for a successor that makes no progress for this long. One sync of a saturated disk can take seconds.
+#[doc(hidden)]
+pub const HANDOVER_SILENCE: Duration = Duration::from_secs(10);
+
+/// How long a stopping broker tries to hand its partitions over, once their followers have caught up.
 pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(5);
 
 /// How long it still answers afterwards, so that clients and brokers learn from it where its partitions are.

@@ -41,11 +41,13 @@ impl Handler for AlterPartitionRequest {
         let defaults = election_defaults(&ctx.broker.config());
         let version = ctx.api_version;
         let changed = ctx.broker.blocking(|| {
-            handover::prepare(ctx.broker, |image| changes_of_removed_leaders(&self, image, version, defaults));
+            // The leader repeats a rejected change, and its other changes wait for this response.
+            let planned = |image: &Image| changes_of_removed_leaders(&self, image, version, defaults);
+            let prepared = handover::prepare(ctx.broker, Duration::ZERO, planned);
             ctx.broker.topics.store().change(|catalog| {
                 let mut records = Vec::new();
                 let unreachable = degraded::controller::unreachable_for(ctx.broker, catalog.image(), Duration::ZERO);
-                let response = decide(self, catalog.image(), &unreachable, version, defaults, &mut records);
+                let response = decide(self, catalog.image(), &unreachable, &prepared, version, defaults, &mut records);
                 (records, response)
             })
         });
@@ -82,6 +84,7 @@ fn decide(
     request: AlterPartitionRequest,
     image: &Image,
     unreachable: &BTreeMap<i32, BTreeSet<i32>>,
+    prepared: &handover::Prepared,
     version: i16,
     defaults: ElectionDefaults,
     records: &mut Vec<Record>,
@@ -102,6 +105,9 @@ fn decide(
             match isr::change(image, leader, &change(id, asked, version), defaults) {
                 // Its followers are about to replace it, which they cannot do from outside the ISR.
                 Ok(done) if done.after.isr.len() == 1 && is_unreachable(image, id, asked, unreachable) => {
+                    answer.with_error_code(ResponseError::OperationNotAttempted.code())
+                }
+                Ok(done) if done.record.as_ref().is_some_and(|record| prepared.is_catching_up(image, record)) => {
                     answer.with_error_code(ResponseError::OperationNotAttempted.code())
                 }
                 Ok(done) => {

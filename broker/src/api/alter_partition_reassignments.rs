@@ -18,7 +18,9 @@ use jackdaw_security::acl::Operation;
 use super::errors::{self, Failure};
 use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
-use crate::control_plane::handover;
+use crate::control_plane::handover::{self, Prepared};
+
+const CATCHING_UP: &str = "the followers are still catching up with the leader that this change removes: retry";
 
 impl Handler for AlterPartitionReassignmentsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterPartitionReassignmentsResponse> {
@@ -29,8 +31,9 @@ impl Handler for AlterPartitionReassignmentsRequest {
         // Older versions do not ask: the default is to allow it.
         let other_factor = self.allow_replication_factor_change;
         let changed = ctx.broker.blocking(|| {
-            handover::prepare(ctx.broker, |image| reassignments(image, &self, defaults).0);
-            ctx.broker.topics.change(|catalog| reassignments(catalog.image(), &self, defaults))
+            let planned = |image: &Image| reassignments(image, &self, defaults, &Prepared::default()).0;
+            let prepared = handover::prepare(ctx.broker, handover::PATIENCE, planned);
+            ctx.broker.topics.change(|catalog| reassignments(catalog.image(), &self, defaults, &prepared))
         });
         let answer = AlterPartitionReassignmentsResponse::default()
             .with_error_message(None)
@@ -58,6 +61,7 @@ fn reassignments(
     image: &Image,
     request: &AlterPartitionReassignmentsRequest,
     defaults: ElectionDefaults,
+    prepared: &Prepared,
 ) -> (Vec<Record>, Vec<ReassignableTopicResponse>) {
     let brokers = placement::brokers(image);
     let mut records = Vec::new();
@@ -73,8 +77,12 @@ fn reassignments(
                 target,
                 other_factor: request.allow_replication_factor_change,
             };
-            let result = reassign(image, &brokers, &command, defaults);
-            let failure = result.map(|record| records.extend(record)).err().map(|error| errors::reassign(&error));
+            let failure = match reassign(image, &brokers, &command, defaults) {
+                Ok(Some(record)) if prepared.is_catching_up(image, &record) => {
+                    Some(Failure::with(ResponseError::RequestTimedOut, CATCHING_UP.to_owned()))
+                }
+                result => result.map(|record| records.extend(record)).err().map(|error| errors::reassign(&error)),
+            };
             let message = failure.as_ref().and_then(|failure| room.message(failure));
             results.push(
                 ReassignablePartitionResponse::default()

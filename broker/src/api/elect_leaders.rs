@@ -65,7 +65,7 @@ fn elect_preferred(
         let results = results(image, asked, |topic, index| {
             let record = elect(image, &offline, topic, index, Wanted::Preferred, defaults)?;
             if prepared.is_some_and(|it| !it.allows(image, &record)) {
-                // It has become available only since the handover began.
+                // It is still catching up, or has become available only since the handover began.
                 return Err(ElectError::PreferredNotAvailable.into());
             }
             records.push(record);
@@ -73,7 +73,7 @@ fn elect_preferred(
         });
         (records, results)
     };
-    let prepared = handover::prepare(broker, |image| decide(image, None).0);
+    let prepared = handover::prepare(broker, handover::PATIENCE, |image| decide(image, None).0);
     broker.topics.change(|catalog| decide(catalog.image(), Some(&prepared)))
 }
 

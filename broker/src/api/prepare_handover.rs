@@ -1,6 +1,7 @@
 //! PrepareHandover, 0: the active controller is about to move these leaderships, and waits until the ISR has what acks=1 has
-//! acknowledged. The API is specific to Jackdaw.
+//! acknowledged. The response names the partitions that need longer. The API is specific to Jackdaw.
 
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::{PrepareHandoverRequest, PrepareHandoverResponse};
 use jackdaw_security::acl::Operation;
 
@@ -16,10 +17,10 @@ impl Handler for PrepareHandoverRequest {
             let partition = ctx.broker.topics.partition_by_id(it.topic_id, it.partition_index)?;
             partition.leads_in(it.leader_epoch).then_some(partition)
         });
-        let replicated = handover::begin(led.collect());
+        let pending = handover::begin(led.collect(), handover::RESPOND_AFTER);
         Reply::later(async move {
-            replicated.await;
-            PrepareHandoverResponse::default()
+            let catching_up = pending.await.iter().map(|it| (it.topic_id(), it.index())).collect();
+            PrepareHandoverResponse::default().with_nondefault(fields::CATCHING_UP, catching_up)
         })
     }
 }

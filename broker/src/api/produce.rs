@@ -323,7 +323,7 @@ impl ProduceRun {
                 if *last_offset < 0 {
                     count_error(&item.partition, self.outcomes[item.outcome].error_code);
                 } else if waits_for_isr(pending.acks, &item.partition)
-                    || (pending.acks == 1 && item.partition.may_miss_handover(*epoch))
+                    || (pending.acks == 1 && !item.partition.acknowledges_alone(last_offset + 1, *epoch))
                 {
                     waits_for_others = waits_for_others || item.partition.leads_others();
                     item.partition.add_wait(&mut acks, item.outcome - first, last_offset + 1, *epoch);

@@ -106,7 +106,10 @@ impl Rounds {
         let is_throttle_unused = image.cluster_configs.contains_key(THROTTLE) && status.moving_count == 0;
         publish(broker, status);
         if let Some(planned) = planned {
-            handover::prepare_for(broker, &image, &planned.records);
+            let prepared = handover::prepare_for(broker, handover::PATIENCE, &image, &planned.records);
+            if planned.records.iter().any(|record| prepared.is_catching_up(&image, record)) {
+                return Ok(()); // the next round plans again
+            }
         }
         if has_change && let Some(change) = broker.topics.store().change_balancer(&decision)? {
             log(&change, &image);

@@ -41,6 +41,8 @@ pub struct Lifecycle {
     pub(crate) delays: Mutex<Delays>,
     /// It serves no clients, because it was replaced as a leader and cannot apply that change.
     pub(crate) wants_fence: AtomicBool,
+    /// The last heartbeat has left something out, because followers are still catching up.
+    pub(crate) awaits_followers: AtomicBool,
 }
 
 /// How long this broker and the others delay commits.
@@ -64,6 +66,7 @@ impl Default for Lifecycle {
             turn: AtomicUsize::new(0),
             controller_version: AtomicU64::new(0),
             wants_fence: AtomicBool::new(false),
+            awaits_followers: AtomicBool::new(false),
             delays: Mutex::default(),
         }
     }

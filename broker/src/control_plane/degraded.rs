@@ -2,7 +2,8 @@
 //!
 //! 1. `monitor` samples each log directory. Heartbeats carry the delays to the controller, and those of the other brokers back.
 //! 2. When a directory is degraded, an active controller on its node resigns, and its leaders begin a handover.
-//! 3. Heartbeats name its partitions, and `controller` removes the replicas from their ISRs.
+//! 3. Heartbeats name its partitions, those that it leads only once their handover has ended. `controller` removes the replicas from
+//!    their ISRs.
 //! 4. Its fetches are marked, so that leaders readmit it only to an ISR that is too small (`partition/leader.rs`). Elections need
 //!    the ISR, so none undoes the decision.
 //! 5. A broker that cannot learn of its replacement checks with another one, and disconnects its `clients`.
@@ -28,9 +29,6 @@ use tokio::sync::watch;
 
 use crate::broker::Broker;
 use crate::partition::Partition;
-
-/// How long a degraded leader waits for its followers. Producers are waiting meanwhile.
-pub(super) const HANDOVER_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {

@@ -6,7 +6,7 @@
 mod silent_leaders;
 pub(crate) mod stalls;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -35,7 +35,7 @@ use crate::partition::{Flusher, Partition};
 
 /// What one attempt to reach a controller may take.
 const ATTEMPT: Duration = Duration::from_secs(5);
-/// Between two registrations, and between heartbeats while the broker waits to be let in or the controller is in trouble.
+/// Between two registrations, and between heartbeats while the broker is fenced, waits for its followers, or gets errors.
 const PAUSE: Duration = Duration::from_millis(100);
 /// How often suspect replicas are reported again while they are withheld, as under a controller of an earlier release.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
@@ -221,7 +221,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         }
         let interval = Duration::from_millis(broker.config().broker_heartbeat_interval_ms);
         let (offline, offline_count) = offline_partitions(&broker);
-        let (leaving, leaving_count) = leaving_partitions(&broker).await;
+        let (leaving, leaving_count) = leaving_partitions(&broker);
         let said =
             heartbeat(&broker, broker.lifecycle.is_stopping(), &offline).with_nondefault(fields::DEGRADED, leaving);
         // A failed heartbeat starts the sweep again.
@@ -236,6 +236,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                     match (answer.is_fenced, sweep.heartbeats_left) {
                         // A broker that waits to be unfenced retries soon.
                         (true, _) => PAUSE,
+                        (false, 0) if broker.lifecycle.awaits_followers.swap(false, Ordering::Relaxed) => PAUSE,
                         (false, 0) => interval,
                         (false, _) => Duration::ZERO,
                     }
@@ -328,11 +329,12 @@ impl Trouble {
 fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[PartitionId]) -> BrokerHeartbeatRequest {
     let applied = i64::try_from(broker.topics.image().version).unwrap_or(i64::MAX);
     let failed = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| !dir.is_online());
+    let wants_fence = broker.topics.is_stalled() || broker.lifecycle.wants_fence.load(Ordering::Relaxed);
     let mut request = BrokerHeartbeatRequest::default()
         .with_broker_id(BrokerId(broker.node_id()))
         .with_broker_epoch(broker.lifecycle.epoch())
         .with_current_metadata_offset(applied)
-        .with_want_fence(broker.topics.is_stalled() || broker.lifecycle.wants_fence.load(Ordering::Relaxed))
+        .with_want_fence(wants_fence && hold_back(broker, &mut replicas(broker)).is_empty())
         .with_want_shut_down(want_shut_down)
         .with_offline_log_dirs(failed.map(|dir| dir.directory_id()).collect())
         .with_field(fields::CORDONED, broker.topics.is_all_cordoned());
@@ -439,14 +441,24 @@ fn offline_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
 }
 
 /// The partitions of degraded directories whose ISR this broker leaves: those for the next heartbeat, and the number of all.
-/// Their leaders begin a handover first.
-async fn leaving_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
-    let replicas = degraded::leaving_replicas(broker);
+fn leaving_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
+    let mut replicas = degraded::leaving_replicas(broker);
+    hold_back(broker, &mut replicas);
     let all: Vec<_> = replicas.iter().map(|it| (it.topic_id(), it.index())).collect();
-    // Followers that take longer have failed too, and acks=1 promises nothing in a failure.
-    let _ = tokio::time::timeout(degraded::HANDOVER_TIMEOUT, handover::begin(replicas)).await;
     let count = all.len();
     (named(all, NAMED_AT_ONCE, broker.lifecycle.turn.load(Ordering::Relaxed), |_| ()), count)
+}
+
+/// Begins the handover of those `partitions` that this broker leads. Removes and returns the ones that it must still lead, and
+/// schedules an early heartbeat for them.
+fn hold_back(broker: &Broker, partitions: &mut Vec<Arc<Partition>>) -> Vec<Arc<Partition>> {
+    let catching_up = handover::take_catching_up(partitions);
+    broker.lifecycle.awaits_followers.fetch_or(!catching_up.is_empty(), Ordering::Relaxed);
+    catching_up
+}
+
+fn replicas(broker: &Broker) -> Vec<Arc<Partition>> {
+    broker.topics.registry().topics().flat_map(|topic| topic.partitions()).cloned().collect()
 }
 
 /// Whether another replica can be elected cleanly, but the ISR without this broker is below `min.insync.replicas`.
@@ -465,11 +477,14 @@ fn has_successor_below_min_isr(broker: &Broker, (id, index): PartitionId) -> boo
 /// Partitions that it cannot append to, since their disk is full, while others count on it for them.
 fn full_partitions(broker: &Broker) -> Vec<PartitionId> {
     let (image, node) = (broker.topics.image(), broker.node_id());
-    let full = broker.topics.view().full_partitions(|id, index| image.is_in_sync(node, id, index));
+    let mut full = broker.topics.view().full_partitions(|id, index| image.is_in_sync(node, id, index));
     let defaults = least(&image, election_defaults(&broker.config()));
     // Only the controller knows which others have no room.
     let unknown = Full::default();
     let stays = |(id, index)| go_on_without_full(&image, &unknown, id, index, node, defaults).is_none();
+    let leaving = full.iter().filter(|it| !stays(**it)).filter_map(|(id, index)| broker.topics.partition_by_id(*id, *index));
+    let held_back = BTreeSet::from_iter(hold_back(broker, &mut leaving.collect()).iter().map(|it| (it.topic_id(), it.index())));
+    full.retain(|partition| !held_back.contains(partition));
     let turn = broker.lifecycle.turn.fetch_add(1, Ordering::Relaxed);
     named(full, NAMED_AT_ONCE, turn, stays)
 }
@@ -488,17 +503,21 @@ fn named<T: Copy + Ord, K: Ord>(mut partitions: Vec<T>, most: usize, turn: usize
     partitions
 }
 
+fn has_controlled_shutdown(broker: &Broker) -> bool {
+    let has_others = broker.topics.image().brokers.keys().any(|id| *id != broker.node_id());
+    has_others && broker.lifecycle.epoch() >= 0 && broker.config().get("controlled.shutdown.enable") != Some("false")
+}
+
+/// Before a shutdown, waits for as long as followers are catching up with this broker's partitions.
+pub(crate) async fn await_successors(broker: &Broker) {
+    while has_controlled_shutdown(broker) && !handover::begin(replicas(broker), handover::RESPOND_AFTER).await.is_empty() {}
+}
+
 /// Hands over what this broker leads, before it stops. The caller limits the time.
 pub(crate) async fn leave(broker: &Arc<Broker>) {
-    let wanted = broker.config().get("controlled.shutdown.enable") != Some("false");
-    let node = broker.node_id();
-    let has_others = |broker: &Broker| broker.topics.image().brokers.keys().any(|id| *id != node);
-    if !wanted || broker.lifecycle.epoch() < 0 || !has_others(broker) {
+    if !has_controlled_shutdown(broker) {
         return;
     }
-    let partitions = broker.topics.registry().topics().flat_map(|topic| topic.partitions()).cloned().collect();
-    // Before the heartbeat task can request the shutdown.
-    handover::begin(partitions).await;
     broker.lifecycle.stopping.store(true, Ordering::Release);
     loop {
         match beat(broker, &heartbeat(broker, true, &offline_partitions(broker).0)).await {

@@ -1,34 +1,44 @@
-//! The leader's side of a planned change of leader: a write with acks=1 waits for the ISR, like one with acks=all. So the followers
-//! need only reach the log end offset at which the handover began. No write is rejected before the leader has changed, because
+//! The leader's side of a handover: a write with acks=1 waits for the ISR, like one with acks=all. So the followers need only
+//! reach the offset at which the handover began. No write is rejected before the leader has changed, because
 //! a producer would use up its retries on a leader that all metadata still names.
 
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use super::Partition;
+use super::leader::HandoverState;
 
 impl Partition {
-    /// Begins a handover that lasts until the leader changes, or for `expiry`. Returns the offset that the ISR must reach; none if
-    /// no replica could take over, or if acks=1 always waits for the ISR.
-    pub(crate) fn begin_handover(&self, expiry: Duration) -> Option<i64> {
+    /// Begins or prolongs a handover, which lasts until the leader changes or it expires. It is complete at once if this broker
+    /// does not lead, if no replica could take over, or if acks=1 always waits for the ISR.
+    pub(crate) fn hand_over(&self) -> HandoverState {
         let role = self.role.load();
-        let leading = role.leading().filter(|_| !self.is_diskless())?;
-        if !leading.state.lock().begin_handover(leading.view.now() + expiry) {
-            return None;
+        let Some(leading) = role.leading().filter(|_| !self.is_diskless()) else { return HandoverState::Complete };
+        let (view, mut state) = (&leading.view, leading.state.lock());
+        if !state.has_successor() {
+            return HandoverState::Complete;
         }
-        // First, so that an append beyond the returned offset sees it.
+        // First, so that a record is either below the offset, or waits.
         self.handover_epoch.store(role.epoch, Ordering::SeqCst);
-        Some(self.log().log_end_offset())
+        let (acks_1_end, end) = (self.acks_1_end.load(Ordering::SeqCst), self.log().log_end_offset());
+        // A writer that waits for the ISR loses nothing, so a leader whose disk hangs does not wait for its records.
+        let offset = if self.commits_after_sync.load(Ordering::Relaxed) { acks_1_end } else { end };
+        state.note_transfers(|follower| view.last_transfer(follower));
+        state.hand_over((offset, end), view.now(), view.lag_max())
     }
 
-    /// Whether every replica that could be elected has the log below `offset`, or another broker leads.
-    pub(crate) fn has_isr_reached(&self, offset: i64) -> bool {
-        self.with_leader(|leader| leader.has_isr_reached(offset)).unwrap_or(true)
-    }
-
-    /// Whether a record that was just appended in `epoch` may be beyond the offset of a handover.
+    /// Whether the records below `end`, which were just appended in `epoch` with acks=1, may be acknowledged without the ISR.
     #[inline]
-    pub(crate) fn may_miss_handover(&self, epoch: i32) -> bool {
+    pub(crate) fn acknowledges_alone(&self, end: i64, epoch: i32) -> bool {
+        if self.may_miss_handover(epoch) {
+            return false;
+        }
+        self.acks_1_end.fetch_max(end, Ordering::SeqCst);
+        // One may have begun meanwhile.
+        !self.may_miss_handover(epoch)
+    }
+
+    #[inline]
+    fn may_miss_handover(&self, epoch: i32) -> bool {
         self.handover_epoch.load(Ordering::SeqCst) == epoch && !self.has_handover_expired(epoch)
     }
 

@@ -14,6 +14,7 @@
 //! A replica that the controller has removed is still eligible. So the leader first *confirms* the smaller ISR, with a proposal
 //! that need not change it, and commits nothing until then.
 
+mod handover;
 mod session;
 
 use std::sync::Arc;
@@ -23,6 +24,8 @@ use jackdaw_broker_core::metadata::image::PartitionImage;
 
 use super::throttle::Allowance;
 use crate::diskless::windows::Windows;
+use handover::Handover;
+pub(crate) use handover::HandoverState;
 pub(crate) use session::SessionActivity;
 
 /// A refused change is not asked for again before: the controller may have to learn something first.
@@ -82,6 +85,8 @@ pub struct Follower {
     leader_end_then: i64,
     /// Since then it lacks records, and has taken none.
     stands_since: Option<Duration>,
+    /// When it last reported that a long response is arriving.
+    transferred_at: Option<Duration>,
     /// It was to leave for that, and has not gone on since.
     is_stuck: bool,
     /// It reports that its log directory is degraded.
@@ -111,6 +116,7 @@ impl Follower {
             followed_at: Duration::ZERO,
             leader_end_then: i64::MAX,
             stands_since: None,
+            transferred_at: None,
             is_stuck: false,
             is_degraded: false,
             asks: true,
@@ -160,8 +166,13 @@ impl Follower {
     /// Since when it has lacked records, and made no progress here or on another partition of its session. A degraded follower replaces one
     /// that could not leave otherwise. The high watermark stops waiting for a stalled follower outside the ISR after the same time.
     fn stalled_since(&self) -> Option<Duration> {
-        let since = self.stands_since?;
-        Some(self.activity.as_ref().map_or(since, |session| since.max(session.progressed_at.get())))
+        self.stands_since.map(|_| self.progressed_at())
+    }
+
+    /// When an offset of its session last advanced, or a long response was arriving; zero if neither is known.
+    fn progressed_at(&self) -> Duration {
+        let in_session = self.activity.as_ref().map(|session| session.progressed_at.get());
+        self.stands_since.max(self.transferred_at).max(in_session).unwrap_or_default()
     }
 
     /// Keeps the session's times so far, and ignores its later requests.
@@ -254,8 +265,8 @@ pub struct Leader {
     deleted: i64,
     /// `replica.stall.time.max.ms`.
     stall_max: Duration,
-    /// When a handover expires.
-    handover_until: Duration,
+    /// The last one, which may have expired.
+    handover: Option<Handover>,
     /// Set once the partition has been diskless in this leader epoch.
     windows: Option<Box<Windows>>,
 }
@@ -290,7 +301,7 @@ impl Leader {
             committed: 0,
             deleted: 0,
             stall_max: DEFAULT_STALL_MAX,
-            handover_until: Duration::ZERO,
+            handover: None,
             windows: None,
         }
     }
@@ -383,25 +394,7 @@ impl Leader {
 
     /// Whether every follower in the ISR has fetched from an offset at which its log agrees with this one.
     pub(crate) fn has_isr_fetched(&self) -> bool {
-        self.has_isr_reached(i64::MIN)
-    }
-
-    /// Whether every follower in the ISR has fetched from `offset` or beyond.
-    pub(super) fn has_isr_reached(&self, offset: i64) -> bool {
-        self.followers.iter().all(|follower| follower.end >= Some(offset) || !self.counts(follower.id))
-    }
-
-    /// Begins or prolongs a handover, unless no follower could take over.
-    pub(super) fn begin_handover(&mut self, until: Duration) -> bool {
-        let has_successor = self.followers.iter().any(|follower| self.counts(follower.id));
-        if has_successor {
-            self.handover_until = until;
-        }
-        has_successor
-    }
-
-    pub(super) fn is_handing_over(&self, now: Duration) -> bool {
-        now < self.handover_until
+        self.followers.iter().all(|follower| follower.end.is_some() || !self.counts(follower.id))
     }
 
     /// Where the log of a follower starts, as far as it has said.
@@ -628,8 +621,8 @@ impl Leader {
 
     /// Counts a response that is arriving at a follower as its progress. `last_transfer` returns when one was last reported.
     pub(super) fn note_transfers(&mut self, last_transfer: impl Fn(i32) -> Option<Duration>) {
-        for follower in self.followers.iter_mut().filter(|follower| follower.stands_since.is_some()) {
-            follower.stands_since = follower.stands_since.max(last_transfer(follower.id));
+        for follower in &mut self.followers {
+            follower.transferred_at = last_transfer(follower.id);
         }
     }
 

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use jackdaw_broker_core::limits;
+use tokio::sync::oneshot;
 
 use super::Running;
 use crate::broker::Broker;
@@ -36,12 +38,18 @@ impl Running {
     /// Moves this broker's leaderships to other brokers, as far as that is possible in time.
     pub(super) async fn hand_over(&self) {
         let broker = self.broker.clone();
+        let (caught_up, has_caught_up) = oneshot::channel::<()>();
         // The time is measured outside of that task, which blocks while its own node waits for a majority.
-        let mut leaving = self.liveness.spawn(async move { lifecycle::leave(&broker).await });
+        let mut leaving = self.liveness.spawn(async move {
+            lifecycle::await_successors(&broker).await;
+            drop(caught_up);
+            lifecycle::leave(&broker).await
+        });
+        let deadline = has_caught_up.then(|_| tokio::time::sleep(limits::HANDOVER_DEADLINE));
         let reason = tokio::select! {
             // A panic has been reported by the panic hook.
             _ = &mut leaving => return,
-            () = tokio::time::sleep(limits::HANDOVER_DEADLINE) => "controlled shutdown timed out",
+            () = deadline => "controlled shutdown timed out",
             () = without_controller(&self.broker) => "controlled shutdown timed out without an active controller",
         };
         leaving.abort();

@@ -63,7 +63,7 @@ fn balance(broker: &Broker) {
     let due = |image: &Image| leaders::balance_without(image, defaults, &skipped);
     // Without anything to do, which is the rule, no command is held up.
     while !due(&broker.topics.image()).is_empty() {
-        let prepared = handover::prepare(broker, due);
+        let prepared = handover::prepare(broker, handover::PATIENCE, due);
         let changed = broker.topics.change(|catalog| {
             let mut records = due(catalog.image());
             records.retain(|record| prepared.allows(catalog.image(), record));

@@ -61,6 +61,9 @@ tagged_fields! {
         COPY_IDS_VERSION: u64 = FIRST + 3, "The version of the metadata that has the `COPY_IDS`.";
         LOAD_IS_STORED: bool = FIRST + 4, "Whether the controller has stored the `LOAD_REPORT`. If not, it needs a full one.";
     }
+    PrepareHandoverResponse in PrepareHandover Response {
+        CATCHING_UP: Vec<PartitionId> = FIRST, "The partitions whose followers still lack acknowledged records, and are making progress.";
+    }
     ElectLeadersRequest in ElectLeaders Request {
         REPLICA: i32 = FIRST, "The broker to elect, with the election type `ELECT_REPLICA`.";
     }

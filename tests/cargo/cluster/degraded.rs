@@ -19,7 +19,7 @@ impl Drop for SetOnDrop<'_> {
 }
 
 /// Runs `check` while the node is stopped most of the time, but never for long enough to be fenced or to count as stalled.
-fn while_starved(cluster: &Cluster, id: i32, check: impl FnOnce()) {
+pub(crate) fn while_starved(cluster: &Cluster, id: i32, check: impl FnOnce()) {
     let is_over = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| {

@@ -1,4 +1,4 @@
-//! A planned change of leader loses no record that was acknowledged with acks=1, and rejects none before the change.
+//! Replacing a leader that works loses no record that was acknowledged with acks=1, and rejects none before the change.
 
 use std::thread;
 use std::time::Duration;
@@ -15,6 +15,8 @@ const TOPIC: &str = "orders";
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 /// A write with acks=1 that takes longer waits for the ISR. It is shorter than a handover.
 const WAITS_AFTER: Duration = Duration::from_millis(300);
+/// A follower on a saturated disk can be silent for this long. It exceeds the time that one PrepareHandover waits.
+const LONG_SYNC: Duration = Duration::from_secs(3);
 
 /// Node 1 is the controller. Broker 2 leads, and broker 3 stays in the ISR while it is paused.
 fn start(options: impl FnOnce(ClusterOptions) -> ClusterOptions) -> Cluster {
@@ -59,6 +61,7 @@ fn assert_nothing_is_lost(cluster: &Cluster, change: impl FnOnce() + Send) {
     thread::scope(|scope| {
         scope.spawn(change);
         count = produce_until_handover(cluster, count);
+        thread::sleep(LONG_SYNC);
         cluster.resume(3);
     });
     cluster.wait_leader(TOPIC, 0, |leader| leader == 3);

@@ -1,4 +1,4 @@
-//! On a slow link, a Fetch response takes longer than a leader or a follower may be silent. Its bytes count as progress.
+//! On a slow link, a Fetch response takes longer than a leader or a follower may be silent, and followers are seconds behind.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -8,6 +8,7 @@ use std::time::Duration;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests};
 
+use crate::degraded::while_starved;
 use crate::lost_logs::snapshots::create_topic;
 use crate::numbered;
 
@@ -47,8 +48,8 @@ fn proxy(target: SocketAddr, slowed: &'static [i32]) -> SocketAddr {
     address
 }
 
-/// Broker 1 leads, and each of these followers needs 6 s for the large record.
-fn assert_large_record_changes_no_isr(slowed: &'static [i32]) {
+/// Broker 1 leads, and these followers have a slow link to it.
+fn start(slowed: &'static [i32]) -> Cluster {
     let mut cluster = ClusterOptions::nodes(3).separate_listeners().set("min.insync.replicas", 2).prepare();
     let link = proxy(cluster.internal_address(1), slowed);
     cluster.configure(1, "advertised.listeners", format!("PLAINTEXT://{},INTERNAL://{link}", cluster.address(1)));
@@ -57,10 +58,20 @@ fn assert_large_record_changes_no_isr(slowed: &'static [i32]) {
     cluster.wait_for("three brokers", |cluster| (cluster.metadata_of(1, None)?.brokers.len() == 3).then_some(()));
     create_topic(&cluster, TOPIC, &[1, 2, 3]);
     cluster.produce(TOPIC, 0, &numbered(0, 1));
+    cluster
+}
+
+/// A slow follower needs 6 s for it.
+fn large_record() -> Batch {
+    Batch::of([vec![b'x'; 900_000]])
+}
+
+fn assert_large_record_changes_no_isr(slowed: &'static [i32]) {
+    let cluster = start(slowed);
     let epoch = |cluster: &Cluster| cluster.partition(TOPIC, 0).unwrap().leader_epoch;
     let before = epoch(&cluster);
 
-    let request = requests::produce_request(TOPIC, 0, -1, Batch::of([vec![b'x'; 900_000]]).bytes());
+    let request = requests::produce_request(TOPIC, 0, -1, large_record().bytes());
     let response = Client::connect(cluster.address(1)).call(requests::PRODUCE, &request.with_timeout_ms(30_000));
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     assert_eq!(epoch(&cluster), before);
@@ -75,4 +86,16 @@ fn leader_stays_while_both_followers_receive_a_long_response() {
 #[test]
 fn follower_stays_in_the_isr_while_it_alone_receives_a_long_response() {
     assert_large_record_changes_no_isr(&[3]);
+}
+
+#[test]
+fn degraded_leader_is_replaced_only_when_its_followers_have_its_acks_1_records() {
+    let cluster = start(&[2, 3]);
+    for _ in 0..2 {
+        assert_eq!(cluster.produce_to(1, TOPIC, 0, 1, &large_record()).unwrap().error_code, 0);
+    }
+    while_starved(&cluster, 1, || _ = cluster.wait_leader(TOPIC, 0, |leader| leader != 1));
+    cluster.produce(TOPIC, 0, &numbered(1, 1));
+    assert!(cluster.read_all(TOPIC, 0).len() >= 4, "[DATA_LOSS]");
+    assert!(cluster.said(1).contains("alone delays commits"));
 }

@@ -78,7 +78,8 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         .with_is_suspended(true)
         .with_topics(vec![TopicReport::default().with_name("t".into()).with_downloading(vec![3])]);
     let checked = compare_all! {
-        SUSPECTS, SUSPEND, OFFLINE, FULL, HUNG, DEGRADED, WANTS_COMMITTED_ENDS, SUSPENDED, MISSING_LOGS, WANTS_LOCAL_LOGS => vec![P, Q];
+        SUSPECTS, SUSPEND, OFFLINE, FULL, HUNG, DEGRADED, WANTS_COMMITTED_ENDS, SUSPENDED, MISSING_LOGS, WANTS_LOCAL_LOGS,
+            CATCHING_UP => vec![P, Q];
         WANTS_ELECTIONS, WANTS_BALANCER, START_OVER, WANTS_STORE_REPORT, WANTS_LOG_FACTS, WANTS_SCHEMA_AUDIT, COPIED => ();
         UNDELETION_OFF, HEALING_OFF, IS_DEGRADED, WANTS_DELETED_TOPIC_BYTES => ();
         METADATA_END, REPLICATED_OFFSET, REMOVAL_OFFSET, LOCAL_START, OLD_METADATA_VERSION, METADATA_VERSION, LOG_REPORTS_TERM,

@@ -590,3 +590,36 @@ fn no_stalled_follower_leaves_early_if_slow_replicas_are_not_removed() {
     fetch(&mut leader, 2, 120, 120, 2);
     assert_eq!(look(&mut leader, 2000, 29_000, 100), None);
 }
+
+/// The state of a handover while the log ends at `end`.
+fn hand_over(leader: &mut Leader, end: i64, now: u64) -> HandoverState {
+    leader.hand_over((end, end), at(now), LAG_MAX)
+}
+
+#[test]
+fn handover_waits_for_a_follower_that_makes_progress_until_it_has_reached_the_first_offset() {
+    let mut leader = leader(&[1, 2, 3]);
+    fetch(&mut leader, 2, 120, 120, 0);
+    for now in 0..20 {
+        fetch(&mut leader, 3, 100 + now as i64, 120 + now as i64, now);
+        assert_eq!(hand_over(&mut leader, 120 + now as i64, now), HandoverState::CatchingUp, "at {now}");
+    }
+    fetch(&mut leader, 3, 120, 140, 20);
+    assert_eq!(hand_over(&mut leader, 140, 20), HandoverState::Complete);
+    // It has expired meanwhile, so acks=1 may have acknowledged the rest.
+    assert!(!leader.is_handing_over(at(40)));
+    assert_eq!(hand_over(&mut leader, 140, 40), HandoverState::CatchingUp);
+}
+
+#[test]
+fn handover_fails_only_without_any_progress_or_at_the_lag_limit() {
+    for (last_transfer, fails_at) in [(0, 10), (7, 17), (100, 30)] {
+        let mut leader = leader(&[1, 2]);
+        fetch(&mut leader, 2, 100, 100, 0);
+        let has_failed = |now: &u64| {
+            leader.note_transfers(|_| Some(at(last_transfer.min(*now))));
+            hand_over(&mut leader, 120, *now) == HandoverState::Failed
+        };
+        assert_eq!((0..60).find(has_failed), Some(fails_at));
+    }
+}

@@ -1,0 +1,61 @@
+//! Pure: whether a leader can be replaced without losing a record that it has acknowledged.
+
+use std::time::Duration;
+
+use jackdaw_broker_core::limits;
+
+use super::{Follower, Leader};
+
+/// When acks=1 stops waiting for the ISR, unless the handover is prolonged. It covers the commit of the change on a busy disk.
+const EXPIRY: Duration = Duration::from_secs(15);
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Handover {
+    /// No later record was acknowledged without the ISR.
+    offset: i64,
+    began_at: Duration,
+    expires_at: Duration,
+}
+
+/// How far the replicas that could be elected have come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum HandoverState {
+    /// Each has all acknowledged records.
+    Complete,
+    /// One that lacks some is making progress.
+    CatchingUp,
+    /// Those that lack some make no progress, or are behind by `replica.lag.time.max.ms`.
+    Failed,
+}
+
+impl Leader {
+    /// Begins a handover at `offset`, or prolongs the current one at its own. `end` is the log end offset.
+    pub(in crate::partition) fn hand_over(
+        &mut self,
+        (offset, end): (i64, i64),
+        now: Duration,
+        lag_max: Duration,
+    ) -> HandoverState {
+        let current = self.handover.filter(|it| now < it.expires_at);
+        // An earlier leader may have acknowledged what precedes this epoch. The log of a mirror can become shorter.
+        let offset = current.map_or(offset.max(self.epoch_start), |it| it.offset).min(end);
+        let began_at = current.map_or(now, |it| it.began_at);
+        self.handover = Some(Handover { offset, began_at, expires_at: now + EXPIRY });
+
+        let lacks_records = |it: &&Follower| self.counts(it.id) && it.end < Some(offset);
+        let progressed_at = |it: &Follower| it.progressed_at().max(began_at);
+        match self.followers.iter().filter(lacks_records).map(progressed_at).max() {
+            None => HandoverState::Complete,
+            Some(at) if now < at + limits::HANDOVER_SILENCE && now < began_at + lag_max => HandoverState::CatchingUp,
+            Some(_) => HandoverState::Failed,
+        }
+    }
+
+    pub(in crate::partition) fn has_successor(&self) -> bool {
+        self.followers.iter().any(|follower| self.counts(follower.id))
+    }
+
+    pub(in crate::partition) fn is_handing_over(&self, now: Duration) -> bool {
+        self.handover.is_some_and(|it| now < it.expires_at)
+    }
+}
