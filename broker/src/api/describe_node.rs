@@ -4,6 +4,7 @@
 //! the node's totals.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::config::schemas::TOPIC;
@@ -32,6 +33,8 @@ use crate::topics::{Registry, Topic};
 const MAX_TOPICS: usize = 100_000;
 /// The most incidents of one log directory in a response.
 const MAX_INCIDENTS: usize = 20;
+/// For how long discarded records of acks=1 are reported. By default, they are kept for as long.
+const DISCARD_REPORT_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
 impl Handler for DescribeNodeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeNodeResponse> {
@@ -104,7 +107,10 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let (image, config) = (broker.topics.image(), broker.config());
     let failed_tasks = Vec::from_iter(broker.supervisor.reports().into_iter().filter(|task| task.failures > 0));
     let degraded = broker.lifecycle.delays.lock().degraded.clone();
+    let discarded = Some(broker.topics.view().discarded_acks());
+    let discarded = discarded.filter(|it| broker.clock.monotonic() < it.last_at + DISCARD_REPORT_PERIOD);
     DescribeNodeResponse::default()
+        .with_nondefault(fields::DISCARDED_ACKS, discarded.map_or(0, |it| it.records))
         .with_field(fields::DEGRADED_DIRS, (!degraded.is_empty()).then(|| Json::of(&degraded)))
         .with_field(fields::FAILED_TASKS, (!failed_tasks.is_empty()).then(|| Json::of(&failed_tasks)))
         .with_field(fields::UNDELETION_OFF, deleted_topics::is_off_by_default(&image, &config).then_some(()))

@@ -189,7 +189,9 @@ impl Handler for ListOffsetsRequest {
                         if let Some(times) = &mut times {
                             remote_record_times(tiered, &search, times).await;
                         }
-                        search.finish(result.unwrap_or(Err(ResponseError::RequestTimedOut)), times, client, leadership).await
+                        search
+                            .finish(result.unwrap_or(Err(ResponseError::RequestTimedOut)), times, client, leadership)
+                            .await
                     }),
                     local => found.push(search.finish(local, times, client, leadership).await),
                 }

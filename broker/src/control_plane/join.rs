@@ -112,7 +112,9 @@ fn check_answer(config: &Config, own: &Who, at: (Option<i32>, &str), there: &Who
         // A node that has run before may have moved together with the others, and its connections check each node again.
         Err(Misfit::OtherNode { named, address, there }) if !own.is_new && has_host_name(&address) => {
             tracing::warn!(
-                voter = named, address, found = there,
+                voter = named,
+                address,
+                found = there,
                 "another node responds at a voter's address: its DNS record is outdated, or controller.quorum.voters is wrong"
             );
             Ok(())

@@ -482,8 +482,10 @@ fn full_partitions(broker: &Broker) -> Vec<PartitionId> {
     // Only the controller knows which others have no room.
     let unknown = Full::default();
     let stays = |(id, index)| go_on_without_full(&image, &unknown, id, index, node, defaults).is_none();
-    let leaving = full.iter().filter(|it| !stays(**it)).filter_map(|(id, index)| broker.topics.partition_by_id(*id, *index));
-    let held_back = BTreeSet::from_iter(hold_back(broker, &mut leaving.collect()).iter().map(|it| (it.topic_id(), it.index())));
+    let leaving =
+        full.iter().filter(|it| !stays(**it)).filter_map(|(id, index)| broker.topics.partition_by_id(*id, *index));
+    let held_back =
+        BTreeSet::from_iter(hold_back(broker, &mut leaving.collect()).iter().map(|it| (it.topic_id(), it.index())));
     full.retain(|partition| !held_back.contains(partition));
     let turn = broker.lifecycle.turn.fetch_add(1, Ordering::Relaxed);
     named(full, NAMED_AT_ONCE, turn, stays)
@@ -510,7 +512,9 @@ fn has_controlled_shutdown(broker: &Broker) -> bool {
 
 /// Before a shutdown, waits for as long as followers are catching up with this broker's partitions.
 pub(crate) async fn await_successors(broker: &Broker) {
-    while has_controlled_shutdown(broker) && !handover::begin(replicas(broker), handover::RESPOND_AFTER).await.is_empty() {}
+    while has_controlled_shutdown(broker)
+        && !handover::begin(replicas(broker), handover::RESPOND_AFTER).await.is_empty()
+    {}
 }
 
 /// Hands over what this broker leads, before it stops. The caller limits the time.

@@ -37,6 +37,12 @@ impl Partition {
         !self.may_miss_handover(epoch)
     }
 
+    /// Must follow a truncation. Returns how many of the removed records this process may have acknowledged with acks=1.
+    pub(crate) fn take_discarded_acks(&self) -> u64 {
+        let end = self.log().log_end_offset();
+        u64::try_from(self.acks_1_end.fetch_min(end, Ordering::SeqCst) - end).unwrap_or(0)
+    }
+
     #[inline]
     fn may_miss_handover(&self, epoch: i32) -> bool {
         self.handover_epoch.load(Ordering::SeqCst) == epoch && !self.has_handover_expired(epoch)

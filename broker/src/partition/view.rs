@@ -61,6 +61,14 @@ impl ClientAccess {
     }
 }
 
+/// The records that this broker has acknowledged as a leader with acks=1, and discarded because its successor lacked them.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct DiscardedAcks {
+    pub(crate) records: u64,
+    /// The monotonic time of the last ones.
+    pub(crate) last_at: Duration,
+}
+
 /// Brokers by id.
 pub type Brokers = HashMap<i32, BrokerView>;
 
@@ -123,6 +131,7 @@ pub struct View {
     missed: Mutex<BTreeSet<i32>>,
     /// When each follower has last reported that a long response is arriving.
     transfers: Mutex<HashMap<i32, Duration>>,
+    discarded_acks: Mutex<DiscardedAcks>,
     /// Since then the controller has not answered a heartbeat, in milliseconds of the monotonic clock; 0 if it has.
     unanswered_since: AtomicU64,
     full: Mutex<Full>,
@@ -167,6 +176,7 @@ impl View {
             has_waits: Notify::new(),
             missed: Mutex::default(),
             transfers: Mutex::default(),
+            discarded_acks: Mutex::default(),
             unanswered_since: AtomicU64::new(0),
             full: Mutex::default(),
             has_full: Notify::new(),
@@ -460,6 +470,16 @@ impl View {
 
     pub(super) fn last_transfer(&self, follower: i32) -> Option<Duration> {
         self.transfers.lock().get(&follower).copied()
+    }
+
+    pub(crate) fn count_discarded_acks(&self, records: u64) {
+        let mut discarded = self.discarded_acks.lock();
+        *discarded = DiscardedAcks { records: discarded.records + records, last_at: self.now() };
+    }
+
+    /// Since startup.
+    pub(crate) fn discarded_acks(&self) -> DiscardedAcks {
+        *self.discarded_acks.lock()
     }
 
     /// Waits until roles have changed, and takes all that partitions are to do now.

@@ -407,7 +407,9 @@ impl Fetcher {
             self.assigned.urgent_change().await;
             // A response that is arriving is not abandoned.
             peer.unless_silent(patience, std::future::pending::<()>()).await;
-            if request.session_epoch != INITIAL_EPOCH && peer.call(&self.empty_request(), FETCH_VERSION, POLL_END_TIMEOUT).await.is_ok() {
+            if request.session_epoch != INITIAL_EPOCH
+                && peer.call(&self.empty_request(), FETCH_VERSION, POLL_END_TIMEOUT).await.is_ok()
+            {
                 // That request has ended the poll, whose response arrives first.
                 std::future::pending::<()>().await;
             }
@@ -444,7 +446,8 @@ impl Fetcher {
 
     /// A request without a session and without partitions: see `api/fetch.rs`.
     fn empty_request(&self) -> FetchRequest {
-        let empty = Ask { session_id: NO_SESSION, session_epoch: FINAL_EPOCH, partitions: Vec::new(), forgotten: Vec::new() };
+        let empty =
+            Ask { session_id: NO_SESSION, session_epoch: FINAL_EPOCH, partitions: Vec::new(), forgotten: Vec::new() };
         self.request(empty, Duration::ZERO)
     }
 
@@ -640,14 +643,14 @@ impl Fetcher {
     /// Takes a partition out of the rounds, and truncates its log on another thread.
     fn start_truncation(&mut self, key: Key, followed: Arc<Followed>, truncation: Truncation) {
         self.replicas.busy.insert(key);
-        let permits = self.truncation_permits.clone();
+        let (permits, view) = (self.truncation_permits.clone(), self.broker.topics.view().clone());
         let last_uncertain = losses::last_uncertain_election(&self.broker.topics.image(), key.0, key.1);
         self.jobs.spawn(spawn::job(async move {
             let _permit = permits.acquire().await;
             let on_thread = followed.clone();
             let truncate = move || {
                 let truncation = truncation.after_elections(&on_thread.partition.log(), last_uncertain);
-                round::truncate(&on_thread, truncation)
+                round::truncate(&on_thread, truncation, &view)
             };
             let outcome = blocking(truncate).await;
             vec![(key, followed, outcome.unwrap_or(RoundResult::BackOff))]

@@ -13,9 +13,9 @@ use jackdaw_storage::{AppendError, Log, StorageError, confirmed_batches};
 use parking_lot::Mutex;
 
 use crate::control_plane::lifecycle::reason;
-use crate::partition::Partition;
 use crate::partition::follower::{Answer, NextStep, Refusal, divergence_reason, judge};
 use crate::partition::resume::{EPOCHS, Resume, Source};
+use crate::partition::{Partition, View};
 
 /// A response with at most this many bytes of records is appended without a change of threads.
 const SMALL_BYTES: usize = 256 << 10;
@@ -273,7 +273,7 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
 }
 
 /// Truncates a log, which waits for the disk. The leader's high watermark is adopted from a later response.
-pub(super) fn truncate(followed: &Followed, truncation: Truncation) -> RoundResult {
+pub(super) fn truncate(followed: &Followed, truncation: Truncation, view: &View) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
     let Truncation { offset, starts_over, reason, high_watermark } = truncation;
     let (topic, index) = (partition.topic(), partition.index());
@@ -288,6 +288,7 @@ pub(super) fn truncate(followed: &Followed, truncation: Truncation) -> RoundResu
         Ok(true) => {
             followed.told.forget();
             partition.shorten_copy();
+            report_discarded_acks(partition, reason, view);
             RoundResult::Fine { bytes: 0, lag: (high_watermark - partition.log().log_end_offset()).max(0) }
         }
         Ok(false) | Err(StorageError::Deleted { .. }) => RoundResult::Gone,
@@ -297,6 +298,19 @@ pub(super) fn truncate(followed: &Followed, truncation: Truncation) -> RoundResu
             }
             if error.is_full_disk() { RoundResult::Full } else { RoundResult::BackOff }
         }
+    }
+}
+
+fn report_discarded_acks(partition: &Partition, reason: Reason, view: &View) {
+    let records = partition.take_discarded_acks();
+    // A compacted log is copied again with its records.
+    if records > 0 && reason != Reason::Compaction {
+        view.count_discarded_acks(records);
+        tracing::warn!(
+            topic = %partition.topic(), partition = partition.index(), records,
+            "discarded records that were acknowledged with acks=1, because the new leader lacks them; `jackdaw log discarded` \
+             prints those that are kept"
+        );
     }
 }
 

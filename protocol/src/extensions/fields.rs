@@ -148,6 +148,7 @@ tagged_fields! {
         UNDELETION_OFF: () = 13, "Deleted topics are erased only because the cluster is not marked as new.";
         HEALING_OFF: () = 14, "This node has no `balancer.mode`, and the cluster is not marked as new.";
         DEGRADED_DIRS: Json = 15, "The degraded log directories of all brokers (a list of `DegradedDirectory`).";
+        DISCARDED_ACKS: u64 = 16, "The acknowledged records of `acks=1` that were discarded since startup, if some were in the last day.";
     }
     Tags in InitializeShareGroupState Request.topics.partitions, in ReadShareGroupState Request.topics.partitions,
         in ReadShareGroupState Response.results.partitions {

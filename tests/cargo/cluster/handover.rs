@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jackdaw_test_support::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use jackdaw_test_support::messages::{AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, TopicName};
-use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests};
+use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests, scrape};
 use rustix::process::Signal;
 
 use crate::lost_logs::snapshots::create_topic;
@@ -166,4 +166,24 @@ fn leader_accepts_acks_1_until_it_can_name_its_successor() {
     // With acks=all, so that the high watermark is above all earlier records.
     cluster.produce("healthy", 0, &numbered(count + 1, 1));
     assert_eq!(texts(&cluster.read_all("healthy", 0))[..count], expected(count), "[DATA_LOSS]");
+}
+
+#[test]
+fn acknowledged_records_that_a_leader_discards_are_counted_by_its_log_its_metrics_and_the_doctor() {
+    let cluster = start(|options| options.set(scrape::LISTENER.0, scrape::LISTENER.1));
+    let count = pause_follower(&cluster);
+    reassign(&cluster, &[3, 2]);
+    // It proceeds once the follower has been silent for long.
+    cluster.client(1).call(2, &ElectLeadersRequest::default().with_topic_partitions(None));
+    cluster.resume(3);
+    cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
+    // This commits what the follower had received, and makes broker 2 truncate the rest.
+    let lost = count - cluster.produce(TOPIC, 0, &numbered(count, 1)) as usize;
+    assert!(lost >= 2, "{lost}");
+
+    let is_warning = |line: &str| line.contains("WARN") && line.contains(&format!("records={lost}"));
+    cluster.wait_for("the warning", |cluster| cluster.said(2).lines().any(is_warning).then_some(()));
+    assert_eq!(scrape::Scrape::of(&cluster.said(2)).all("jackdaw_discarded_acks_1_records_total"), [lost as f64]);
+    let findings = cluster.try_jackdaw(&["doctor"]).unwrap_err();
+    assert!(findings.contains(&format!("broker 2 has discarded {lost} records")), "{findings}");
 }

@@ -40,7 +40,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("versions", machines::versions, &[Source::Stats]),
     ("client misuse", misuse::findings, &[Source::Clients]),
     ("mirrors", mirrors::findings, &[Source::Mirrors]),
-    ("discarded records", discarded::findings, &[Source::Stats]),
+    ("discarded records", discarded::findings, &[Source::Stats, Source::SelfReports]),
     ("tiered storage", object_store, &[Source::Tiering]),
     ("deletion hold", safeguards::deletion_hold, &[Source::Stats]),
     ("ACL enforcement", safeguards::acl_enforcement, &[Source::Stats]),

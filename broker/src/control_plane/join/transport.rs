@@ -73,9 +73,16 @@ impl QuorumTransport {
         Some(peer)
     }
 
-    async fn send(&self, node: Option<u64>, address: &str, request: Bytes, within: Duration) -> Result<Bytes, CallError> {
+    async fn send(
+        &self,
+        node: Option<u64>,
+        address: &str,
+        request: Bytes,
+        within: Duration,
+    ) -> Result<Bytes, CallError> {
         let no_address = || CallError::Unreachable(format!("node {} has no address", node.unwrap_or_default()));
-        let route = Route { node, address: address.to_owned(), is_for_long_requests: request.len() > LONG_REQUEST_BYTES };
+        let route =
+            Route { node, address: address.to_owned(), is_for_long_requests: request.len() > LONG_REQUEST_BYTES };
         let peer = self.peer_on(route).ok_or_else(no_address)?;
         peer.call_raw(QUORUM_KEY, QUORUM_MESSAGE, request, within).await.map_err(|error| match error {
             PeerError::Refused { .. } | PeerError::Unreachable { .. } | PeerError::Insecure { .. } => {

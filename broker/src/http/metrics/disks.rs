@@ -90,6 +90,8 @@ fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
     });
     let help = "Times that a replica discarded records below its high watermark";
     scrape.counter("jackdaw_discard_incidents_total", help, dirs().map(|dir| dir.discard_incidents()).sum::<u64>());
+    let help = "Records that this broker acknowledged with acks=1, and discarded because the next leader lacked them";
+    scrape.counter("jackdaw_discarded_acks_1_records_total", help, broker.topics.view().discarded_acks().records);
     let help = "Partitions whose replica was suspect while no other one was eligible";
     scrape.gauge("jackdaw_partitions_with_possible_loss", help, broker.topics.loss_report().partitions());
 }

@@ -122,7 +122,8 @@ impl StoreConfig {
         // Not every S3-compatible server has bulk deletion.
         let mut builder = AmazonS3Builder::from_env()
             .with_bucket_name(bucket)
-            .with_retry(self.retry()).with_http_connector(Connector)
+            .with_retry(self.retry())
+            .with_http_connector(Connector)
             .with_disable_bulk_delete(true);
         if let Some(endpoint) = &self.endpoint {
             // This key overrides all of the environment's variables for the endpoint.
@@ -168,7 +169,8 @@ impl StoreConfig {
         // A token or a credential type in the environment would override the key in the settings.
         let has_key = self.access_key.is_some() && self.secret_key.is_some();
         let builder = if has_key { MicrosoftAzureBuilder::new() } else { MicrosoftAzureBuilder::from_env() };
-        let mut builder = builder.with_container_name(container).with_retry(self.retry()).with_http_connector(Connector);
+        let mut builder =
+            builder.with_container_name(container).with_retry(self.retry()).with_http_connector(Connector);
         if let Some(endpoint) = &self.endpoint {
             builder = builder.with_endpoint(endpoint.clone());
         }

@@ -30,7 +30,21 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
                 .push(explained(Finding::new(Severity::Warning, "unconfirmed-records-discarded", summary), entries));
         }
     }
+    let with_discarded_acks = facts.self_reports.iter().filter(|(_, report)| report.discarded_acks > 0);
+    findings.extend(with_discarded_acks.map(|(id, report)| discarded_acks(*id, report.discarded_acks)));
     findings
+}
+
+fn discarded_acks(id: i32, records: u64) -> Finding {
+    let counted = if records == 1 { "1 record".to_owned() } else { format!("{records} records") };
+    let summary = format!("broker {id} has discarded {counted} that it had acknowledged with acks=1");
+    Finding::new(Severity::Warning, "acks-1-records-discarded", summary)
+        .with_evidence("it was replaced after a failure, before its followers had them; its log names the partitions")
+        .with_consequence("The partitions lack them. The broker erases its copy after log.discarded.retention.ms.")
+        .with_fix(
+            "On the broker's host, print them with `jackdaw log discarded --records`, and produce them again. Producers with \
+             acks=all lose nothing. This finding ends after a day, or with a restart.",
+        )
 }
 
 fn possible_loss(id: i32, partitions: i64) -> Finding {

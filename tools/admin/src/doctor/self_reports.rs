@@ -1,4 +1,5 @@
-//! What brokers report about themselves only for the doctor: failed background tasks, degraded log directories, and features that are off by default.
+//! What brokers report about themselves only for the doctor: failed background tasks, degraded log directories, discarded records of acks=1,
+//! and features that are off by default.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +22,8 @@ pub(super) struct SelfReport {
     pub(super) failed_tasks: Vec<TaskReport>,
     /// Those of all brokers, because a broker whose disk hangs may not respond.
     pub(super) degraded_dirs: Vec<DegradedDirectory>,
+    /// The records that it has acknowledged with acks=1, and discarded.
+    pub(super) discarded_acks: u64,
     pub(super) is_undeletion_off: bool,
     pub(super) is_healing_off: bool,
 }
@@ -30,6 +33,7 @@ impl SelfReport {
         SelfReport {
             failed_tasks: response.field(fields::FAILED_TASKS).and_then(|json| json.parse().ok()).unwrap_or_default(),
             degraded_dirs: response.field(fields::DEGRADED_DIRS).and_then(|json| json.parse().ok()).unwrap_or_default(),
+            discarded_acks: response.field(fields::DISCARDED_ACKS).unwrap_or(0),
             is_undeletion_off: response.has_field(fields::UNDELETION_OFF),
             is_healing_off: response.has_field(fields::HEALING_OFF),
         }
