@@ -3,11 +3,13 @@
 //! The files are real, so that they can be mapped, and stand for the page cache. The harness derives from the log what a power
 //! failure leaves of them. All types are valid as zeros.
 
-use crate::scheduler::PROCESSES;
+use crate::scheduler::{PROCESSES, SECOND};
 
 /// Nodes see the disks under paths that begin with this. Without the slash, those are relative to the run's directory.
 pub const MOUNT_PREFIX: &str = "/disk-";
 pub const DISKS_PER_NODE: usize = 3;
+/// Concurrent syncs take turns with this many bytes.
+const TURN_BYTES: usize = 256 << 10;
 const INODES: usize = 1 << 17;
 const CHANGES: usize = 1 << 21;
 const STORED_BYTES: usize = 1 << 30;
@@ -28,6 +30,8 @@ pub struct Disk {
     pub condition: Condition,
     /// `syncfs` has made its changes before this index durable.
     pub synced: usize,
+    /// With a limited bandwidth, when it has written what syncs have queued.
+    busy_until: i64,
 }
 
 /// A file or a directory. Its index is the inode number that nodes see. Times are of the wall clock.
@@ -42,6 +46,8 @@ pub struct Inode {
     pub reserved: usize,
     /// Its changes before this index are durable.
     pub synced: usize,
+    /// The bytes that its next sync has to write.
+    pub dirty_bytes: usize,
 }
 
 /// Bytes that [`Disks::store`] has copied.
@@ -66,6 +72,8 @@ pub struct Disks {
     pub inodes: [Inode; INODES],
     /// The device of the real files.
     pub real_device: u64,
+    /// The bytes per second of every disk; 0 if there is no limit.
+    pub bandwidth: i64,
     last_inode: usize,
     /// A hash table from real inode numbers, none of which is 0, to ours.
     numbers: [(u64, usize); INODES],
@@ -79,7 +87,7 @@ impl Disks {
     pub fn add_inode(&mut self, disk: usize, is_dir: bool, now: i64) -> usize {
         self.last_inode += 1;
         self.inodes[self.last_inode] =
-            Inode { disk, is_dir, created: now, modified: now, changed: now, reserved: 0, synced: 0 };
+            Inode { disk, is_dir, created: now, modified: now, changed: now, reserved: 0, synced: 0, dirty_bytes: 0 };
         self.last_inode
     }
 
@@ -100,6 +108,21 @@ impl Disks {
 
     pub fn condition(&self, inode: usize) -> Condition {
         self.disks[self.inodes[inode].disk].condition
+    }
+
+    /// Begins a sync of this inode, or of its whole disk. Returns the bytes to write.
+    pub fn take_dirty_bytes(&mut self, inode: usize, is_of_disk: bool) -> usize {
+        let disk = self.inodes[inode].disk;
+        let inodes = &mut self.inodes[if is_of_disk { 1..=self.last_inode } else { inode..=inode }];
+        inodes.iter_mut().filter(|it| it.disk == disk).map(|it| std::mem::take(&mut it.dirty_bytes)).sum()
+    }
+
+    /// Queues the next part of a sync that has these bytes `left`. Returns how long that takes; none if nothing is left to wait for.
+    pub fn queue_turn(&mut self, inode: usize, left: &mut usize, now: i64) -> Option<i64> {
+        let (bytes, disk) = (TURN_BYTES.min(*left), &mut self.disks[self.inodes[inode].disk]);
+        let duration = (bytes as i64 * SECOND).checked_div(self.bandwidth).filter(|_| bytes > 0)?;
+        (*left, disk.busy_until) = (*left - bytes, disk.busy_until.max(now) + duration);
+        Some(disk.busy_until - now)
     }
 
     pub fn store(&mut self, bytes: &[u8]) -> Stored {

@@ -1,4 +1,4 @@
-//! TCP between the hosts: latency, full buffers, refusals, resets, retransmission after a partition, and `TCP_USER_TIMEOUT`.
+//! TCP between the hosts: latency, limited bandwidth, full buffers, refusals, resets, retransmission after a partition, and `TCP_USER_TIMEOUT`.
 //!
 //! Process N has the address 127.0.N.1, and no real socket exists. Sockets are allocated in pairs, so the peer of `s` is `s ^ 1`.
 
@@ -11,6 +11,8 @@ use crate::scheduler::{MICROSECOND, MILLISECOND, NEVER, PROCESSES, SECOND, Sched
 const SOCKETS: usize = 8_192;
 pub const BUFFER_BYTES: usize = 64 << 10;
 const FIRST_EPHEMERAL_PORT: u16 = 32_768;
+/// What arrives at once on a slow link.
+const PACKET_BYTES: usize = 8 << 10;
 const MIN_RETRANSMISSION: i64 = 200 * MILLISECOND;
 
 /// The unread bytes that were sent to each socket.
@@ -47,11 +49,16 @@ pub struct Socket {
     has_received_fin: bool,
     /// Since when its peer has been unable to reach it.
     unreachable_since: Option<i64>,
+    /// A slow link delivers nothing more to it before this time.
+    busy_until: i64,
 }
 
 pub struct Network {
     pub sockets: [Socket; SOCKETS],
     pub max_latency: i64,
+    /// The bytes per second in each direction of a connection between two of the `slow_hosts`.
+    pub bandwidth: i64,
+    pub slow_hosts: [bool; PROCESSES],
     /// When the peer's next packet reaches each socket.
     arrivals: [i64; SOCKETS],
     /// No arrival is earlier.
@@ -68,6 +75,8 @@ impl Network {
         Network {
             sockets: [Socket::default(); SOCKETS],
             max_latency: 500 * MICROSECOND,
+            bandwidth: i64::MAX,
+            slow_hosts: Default::default(),
             arrivals: [NEVER; SOCKETS],
             next_arrival: NEVER,
             used: 0,
@@ -230,7 +239,8 @@ impl Network {
 
     fn transmit(&mut self, from: usize, now: i64) {
         if self.arrivals[from ^ 1] == NEVER {
-            self.arrivals[from ^ 1] = now + self.random.random_range(20 * MICROSECOND..self.max_latency);
+            let latency = self.random.random_range(20 * MICROSECOND..self.max_latency);
+            self.arrivals[from ^ 1] = (now + latency).max(self.sockets[from ^ 1].busy_until);
             self.next_arrival = self.next_arrival.min(self.arrivals[from ^ 1]);
         }
     }
@@ -266,8 +276,17 @@ impl Network {
             self.fail(socket ^ 1, ECONNRESET, scheduler);
         } else {
             let it = &mut self.sockets[socket];
-            (it.arrived, it.unreachable_since) = (it.buffered, None);
-            it.has_received_fin |= sender.has_sent_fin;
+            let mut count = it.buffered - it.arrived;
+            if self.slow_hosts[it.process] && self.slow_hosts[sender.process] {
+                count = count.min(PACKET_BYTES);
+                it.busy_until = scheduler.now + count as i64 * SECOND / self.bandwidth;
+            }
+            (it.arrived, it.unreachable_since) = (it.arrived + count, None);
+            if it.arrived < it.buffered {
+                self.arrivals[socket] = it.busy_until;
+            } else {
+                it.has_received_fin |= sender.has_sent_fin;
+            }
             self.notify(socket, scheduler);
         }
     }

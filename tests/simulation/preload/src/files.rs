@@ -114,6 +114,7 @@ pub(crate) unsafe fn write(fd: i64, mut bytes: &[u8], offset: i64) -> Outcome {
     }
     let written = call(libc::SYS_pwrite64, &[fd, bytes.as_ptr() as i64, bytes.len() as i64, offset])?;
     world(|world| world.scheduler.trace_bytes(bytes));
+    world(|world| world.disks.inodes[inode].dirty_bytes += written as usize);
     record(inode, |disks| Change::Write { offset: start, bytes: disks.store(&bytes[..written as usize]) });
     Ok(written)
 }
@@ -149,6 +150,10 @@ pub(crate) unsafe fn reserve(fd: i64, end: usize) -> Outcome {
 pub(crate) unsafe fn sync(fd: i64, is_of_disk: bool) -> Outcome {
     let Ok(inode) = Name::of_descriptor(fd).inode() else { return Ok(0) };
     let covered = world(|world| world.disks.changes().len());
+    let mut left = world(|world| world.disks.take_dirty_bytes(inode, is_of_disk));
+    while let Some(duration) = world(|world| world.disks.queue_turn(inode, &mut left, world.scheduler.now)) {
+        baton::sleep(duration);
+    }
     sleep_up_to(4 * MILLISECOND);
     admit(inode, Event::Sync, false)?;
     world(|world| {

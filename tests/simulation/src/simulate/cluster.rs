@@ -198,6 +198,14 @@ impl<'a> Cluster<'a> {
         if previous == Condition::Failed { self.cut_power(node) } else { Ok(()) }
     }
 
+    /// Limits each connection between two nodes to these bytes per second.
+    pub(crate) fn limit_links(&self, bandwidth: i64) {
+        world(|world| {
+            world.network.bandwidth = bandwidth;
+            world.network.slow_hosts[self.nodes()].fill(true);
+        });
+    }
+
     /// Exchanges one of the victim's volumes for the one that it had before, or for an empty one.
     pub(crate) fn swap_disk(&mut self, disk: usize, for_empty: bool) -> Result {
         let (node, index) = (self.setup.victim, disk_index(self.setup.victim, disk));
@@ -218,8 +226,9 @@ impl<'a> Cluster<'a> {
     }
 
     /// Ends the faults of these nodes and between them, and starts those that have exited, as a service manager does. The
-    /// object store recovers only with all nodes.
+    /// object store recovers only with all nodes. Disks and links get their full bandwidth back.
     pub(crate) fn heal(&mut self, nodes: &[usize]) -> Result {
+        world(|world| (world.disks.bandwidth, world.network.slow_hosts) = Default::default());
         if nodes.contains(&self.setup.victim) {
             (0..self.setup.log_dirs).try_for_each(|disk| self.set_condition(disk, Condition::Healthy))?;
             self.restart_if_dir_is_unopened()?;

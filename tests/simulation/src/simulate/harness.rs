@@ -33,13 +33,13 @@ pub(crate) fn run(seed: u64, settings: &[String]) -> Result {
     let followed = tokio::task::LocalSet::new().block_on(&runtime, async {
         let clients = Clients::start(cluster.bootstrap(), seed, &setup.workloads).await?;
         let workloads = Workloads::start(&cluster.bootstrap(), seed, &setup);
-        let mut harness = Harness { setup: &setup, cluster: &mut cluster, clients };
+        let mut harness = Harness { setup: &setup, cluster: &mut cluster, clients, workloads };
         for step in steps.chain([&Step::ExpectRecovery]) {
             log(&format!("{step:?}"));
             harness.perform(step).await?;
         }
         log("verifying");
-        Result::<_>::Ok([harness.stop(workloads).await?, harness.verify().await?].concat())
+        Result::<_>::Ok([harness.stop().await?, harness.verify().await?].concat())
     });
     let findings = [followed.unwrap_or_else(|error| vec![error.to_string()]), cluster.findings_in_logs()?].concat();
     Ok(std::fs::write(launcher::FINDINGS, findings.join("\n"))?)
@@ -53,6 +53,7 @@ struct Harness<'a, 'setup> {
     setup: &'setup Setup,
     cluster: &'a mut Cluster<'setup>,
     clients: Clients,
+    workloads: Workloads,
 }
 
 impl Harness<'_, '_> {
@@ -76,6 +77,10 @@ impl Harness<'_, '_> {
             }
             Step::DegradeStore(op, fault) => cluster.store.iter().for_each(|store| store.inject(*op, "", *fault)),
             Step::Command(line) => cluster.command(line)?,
+            Step::LimitDisks(bandwidth) => world(|world| world.disks.bandwidth = *bandwidth),
+            Step::LimitLinks(bandwidth) => cluster.limit_links(*bandwidth),
+            Step::Burst(bytes) => self.workloads.burst_bytes.set(*bytes),
+            Step::Restart(node) => self.restart(*node).await?,
             Step::Heal => cluster.heal(&all)?,
             Step::RunAlone(broker) => {
                 // Their hosts refuse connections, so that they are fenced without a timeout.
@@ -112,9 +117,21 @@ impl Harness<'_, '_> {
         self.expect_partitions(Some(absent), "is unavailable", |it| it.leader >= 0 && it.in_sync.len() >= 2).await
     }
 
-    async fn stop(&mut self, mut workloads: Workloads) -> Result<Vec<String>> {
-        let is_stalled = async |_: &mut Self| (!workloads.stop()).then(|| "a workload is stalled".to_owned());
-        self.expect(None, is_stalled).await.map(|()| workloads.findings)
+    async fn restart(&mut self, node: usize) -> Result {
+        let deadline = Instant::now() + RECOVERY;
+        self.cluster.shut_down(node)?;
+        while self.cluster.reap(node)?.is_none() {
+            if Instant::now() > deadline {
+                return Err(format!("node {node} has not shut down within {RECOVERY:?}").into());
+            }
+            sleep(RECOVERY_POLL).await;
+        }
+        self.cluster.start(node)
+    }
+
+    async fn stop(&mut self) -> Result<Vec<String>> {
+        let is_stalled = async |it: &mut Self| (!it.workloads.stop()).then(|| "a workload is stalled".to_owned());
+        self.expect(None, is_stalled).await.map(|()| std::mem::take(&mut self.workloads.findings))
     }
 
     async fn verify(mut self) -> Result<Vec<String>> {

@@ -1,6 +1,7 @@
 //! Draws a cluster, its workloads and its faults from a seed. Pure.
 //!
 //! Each seed has only a few kinds of faults, so that they repeat and overlap. Only one node has disk faults, as the fault model requires.
+//! Every fifth seed has load instead: no node crashes, hangs or is cut off, so it must not even lose a record of acks=1.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -17,6 +18,8 @@ const REPLICAS: usize = 3;
 /// The index of a node's disk for metadata, if that has its own.
 pub(crate) const METADATA_DISK: usize = 2;
 const EPISODES: usize = 3;
+/// The topic of the acks=1 producer.
+pub(crate) const BURST_TOPIC: &str = "burst";
 
 pub(crate) fn mount_point(node: usize, disk: usize) -> String {
     format!("{MOUNT_PREFIX}{node}-{disk}")
@@ -40,6 +43,8 @@ pub(crate) struct Setup {
     /// The topics that are not tiered have backups in it.
     pub(crate) has_store: bool,
     pub(crate) has_balancer: bool,
+    /// It has load instead of faults, and an acks=1 producer.
+    pub(crate) has_bursts: bool,
 }
 
 impl Setup {
@@ -77,6 +82,14 @@ pub(crate) enum Step {
     },
     DegradeStore(Op, mock::Fault),
     Command(String),
+    /// Limits all disks to these bytes per second.
+    LimitDisks(i64),
+    /// The same for each connection between two nodes.
+    LimitLinks(i64),
+    /// The acks=1 producer sends these bytes as fast as it can.
+    Burst(usize),
+    /// Shuts a node down, and starts it when it has exited.
+    Restart(usize),
     /// Heals all nodes but kills the other brokers, and waits long enough for this one to be elected.
     RunAlone(usize),
     /// Heals the other nodes, and requires that all partitions accept records.
@@ -136,12 +149,25 @@ fn pick<T: Copy>(random: &mut StdRng, choices: &[T]) -> T {
 
 pub(crate) fn draw(seed: u64) -> (Setup, Vec<Step>) {
     let random = &mut StdRng::seed_from_u64(seed);
+    if seed % 5 == 4 {
+        return draw_load(random);
+    }
     let counts = (random.random_range(1..=3), random.random_range(0..=3));
     let mut faults = Vec::from_iter(NODE_FAULTS.choose_multiple(random, counts.0).copied());
     faults.extend(OTHER_FAULTS.choose_multiple(random, counts.1));
     let setup = draw_setup(random, &faults);
     let mut planner = Planner { random, setup: &setup, faults, steps: vec![Step::ExpectRecovery] };
     (0..EPISODES).for_each(|_| planner.add_episode());
+    let steps = planner.steps;
+    (setup, steps)
+}
+
+fn draw_load(random: &mut StdRng) -> (Setup, Vec<Step>) {
+    let faults = Vec::from_iter(random.random::<bool>().then_some(Fault::Reassign));
+    // A stalled thread is a pause. Each burst is replicated within `replica.lag.time.max.ms`, which follows the session timeout.
+    let setup = Setup { has_bursts: true, stall_one_in: 0, session_timeout_ms: 9_000, ..draw_setup(random, &faults) };
+    let mut planner = Planner { random, setup: &setup, faults, steps: vec![Step::ExpectRecovery] };
+    (0..EPISODES).for_each(|_| planner.add_burst());
     let steps = planner.steps;
     (setup, steps)
 }
@@ -172,6 +198,7 @@ fn draw_setup(random: &mut StdRng, faults: &[Fault]) -> Setup {
         deleting_records: random.random_bool(0.3),
         has_store: has(Fault::Store),
         has_balancer: has(Fault::Cordon),
+        has_bursts: false,
     }
 }
 
@@ -205,6 +232,28 @@ impl Planner<'_> {
             self.steps.extend([Step::ExpectRecovery, Step::ExpectRebuildWithout(absent)]);
         }
         self.steps.push(if self.random.random_bool(0.5) { Step::Heal } else { Step::ExpectRecovery });
+    }
+
+    /// A burst outruns the disks or the links, and there may be a reason to replace its leader meanwhile.
+    fn add_burst(&mut self) {
+        let (brokers, limits) =
+            (self.shuffled(self.setup.brokers), [Step::LimitDisks(400_000), Step::LimitLinks(200_000)]);
+        let count = self.random.random_range(1..=limits.len());
+        self.steps.extend(limits.choose_multiple(self.random, count).cloned());
+        self.steps.push(Step::Burst(pick(self.random, &[400_000, 1_200_000])));
+        self.steps.push(Step::Sleep(Duration::from_millis(self.random.random_range(50..1_000))));
+        let reassign =
+            format!("topic reassign {BURST_TOPIC} --replicas {},{},{} --yes", brokers[0], brokers[1], brokers[2]);
+        match self.random.random_range(0..4) {
+            0 => self.steps.push(Step::Restart(brokers[0])),
+            1 => self.steps.push(Step::Degrade { disk: 0, condition: Condition::Slow }),
+            2 => {
+                let elect = Step::Command(format!("topic elect {BURST_TOPIC} --yes"));
+                self.steps.extend([Step::Command(reassign), Step::Sleep(Duration::from_secs(1)), elect]);
+            }
+            _ => {}
+        }
+        self.steps.extend([Step::Sleep(Duration::from_secs(9)), Step::ExpectRecovery]);
     }
 
     /// All brokers stop, and two return, one after the other.

@@ -1,4 +1,7 @@
-//! The workloads that the chaos run lacks without librdkafka: pipelining producers, and DeleteRecords. Each ends with its first finding.
+//! The workloads that the chaos run lacks without librdkafka: pipelining producers, DeleteRecords, `bursts` of acks=1, and a check of
+//! Metadata. Each ends with its first finding.
+
+mod bursts;
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -6,11 +9,13 @@ use std::time::Duration;
 
 use jackdaw_chaos::external::{ChaosClient, DATA_LOSS, attempt};
 use jackdaw_client::topics::NewTopic;
-use jackdaw_client::{Client, ClientError, topic_name};
+use jackdaw_client::{Client, ClientError, Connection, Entrance, topic_name};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::produce_response::PartitionProduceResponse;
-use jackdaw_protocol::messages::{DeleteRecordsRequest, InitProducerIdRequest, ProduceRequest, ResponseError};
+use jackdaw_protocol::messages::{
+    DeleteRecordsRequest, InitProducerIdRequest, MetadataRequest, ProduceRequest, ResponseError,
+};
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -22,11 +27,16 @@ pub(crate) const TRIMMED: &str = "trimmed";
 const PIPELINED: &str = "pipelined";
 const IN_FLIGHT: i32 = 5;
 const PAUSE: Duration = Duration::from_millis(100);
+/// A broker is fenced only for a moment after it begins to listen.
+const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
+const METADATA_PAUSE: Duration = Duration::from_millis(300);
 const TIMEOUT_MS: u16 = 2_000;
 
 pub(crate) struct Workloads {
     tasks: JoinSet<Option<String>>,
     is_stopping: Rc<Cell<bool>>,
+    /// What is left of the current burst.
+    pub(crate) burst_bytes: Rc<Cell<usize>>,
     pub(crate) findings: Vec<String>,
 }
 
@@ -39,7 +49,14 @@ impl Workloads {
         if setup.deleting_records {
             tasks.spawn_local(delete_records(ChaosClient::new(bootstrap, seed), is_stopping.clone()));
         }
-        Workloads { tasks, is_stopping, findings: Vec::new() }
+        let burst_bytes = Rc::new(Cell::new(0));
+        if setup.has_bursts {
+            tasks.spawn_local(bursts::run(ChaosClient::new(bootstrap, seed), burst_bytes.clone(), is_stopping.clone()));
+        }
+        for address in bootstrap {
+            tasks.spawn_local(watch_metadata(address.clone(), is_stopping.clone()));
+        }
+        Workloads { tasks, is_stopping, burst_bytes, findings: Vec::new() }
     }
 
     /// Lets each workload complete its current round. Returns whether all have ended.
@@ -62,8 +79,8 @@ async fn retry<T>(client: &mut ChaosClient, mut request: impl AsyncFnMut(&Client
     }
 }
 
-async fn create(client: &Client, name: &str) -> Result<(), ClientError> {
-    let topic = NewTopic { partitions: Some(1), replication_factor: Some(3), ..NewTopic::named(name) };
+async fn create(client: &Client, topic: NewTopic) -> Result<(), ClientError> {
+    let topic = NewTopic { partitions: Some(1), replication_factor: Some(3), ..topic };
     match client.controller().await?.create_topic(&topic, TIMEOUT_MS.into()).await {
         Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => Ok(()),
         result => result,
@@ -96,7 +113,7 @@ async fn produce(
 
 /// One new producer after the other sends its first batches. The oldest unacknowledged one is never out of order.
 async fn pipeline(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) -> Option<String> {
-    retry(&mut client, async |client| create(client, PIPELINED).await).await;
+    retry(&mut client, async |client| create(client, NewTopic::named(PIPELINED)).await).await;
     let mut last_offset = -1;
     while !is_stopping.get() {
         let id = retry(&mut client, async |client| {
@@ -128,7 +145,7 @@ async fn pipeline(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) -> Optio
 
 /// Deletes each record that it has produced. No later leader has a log start offset below an acknowledged deletion.
 async fn delete_records(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) -> Option<String> {
-    retry(&mut client, async |client| create(client, TRIMMED).await).await;
+    retry(&mut client, async |client| create(client, NewTopic::named(TRIMMED)).await).await;
     let mut deleted_before = 0;
     while !is_stopping.get() {
         let returned_from = retry(&mut client, async |client| {
@@ -151,6 +168,23 @@ async fn delete_records(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) ->
             ));
         }
         sleep(3 * PAUSE).await;
+    }
+    None
+}
+
+/// No Metadata response of this broker is without a broker: librdkafka would never connect again.
+async fn watch_metadata(address: String, is_stopping: Rc<Cell<bool>>) -> Option<String> {
+    let request = MetadataRequest::default().with_topics(Some(Vec::new()));
+    while !is_stopping.get() {
+        if let Ok(connection) = attempt(Connection::open(&address, "metadata", &Entrance::default())).await {
+            while let Some(response) = attempt(connection.send(&request)).await.ok().filter(|_| !is_stopping.get()) {
+                if response.brokers.is_empty() {
+                    return Some(format!("a Metadata response of {address} has no broker"));
+                }
+                sleep(METADATA_PAUSE).await;
+            }
+        }
+        sleep(RECONNECT_PAUSE).await;
     }
     None
 }
