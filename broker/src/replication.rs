@@ -27,7 +27,7 @@
 //! 4. Only the controller elects: a running eligible replica at once, or else the best log when all have reported. Anything else
 //!    needs an operator or the unclean setting (`broker/core/src/controller/log_election.rs`).
 //! 5. Records are set aside before they are erased, and only a possible loss raises an alarm (`storage/src/discard.rs`).
-//! 6. Moves add before they remove, and a leader hands over at its log end (`control_plane/handover.rs`).
+//! 6. Moves add before they remove, and a working leader is replaced only when its successor has its records (`control_plane/handover.rs`).
 //!
 //! The ISR may shrink at any time without breaking them, so a replica that alone delays commits leaves it (`control_plane/degraded.rs`).
 //!
