@@ -2,7 +2,7 @@
 //!
 //! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
 //!   expiration.
-//! - `discarded`: removes the records that logs have set aside. `writeback`: syncs logs in the background.
+//! - `discarded`: removes the records that logs have set aside. `checkpointer`: flushes logs in the background.
 //! - `disk_round`: keeps a log directory that hangs from stopping these tasks for the others.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
 //! - `heap`: returns free memory to the system.
@@ -13,6 +13,7 @@
 //!
 //! The tasks of tiered storage, share groups and mirrors are in `tiering`, `share` and `mirror`.
 
+pub(crate) mod checkpointer;
 pub(crate) mod cleaner;
 pub(crate) mod credential_upkeep;
 pub(crate) mod discarded;
@@ -26,4 +27,3 @@ pub(crate) mod producer_expiry;
 pub(crate) mod retention;
 pub(crate) mod sketches;
 pub(crate) mod state_change_log;
-pub(crate) mod writeback;

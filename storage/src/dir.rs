@@ -1,6 +1,6 @@
 //! A log directory: the logs on one disk, loaded together, flushed together, closed together.
 
-mod buffers;
+mod checkpointer;
 mod cleaned;
 mod closed;
 mod compaction_batch;
@@ -24,7 +24,6 @@ mod strays;
 mod take_back;
 mod uploads;
 mod write_time;
-mod writeback;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -42,7 +41,7 @@ use crate::config::{LogConfig, LogDirOptions};
 use crate::discard::Reason;
 use crate::disk::{DirLock, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
-use crate::journal::Journal;
+use crate::journal::{Journal, replay};
 use crate::log::{Log, Outlook, period_at};
 use crate::recovery::is_quarantine_kept;
 use crate::segment::Mapped;
@@ -50,6 +49,7 @@ use crate::suspects::{
     ACCEPT_OUTDATED_LOGS, LOG_ENDS, MISSING_DISK, POSSIBLE_LOSS, SUSPENDED_REPLICAS, Suspects, write_loss_report,
     write_suspensions,
 };
+use crate::synced_logs::SyncedLogs;
 use crate::write_time::WriteTime;
 
 use closed::{take_closed_index, write_closed_index};
@@ -117,7 +117,8 @@ impl LogDir {
         let known_times = read_known_times(&disk)?;
         let suspects = Suspects::read(&disk)?;
         let write_time = WriteTime::read(&disk)?;
-        startup::replay_journal(&disk, clean, &suspects)?;
+        let synced_logs = SyncedLogs::default();
+        replay(&disk, clean, &suspects, &synced_logs)?;
         if clean {
             // Before anything is loaded: a crash from here on must not look like a clean stop (KAFKA-10471).
             if previous_epoch < 0 || !unless_full(disk.rename(&clean_marker, &kept_marker))? {
@@ -129,20 +130,19 @@ impl LogDir {
         let shared = Arc::new(Shared {
             disk: Arc::new(disk),
             logs: Mutex::new(BTreeMap::new()),
-            journal: Journal::new(options.journal_bytes, options.descriptor_budget / 2),
+            journal: Journal::new(options.journal_bytes),
             checkpointing: Mutex::default(),
             unsketched: Mutex::default(),
             to_roll: Mutex::default(),
             to_upload: Mutex::default(),
             to_compact: Mutex::default(),
-            buffered: Mutex::default(),
             agenda: Agenda::default(),
             cleaned: Default::default(),
             found_damage: Default::default(),
             suspects,
-            synced_logs: Default::default(),
+            synced_logs,
             discarded: Default::default(),
-            writeback: Default::default(),
+            checkpointer: Default::default(),
         });
         shared.discarded.load(&shared.disk)?;
         let interrupted = future::remove_unfinished(&shared)?;
@@ -349,8 +349,7 @@ impl LogDir {
         self.shared.logs_to_compact()
     }
 
-    /// Creates an empty log. Its directory becomes durable with its first flush: before that, nothing in it was
-    /// promised to anyone.
+    /// Creates an empty log. Its directory becomes durable with its first record, or with its first flush.
     pub fn create(
         &self,
         topic: &str,
@@ -417,22 +416,7 @@ impl LogDir {
     /// To be called now and then. Where too many descriptors are open because what was written through them is not
     /// synced, it syncs.
     pub fn checkpoint(&self) -> Result<(), StorageError> {
-        if self.holds_too_many_files() {
-            // Closing the files that are already synced may be enough.
-            self.shared.disk.files.shrink();
-        }
-        if self.holds_too_many_files() {
-            let dirty: Vec<_> = self.logs().into_iter().filter(|log| log.needs_flush()).collect();
-            if !self.has_warned_of_files.swap(true, Ordering::Relaxed) {
-                tracing::warn!(
-                    dir = %self.path().display(), unsynced_logs = dirty.len(),
-                    "syncing logs early to close their files: more partitions are being written than the open file limit \
-                     allows; raise the hard limit (LimitNOFILE, ulimit -Hn)"
-                );
-            }
-            self.flush_many(&dirty);
-            self.shared.disk.files.shrink();
-        }
+        self.close_excess_files();
         self.shared.checkpoint_if_due()
     }
 
@@ -462,7 +446,7 @@ impl LogDir {
             result?;
         }
         let disk = &self.shared.disk;
-        self.shared.journal.close(disk, &|keys| self.shared.flush_named(keys))?;
+        self.shared.journal.close(disk, &|logs| self.shared.flush_named(logs))?;
         if dirty.iter().any(|log| log.needs_flush()) {
             // The records are on the disk, and something that did not fit is left for a later sync. Until then, the recovery
             // point lies below the log end: after a clean stop, a start takes what is between for damage.

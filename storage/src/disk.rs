@@ -163,10 +163,8 @@ pub(crate) struct Disk {
     pub(crate) operations: Arc<InFlight>,
     /// Those of a whole directory or file system.
     pub(crate) bulk_operations: InFlight,
-    /// Cleared when the file system turns out not to know `fallocate`.
+    /// The file system guarantees preallocated blocks, and has not rejected `fallocate` as unsupported.
     can_allocate: AtomicBool,
-    /// A write to preallocated blocks needs no further space.
-    guarantees_reservations: bool,
     /// Without one, no append is buffered.
     pub(crate) buffer_budget: OnceLock<Arc<crate::segment::BufferBudget>>,
     space: Space,
@@ -198,7 +196,7 @@ impl Disk {
         Ok(Disk {
             root: root.to_path_buf(),
             syncs_together: system.sync_all_tells(&root_file),
-            guarantees_reservations: kernel::guarantees_reservations(&root_file),
+            can_allocate: AtomicBool::new(kernel::guarantees_reservations(&root_file)),
             buffer_budget: OnceLock::new(),
             syncs: SyncQueue::default(),
             operations: Arc::default(),
@@ -209,7 +207,6 @@ impl Disk {
             failure: OnceLock::new(),
             is_unreadable: AtomicBool::new(false),
             closing: AtomicBool::new(false),
-            can_allocate: AtomicBool::new(true),
             space: Space::default(),
             maps: Budget::new(map_budget),
             has_large_maps: AtomicBool::new(false),
@@ -454,6 +451,13 @@ impl Disk {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             Err(error) => Err(error),
         })
+    }
+
+    /// [`DataFile::start_writeback`] by name. It is only an optimization, so errors are left to the sync.
+    pub(crate) fn start_writeback(&self, path: &Path) {
+        if let Ok(file) = self.open_read(path) {
+            file.start_writeback();
+        }
     }
 
     /// Whether one sync of the file system does for `count` files, and is cheaper than theirs.

@@ -27,9 +27,9 @@ pub use batches::{BatchAt, Check, Damage, Item, SegmentReader};
 pub use entries::{
     INDEX_ENTRY_LEN, IndexEntry, TIME_ENTRY_LEN, TXN_ENTRY_LEN, TimeIndexEntry, index_entry, time_entry, txn_entry,
 };
-#[doc(hidden)]
-pub use journal::journal_entries;
 pub use journal::journal_flaw;
+#[doc(hidden)]
+pub use journal::replayed_records;
 pub use legacy::LegacyMessage;
 pub use name::{FileKind, abort_flag_base, abort_flag_name, loss_check_purpose, partition_dir, segment_file_name};
 pub use small::{

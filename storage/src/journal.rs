@@ -1,15 +1,20 @@
 //! The journal of a log directory: one sync makes small appends to many logs durable.
 //!
 //! A frame has the new bytes of all waiting logs, each with its segment and position. Its sync overwrites existing blocks of one
-//! file. The segments are written and synced later, many appends at once, and then the file is *emptied*. Two files alternate,
-//! so that frames continue meanwhile. After a crash, startup writes the bytes to their segments (`replay`), which are then as if
-//! each had been synced.
+//! file. Two files alternate: one takes frames, while the [checkpointer](crate::checkpointer) flushes the logs of the other, which
+//! is then reused. After a crash, startup writes the bytes to their segments (`replay`), which are then as if each had been synced.
 //!
-//! That is correct only as long as the segment of that name is the one that they belong to. So a log *leaves* the journal
-//! before it is truncated or compacted, and before another log takes its name: the files with its frames are emptied.
+//! That is correct only while the segment of that name is the one that they belong to. So a log *leaves* the journal before it is
+//! truncated or compacted, and before another log takes its name: it is flushed, and a `Forget` entry voids its earlier ones.
 //!
 //! The files are created at their first use, grow just ahead of their frames, and are removed by a clean shutdown. Without space
 //! in them, each log is synced by itself.
+//!
+//! # Invariants
+//!
+//! - One frame is in flight at a time, so a crash can tear only the last one.
+//! - Frames go to the open file with the lower sequence number, and files are reused or removed in that order. So a `Forget` entry
+//!   outlasts the entries that it voids.
 
 mod file;
 mod frame;
@@ -18,13 +23,14 @@ mod orphans;
 mod policy;
 mod replay;
 mod restored;
+mod rule;
 mod scan;
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
@@ -34,12 +40,13 @@ use crate::error::StorageError;
 
 use file::JournalFile;
 use frame::{BLOCK, FRAME_HEAD, encode_head};
-pub(crate) use frame::{Frame, Place};
+pub(crate) use frame::{Entry, Frame, Location};
 use policy::Load;
 pub(crate) use policy::{TailSize, Urgency, is_worth_journaling};
 pub(crate) use replay::replay;
+pub(crate) use rule::ReplayRule;
 pub use scan::JournalFlaw;
-pub(crate) use scan::{Scanned, scan};
+pub(crate) use scan::{FrameId, Scanned, scan};
 
 /// The names of the files.
 #[doc(hidden)]
@@ -54,44 +61,42 @@ pub(crate) const TORN_JOURNALS: [&str; 2] = ["journal-a.torn", "journal-b.torn"]
 
 /// A file grows by this many zeros. Only the sync of such a step changes the file system's metadata.
 const GROWTH_STEP: u64 = 256 << 10;
-/// A file takes no more than this share of the space that is free.
+/// A file takes at most this fraction of the free disk space.
 const SPACE_SHARE: u64 = 64;
 /// The largest frame.
 const FRAME_MAX: u64 = 4 << 20;
-/// A file takes frames for this many periods of 2 s. Its logs are then flushed before their pages are 30 s old, when Linux
-/// would write them all in one burst.
-const PERIODS_MAX: u32 = 8;
-/// How often a caller that waits for a paced emptying checks whether it is still patient.
-const PATIENCE_CHECK: Duration = Duration::from_millis(10);
+/// The most `Forget` entries in one frame.
+const FORGETS_MAX: usize = 4096;
 
 /// Topic and partition.
 pub(crate) type Key = (Arc<str>, i32);
-/// Syncs these logs by their own files, those that are still there.
-pub(crate) type SyncLogs<'a> = &'a dyn Fn(&[Key]) -> Result<(), StorageError>;
+/// Flushes those of these logs that still exist, and whose recovery point is below the offset.
+pub(crate) type FlushLogs<'a> = &'a dyn Fn(&[(Key, i64)]) -> Result<(), StorageError>;
 
-/// The most that one frame may have.
-pub(crate) struct Room {
-    /// Of entries.
-    pub(crate) bytes: usize,
-    pub(crate) logs: usize,
+/// What a file has of one log.
+struct Held {
+    /// From the base offset of its first segment to the end of its last record.
+    offsets: Range<i64>,
+    last_frame: u64,
 }
 
-/// One of the two files, and what is in it.
+/// One of the two files, and its content.
 #[derive(Default)]
 struct Half {
-    /// `None` until it is made, and where the disk had no room for it.
+    /// `None` until it is created, and if the disk had no space for it.
     file: Option<Arc<JournalFile>>,
     len: u64,
     /// The length that it may grow to.
     limit: u64,
     salt: u64,
+    sequence: u64,
     /// Where the next frame begins.
     position: u64,
-    /// The logs of which it may hold something, each with the base offset of the first such segment.
-    logs: HashMap<Key, i64>,
-    /// The period of its first frame.
+    /// The logs of which it may have entries that are not void.
+    logs: HashMap<Key, Held>,
+    /// The period of its first frame, if it has one.
     first_period: Option<u32>,
-    /// It takes no frames before it is emptied.
+    /// It takes no frames before it is reused.
     is_closed: bool,
 }
 
@@ -100,9 +105,17 @@ impl Half {
         self.file.is_some() && !self.is_closed
     }
 
-    /// Whether a start might find a file.
+    fn has_frames(&self) -> bool {
+        self.first_period.is_some()
+    }
+
+    /// Whether a startup might find a file.
     fn has_traces(&self) -> bool {
-        self.file.is_some() || !self.logs.is_empty()
+        self.file.is_some() || self.has_frames()
+    }
+
+    fn used_share(&self) -> f64 {
+        self.position as f64 / self.limit as f64
     }
 
     /// Writes a frame, and returns the number of the last write.
@@ -123,63 +136,89 @@ impl Half {
 #[derive(Default)]
 struct State {
     halves: [Half; 2],
-    /// Which of them takes frames.
-    current: usize,
-    /// A frame came since [`Journal::is_idle`] was asked.
+    /// The highest sequence number so far.
+    sequence: u64,
+    /// A frame was written since the last [`Journal::is_idle`].
     is_used: bool,
 }
 
+impl State {
+    /// The index of the earliest file that matches.
+    fn earliest(&self, matches: impl Fn(&Half) -> bool) -> Option<usize> {
+        (0..2).filter(|at| matches(&self.halves[*at])).min_by_key(|at| self.halves[*at].sequence)
+    }
+
+    fn held<'a>(&'a self, log: &'a Key) -> impl Iterator<Item = &'a Held> {
+        self.halves.iter().filter_map(|half| half.logs.get(log))
+    }
+}
+
 pub(crate) struct Journal {
-    /// Of each file; less than two blocks where there is to be no journal.
+    /// The limit of each file. Less than two blocks disable the journal.
     max_len: u64,
-    /// In each file: a log keeps a descriptor until it is synced.
-    max_logs: usize,
+    /// Held from the write of a frame to the end of its sync.
+    in_flight: Mutex<()>,
     /// Held while a frame is written, not while it is synced.
     state: Mutex<State>,
-    /// Held while files are made, emptied or removed.
+    /// Held while files are created, reused or removed.
     tending: Mutex<()>,
-    /// The callers that cannot wait for a paced emptying.
-    waiting: AtomicUsize,
+    /// Changes under the lock of `state`.
     frames: AtomicU64,
     untended: AtomicBool,
     pub(crate) load: Load,
 }
 
 impl Journal {
-    /// One without files yet, whose files take at most `max_bytes` together, and speak of at most `max_logs`.
-    pub(crate) fn new(max_bytes: u64, max_logs: usize) -> Journal {
+    /// A journal without files yet, which take at most `max_bytes` together.
+    pub(crate) fn new(max_bytes: u64) -> Journal {
         Journal {
             max_len: whole_blocks(max_bytes / 2),
-            max_logs: (max_logs / 2).max(1),
+            in_flight: Mutex::new(()),
             state: Mutex::default(),
             tending: Mutex::new(()),
-            waiting: AtomicUsize::new(0),
             frames: AtomicU64::new(0),
             untended: AtomicBool::new(false),
             load: Load::default(),
         }
     }
 
-    /// What a frame may have now. Asks for the files that are missing.
-    pub(crate) fn room(&self) -> Room {
+    /// The most bytes of entries that a frame may have now. Requests the files that are missing.
+    pub(crate) fn frame_capacity(&self) -> usize {
         let state = self.state.lock();
         if self.max_len > BLOCK as u64 && !state.halves.iter().all(Half::is_open) {
             self.untended.store(true, Ordering::Release);
         }
         let len = state.halves.iter().filter(|half| half.is_open()).map(|half| half.limit).min();
-        let bytes = len.map_or(0, |len| (len - BLOCK as u64).min(FRAME_MAX) as usize - FRAME_HEAD);
-        Room { bytes, logs: self.max_logs }
+        len.map_or(0, |len| (len - BLOCK as u64).min(FRAME_MAX) as usize - FRAME_HEAD)
     }
 
-    /// Brings a frame with entries of these logs and base offsets to the disk; `false` if there is no room for it.
-    pub(crate) fn commit(&self, disk: &Disk, frame: Frame, logs: &[(Key, i64)]) -> Result<bool, StorageError> {
+    /// Writes and syncs a frame with these offsets of these logs. Returns false if no file has space for it.
+    pub(crate) fn commit(
+        &self,
+        disk: &Disk,
+        frame: Frame,
+        logs: impl Iterator<Item = (Key, Range<i64>)>,
+    ) -> Result<bool, StorageError> {
+        self.write_and_sync(&self.in_flight.lock(), disk, frame, logs)
+    }
+
+    fn write_and_sync(
+        &self,
+        _in_flight: &MutexGuard<'_, ()>,
+        disk: &Disk,
+        frame: Frame,
+        logs: impl Iterator<Item = (Key, Range<i64>)>,
+    ) -> Result<bool, StorageError> {
         let mut frame = frame.finish();
         let mut state = self.state.lock();
-        let Some(half) = self.half_for(&mut state, frame.len() as u64, logs) else { return Ok(false) };
+        state.is_used = true;
+        let Some(half) = self.half_for(&mut state, frame.len() as u64) else { return Ok(false) };
         let Some(file) = half.file.clone() else { return Ok(false) };
-        // Before the write: one that fails may leave the whole frame.
-        for (key, base) in logs {
-            half.logs.entry(key.clone()).or_insert(*base);
+        let last_frame = self.frames.fetch_add(1, Ordering::Relaxed) + 1;
+        // Before the write, because one that fails may leave the whole frame.
+        for (key, offsets) in logs {
+            let held = half.logs.entry(key).or_insert(Held { offsets: offsets.clone(), last_frame });
+            (held.offsets.end, held.last_frame) = (offsets.end, last_frame);
         }
         let written = half.append(disk, &file, frame.salted(half.salt));
         // Replay would report the gap as corruption.
@@ -193,44 +232,76 @@ impl Journal {
         }
     }
 
-    /// The half that takes such a frame. One that does not is closed, and the other one has its turn.
-    fn half_for<'a>(&self, state: &'a mut State, len: u64, logs: &[(Key, i64)]) -> Option<&'a mut Half> {
-        state.is_used = true;
-        for at in [state.current, 1 - state.current] {
-            let half = &mut state.halves[at];
-            if !half.is_open() {
-                continue;
-            }
-            let is_full = half.position + len > half.limit;
-            let new_logs = || logs.iter().filter(|(key, _)| !half.logs.contains_key(key)).count();
-            let is_crowded =
-                half.logs.len() + logs.len() > self.max_logs && half.logs.len() + new_logs() > self.max_logs;
-            if !is_full && !is_crowded {
-                state.current = at;
-                self.frames.fetch_add(1, Ordering::Relaxed);
+    /// The file for a frame of `len` bytes. Closes those that lack the space.
+    fn half_for<'a>(&self, state: &'a mut State, len: u64) -> Option<&'a mut Half> {
+        loop {
+            let at = state.earliest(Half::is_open)?;
+            if state.halves[at].position + len <= state.halves[at].limit {
                 return Some(&mut state.halves[at]);
             }
-            half.is_closed = true;
+            state.halves[at].is_closed = true;
             self.untended.store(true, Ordering::Release);
         }
-        None
     }
 
-    /// Whether [`Journal::tend`] has something to do; `true` once for each reason.
+    /// Flushes those of `logs` that have entries of a segment which begins below the offset, and voids all of their entries. A name
+    /// that gets another frame meanwhile keeps them: it belongs to a new log, for which this was done before its creation.
+    pub(crate) fn forget(
+        &self,
+        disk: &Disk,
+        logs: &[Key],
+        below: i64,
+        flush: FlushLogs<'_>,
+    ) -> Result<(), StorageError> {
+        let (state, mut leaving) = (self.state.lock(), Vec::new());
+        let is_held = |log: &&Key| state.held(log).any(|held| held.offsets.start < below);
+        leaving.extend(logs.iter().filter(is_held).map(|log| (log.clone(), i64::MAX)));
+        let last_frame = self.frames();
+        drop(state);
+        for leaving in leaving.chunks(FORGETS_MAX) {
+            flush(leaving)?;
+            if !self.commit_forgets(disk, leaving, last_frame)? {
+                return self.empty(disk, flush);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if no file has space for the frame.
+    fn commit_forgets(&self, disk: &Disk, logs: &[(Key, i64)], last_frame: u64) -> Result<bool, StorageError> {
+        let (in_flight, state) = (self.in_flight.lock(), self.state.lock());
+        let is_unchanged =
+            |log: &&Key| state.held(log).map(|held| held.last_frame).max().is_some_and(|it| it <= last_frame);
+        let logs = Vec::from_iter(logs.iter().map(|(log, _)| log).filter(is_unchanged));
+        drop(state);
+        if logs.is_empty() {
+            return Ok(true);
+        }
+        let mut frame = Frame::with_capacity(0);
+        logs.iter().for_each(|(topic, partition)| frame.push(Entry::Forget(&format!("{topic}-{partition}"))));
+        let is_durable = self.write_and_sync(&in_flight, disk, frame, std::iter::empty())?;
+        if is_durable {
+            for half in &mut self.state.lock().halves {
+                logs.iter().for_each(|log| _ = half.logs.remove(*log));
+            }
+        }
+        Ok(is_durable)
+    }
+
+    /// Whether [`Journal::tend`] has work.
+    pub(crate) fn is_untended(&self) -> bool {
+        self.untended.load(Ordering::Relaxed)
+    }
+
+    /// The same, but true only once for each cause.
     pub(crate) fn needs_tending(&self) -> bool {
-        self.untended.load(Ordering::Relaxed) && self.untended.swap(false, Ordering::AcqRel)
+        self.is_untended() && self.untended.swap(false, Ordering::AcqRel)
     }
 
-    /// Whether it holds something, and nothing has come since the last call.
+    /// Whether it has frames, and has taken none since the last call.
     pub(crate) fn is_idle(&self) -> bool {
         let mut state = self.state.lock();
-        !std::mem::take(&mut state.is_used) && state.halves.iter().any(|half| !half.logs.is_empty())
-    }
-
-    /// Whether a file has taken frames for long enough.
-    pub(crate) fn is_old(&self, period: u32) -> bool {
-        let is_old = |first: u32| period.wrapping_sub(first) >= PERIODS_MAX;
-        self.state.lock().halves.iter().any(|half| half.is_open() && half.first_period.is_some_and(is_old))
+        !std::mem::take(&mut state.is_used) && state.halves.iter().any(Half::has_frames)
     }
 
     /// The number of frames so far.
@@ -238,126 +309,89 @@ impl Journal {
         self.frames.load(Ordering::Relaxed)
     }
 
-    /// Whether it holds no frame.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.state.lock().halves.iter().all(|half| half.logs.is_empty())
+    /// The size of its frames, and that of its files.
+    pub(crate) fn used_and_total_bytes(&self) -> (u64, u64) {
+        let halves = &self.state.lock().halves;
+        let used = halves.iter().map(|half| half.position.saturating_sub(BLOCK as u64)).sum();
+        (used, halves.iter().map(|half| half.len).sum())
     }
 
-    /// The urgency of emptying a file, of whose `count` logs `done` are flushed.
-    pub(crate) fn urgency(&self, done: usize, count: usize) -> Urgency {
-        // The same logs will crowd the other file at once.
-        let is_crowded = count >= self.max_logs - self.max_logs / 8;
-        match self.state.lock().halves.iter().find(|half| half.is_open()) {
-            Some(other) if !is_crowded && self.waiting.load(Ordering::Relaxed) == 0 => {
-                Urgency::of_emptying(done as f64 / count as f64, other.position as f64 / other.limit as f64)
-            }
-            _ => Urgency::Awaited,
-        }
-    }
-
-    /// No emptying is paced from now on.
-    pub(crate) fn stop_pacing(&self) {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Closes the file that has frames, unless the other one is still being emptied. [`Journal::tend`] then empties it.
-    pub(crate) fn rotate(&self) {
+    /// Closes the only file with frames, if `is_due` accepts the period of its first one.
+    pub(crate) fn close_file_if(&self, is_due: impl FnOnce(u32) -> bool) {
         let [a, b] = &mut self.state.lock().halves;
-        match (a.logs.is_empty(), b.logs.is_empty()) {
-            (true, true) => return,
-            (false, true) => a.is_closed = true,
-            (true, false) => b.is_closed = true,
-            (false, false) => {}
+        let (half, first_period) = match (a.first_period, b.first_period) {
+            (Some(period), None) => (a, period),
+            (None, Some(period)) => (b, period),
+            _ => return,
+        };
+        if !half.is_closed && is_due(first_period) {
+            half.is_closed = true;
+            self.untended.store(true, Ordering::Release);
         }
-        self.untended.store(true, Ordering::Release);
     }
 
-    /// Makes the files that are missing, and empties those that take no more frames.
-    pub(crate) fn tend(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
-        self.empty_where(disk, sync_logs, &|| false, |half| !half.is_open())
+    /// How soon the logs of a closed file must be flushed; `None` if no closed file has frames.
+    pub(crate) fn urgency(&self) -> Option<Urgency> {
+        let state = self.state.lock();
+        let at = state.earliest(|half| half.is_closed && half.has_frames())?;
+        let (closed, other) = (&state.halves[at], &state.halves[1 - at]);
+        Some(Urgency::of(closed.used_share(), if other.is_open() { other.used_share() } else { 1.0 }))
     }
 
-    /// Empties the files that hold anything.
-    pub(crate) fn empty(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
-        self.empty_where(disk, sync_logs, &|| true, |half| !half.logs.is_empty())
+    /// Creates the files that are missing, and reuses those that are closed.
+    pub(crate) fn tend(&self, disk: &Disk, flush: FlushLogs<'_>) -> Result<(), StorageError> {
+        self.renew_where(disk, flush, |half| !half.is_open())
     }
 
-    /// Empties the files that hold a segment of this log that begins below the offset. Costs nothing if none does.
-    pub(crate) fn leave(
-        &self,
-        disk: &Disk,
-        sync_logs: SyncLogs<'_>,
-        (log, below): (&Key, i64),
-        is_awaited: &dyn Fn() -> bool,
-    ) -> Result<(), StorageError> {
-        self.empty_where(disk, sync_logs, is_awaited, |half| half.logs.get(log).is_some_and(|base| *base < below))
+    /// Reuses the files that have frames.
+    pub(crate) fn empty(&self, disk: &Disk, flush: FlushLogs<'_>) -> Result<(), StorageError> {
+        self.renew_where(disk, flush, Half::has_frames)
     }
 
-    /// Syncs what they hold, and removes the files. None is made while the directory is being closed.
-    pub(crate) fn close(&self, disk: &Disk, sync_logs: SyncLogs<'_>) -> Result<(), StorageError> {
-        // A file that is being made is there afterwards.
-        drop(self.lock_tending(&|| true));
-        self.empty_where(disk, sync_logs, &|| true, Half::has_traces)
+    /// Flushes its logs and removes the files. None is created while the directory is being closed.
+    pub(crate) fn close(&self, disk: &Disk, flush: FlushLogs<'_>) -> Result<(), StorageError> {
+        self.renew_where(disk, flush, Half::has_traces)
     }
 
-    /// Waits for an emptying in progress, which keeps its pace until `is_awaited`.
-    fn lock_tending(&self, is_awaited: &dyn Fn() -> bool) -> MutexGuard<'_, ()> {
-        while !is_awaited() {
-            if let Some(tending) = self.tending.try_lock_for(PATIENCE_CHECK) {
-                return tending;
-            }
-        }
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        let tending = self.tending.lock();
-        self.waiting.fetch_sub(1, Ordering::Relaxed);
-        tending
+    /// If `matches` accepts the later of two files with frames, it must accept the earlier one too.
+    fn renew_where(&self, disk: &Disk, flush: FlushLogs<'_>, matches: fn(&Half) -> bool) -> Result<(), StorageError> {
+        let (_tending, state) = (self.tending.lock(), self.state.lock());
+        let Some(at) = state.earliest(matches) else { return Ok(()) };
+        self.renew(disk, flush, state, at)?;
+        let state = self.state.lock();
+        if matches(&state.halves[1 - at]) { self.renew(disk, flush, state, 1 - at) } else { Ok(()) }
     }
 
-    fn empty_where(
-        &self,
-        disk: &Disk,
-        sync_logs: SyncLogs<'_>,
-        is_awaited: &dyn Fn() -> bool,
-        is_meant: impl Fn(&Half) -> bool,
-    ) -> Result<(), StorageError> {
-        if !self.state.lock().halves.iter().any(&is_meant) {
-            return Ok(());
-        }
-        let _tending = self.lock_tending(is_awaited);
-        // The current one last: the other one is ready for its frames by then.
-        let current = self.state.lock().current;
-        [1 - current, current].into_iter().try_for_each(|at| {
-            let state = self.state.lock();
-            if is_meant(&state.halves[at]) { self.renew(disk, sync_logs, state, at) } else { Ok(()) }
-        })
-    }
-
-    /// Syncs the logs of one half, and lets it begin again. After an error it stays closed, with all it holds.
+    /// Flushes the logs of one file, and reopens it without frames. After an error it stays closed, with all of its frames.
     fn renew(
         &self,
         disk: &Disk,
-        sync_logs: SyncLogs<'_>,
+        flush: FlushLogs<'_>,
         mut state: MutexGuard<'_, State>,
         at: usize,
     ) -> Result<(), StorageError> {
         let half = &mut state.halves[at];
         half.is_closed = true;
-        let (len, logs) = (half.len, Vec::from_iter(half.logs.keys().cloned()));
+        let (len, logs) =
+            (half.len, Vec::from_iter(half.logs.iter().map(|(log, held)| (log.clone(), held.offsets.end))));
         drop(state);
-        sync_logs(&logs)?;
+        flush(&logs)?;
         let (_, usable) = disk.total_and_usable()?;
         let limit = self.max_len.min(whole_blocks(usable / SPACE_SHARE)).max(len);
         let is_wanted = limit > BLOCK as u64 && !disk.is_full() && disk.check_open().is_ok();
         if is_wanted && unless_full(self.begin(disk, at, len, limit))? { Ok(()) } else { self.remove(disk, at) }
     }
 
-    /// Gives a file of `len` bytes, none if it is new, another salt, on the disk.
+    /// Durably gives a file a new salt and sequence number. `len` is its length, or 0 if it is new.
     fn begin(&self, disk: &Disk, at: usize, len: u64, limit: u64) -> Result<(), StorageError> {
-        let there = self.state.lock().halves[at].file.clone();
-        let file = there.map_or_else(|| JournalFile::create(disk, &path(disk, at)).map(Arc::new), Ok)?;
-        self.state.lock().halves[at].file = Some(Arc::clone(&file));
-        let salt = Uuid::new_v4().as_u64_pair().1;
-        file.sync(disk, file.write(disk, &encode_head(salt), 0)?)?;
+        let existing = self.state.lock().halves[at].file.clone();
+        let file = existing.map_or_else(|| JournalFile::create(disk, &path(disk, at)).map(Arc::new), Ok)?;
+        let mut state = self.state.lock();
+        state.halves[at].file = Some(Arc::clone(&file));
+        state.sequence += 1;
+        let (salt, sequence) = (Uuid::new_v4().as_u64_pair().1, state.sequence);
+        drop(state);
+        file.sync(disk, file.write(disk, &encode_head(salt, sequence), 0)?)?;
         let new_len = if len == 0 { GROWTH_STEP.min(limit) } else { len };
         if len == 0 {
             file.sync(disk, file.write_zeros(disk, BLOCK as u64..new_len)?)?;
@@ -365,11 +399,11 @@ impl Journal {
             disk.sync_dir(disk.root())?;
         }
         self.state.lock().halves[at] =
-            Half { file: Some(file), len: new_len, limit, salt, position: BLOCK as u64, ..Half::default() };
+            Half { file: Some(file), len: new_len, limit, salt, sequence, position: BLOCK as u64, ..Half::default() };
         Ok(())
     }
 
-    /// Its logs count as being in it until the removal is on the disk.
+    /// Removes a file. Its logs count as being in it until the removal is durable.
     fn remove(&self, disk: &Disk, at: usize) -> Result<(), StorageError> {
         if self.state.lock().halves[at].has_traces() {
             disk.remove_file(&disk.root().join(JOURNAL_MARKS[at]))?;

@@ -35,20 +35,15 @@
 //! - **Rolling** (`storage/src/log/roll.rs`). By size, age, full index or offset span. The next file is created in
 //!   advance; the sealed segment's indexes and producer snapshot are written later, or rebuilt at startup. No append
 //!   waits for either.
-//! - **Journal** (`storage/src/journal`). One sync of a preallocated file covers copies of the new bytes of all waiting
-//!   logs. When one of its two files is full, its logs are flushed at a steady pace, and it is reused. A log with much to sync
-//!   (`journal/policy.rs`), a new one and a truncated one are flushed instead. `broker/src/partition/flusher.rs` has the
-//!   threads.
+//! - **Journal** (`storage/src/journal.rs`). One sync covers copies of the new bytes of all waiting logs. A log with much to sync
+//!   (`journal/policy.rs`) or a truncated one is flushed instead. `broker/src/partition/flusher.rs` has the threads.
 //! - **Buffering** (`storage/src/log/buffering.rs`). A small append that a sync will follow stays in memory, where the
-//!   journal and reads find it, and reaches its file with others. Every reader of a segment sees file and buffer as one.
+//!   journal and reads find it, and needs no descriptor. Every reader of a segment sees file and buffer as one.
 //! - **Preallocation** (`storage/src/log/reserve.rs`). In steps of about 30 s of writes, at most 128 MiB. A full disk
 //!   frees these blocks, and so does an idle log with more than 1 MiB of them.
-//! - **Flush** (`storage/src/log/flush.rs`). Data, indexes, snapshots, epochs and directory entries; then the recovery
-//!   point moves. Up to 8 threads sync one log each. From 32 waiting logs on, one `syncfs` serves them all, if the
-//!   kernel reports its errors (`disk/kernel.rs`). These calls run one at a time, because Linux reports an error to
-//!   only one caller (`disk/syncfs.rs`).
-//! - **Writeback** (`storage/src/dir/writeback.rs`). Flushes logs one by one, seconds after their appends, and stores what a
-//!   scan of each active segment would find (`segment/recovery_snapshot.rs`).
+//! - **Flush** (`storage/src/log/flush.rs`; of many logs, `dir/flush.rs`). Data, indexes, snapshots, epochs and directory
+//!   entries; then the recovery point moves.
+//! - **Checkpointer** (`storage/src/checkpointer.rs`). Flushes the changed logs in paced groups, and reuses the journal's files.
 //! - **Discarding** (`storage/src/discard.rs`, `broker/src/tasks/discarded.rs`). Link whole segments and copy the tail
 //!   into a new directory, sync it, and name it; then the caller gets a permit to change the log. A whole log is
 //!   renamed. The task compares each entry with the metadata and the log start offset, and applies the limits.
@@ -83,7 +78,7 @@
 //!   reads in flight; otherwise it copies the part that stays. Committed records that `sendfile` may have left in a
 //!   socket count as held. Uncommitted ones go only to followers, which check each batch's CRC and leader epoch.
 //! - Nothing is written through a map, and nothing is read through it that is unpublished or only in the buffer.
-//! - A buffer is written before its file is synced, shortened, sealed, renamed or loses its preallocated blocks. An append
+//! - A buffer is written before its file is shortened, sealed, renamed or loses its preallocated blocks. An append
 //!   is deferred only into blocks that the file system guarantees, so a full disk fails neither that write nor a replay
 //!   after a kill.
 //! - A page that cannot be read (a disk error, or a truncation by another program) fails its map: the SIGBUS handler
@@ -107,8 +102,7 @@
 //! - A crash may keep only the first of several changes to a directory, and may bring back the names of deleted files.
 //!   So recovery syncs a truncation before the first append, a file is deleted only after a sync, and nothing is
 //!   concluded from files below the log start offset.
-//! - The journal holds nothing of a file once another file has its name: truncation, compaction and a new log of an old
-//!   name empty it first.
+//! - The journal has no valid entry of a file once another file has its name.
 //! - Indexes, producer snapshots and leader epochs can be rebuilt (`docs/reference/files.md`) from the `.log` files and
 //!   `local-start`. A missing `.txnindex` means "nothing was aborted" only if the segment has an `.index` and no
 //!   `.aborts` file.
@@ -134,11 +128,12 @@
 //! - An offline directory still serves reads from this crate, with `pread` and never through its maps.
 //!
 //! This crate has no clock (callers pass `now_ms`), no network code and no knowledge of requests. It starts threads only to
-//! load the logs of a directory.
+//! load or flush many logs.
 
 #![warn(missing_docs)]
 
 mod checkpoint;
+mod checkpointer;
 mod closed;
 mod compaction;
 mod compat;
@@ -170,7 +165,6 @@ mod tiering;
 mod times;
 mod walk;
 mod write_time;
-mod writeback;
 
 pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
 #[doc(hidden)]

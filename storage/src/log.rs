@@ -64,7 +64,7 @@ use crate::tiering::Tiering;
 
 pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
-pub(crate) use flush::{EpochFile, FlushJob};
+pub(crate) use flush::{EpochFile, FlushJob, Scope};
 use journaled::JournalState;
 pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;
@@ -186,7 +186,9 @@ pub(crate) struct Writer {
     /// The log's fence when the current append began: one value for all of its batches.
     fence: i32,
     scratch: append::Scratch,
-    /// The appended bytes that the writeback does not know of, and those since the last recovery snapshot.
+    /// The checkpointer will flush the log.
+    is_queued: bool,
+    /// The appended bytes that the checkpointer does not know of, and those since the last recovery snapshot.
     unreported_bytes: u32,
     bytes_since_snapshot: u32,
 }
@@ -213,6 +215,7 @@ impl Writer {
             next_asked: false,
             fence: i32::MIN,
             scratch: append::Scratch::default(),
+            is_queued: false,
             unreported_bytes: 0,
             bytes_since_snapshot: 0,
         }

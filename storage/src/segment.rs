@@ -232,9 +232,20 @@ impl Segment {
         self.disk.files.admit(self.file.get_or_init(Slot::empty), Arc::new(file));
     }
 
-    /// Keeps the data file open until its bytes are synced, so that no write-back error can be missed.
-    pub(crate) fn pin_file(&self, pinned: bool) {
-        self.file.get_or_init(Slot::empty).pin(pinned);
+    /// [`Segment::data_file`], which stays open until [`Segment::unpin_file`], so that no write-back error can be missed.
+    pub(crate) fn file_for_write(&self) -> Result<Arc<DataFile>, StorageError> {
+        self.file.get_or_init(Slot::empty).pin(true);
+        self.data_file()
+    }
+
+    /// The data file, if it was written since its last sync.
+    pub(crate) fn dirty_file(&self) -> Option<Arc<DataFile>> {
+        self.file.get().filter(|slot| slot.is_pinned())?.get()
+    }
+
+    /// All bytes of the data file are synced, so it may be closed.
+    pub(crate) fn unpin_file(&self) {
+        self.file.get().into_iter().for_each(|slot| slot.pin(false));
     }
 
     pub(crate) fn close_file(&self) {

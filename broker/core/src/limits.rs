@@ -51,8 +51,7 @@
 //!   MiB.
 //! - **Fetch sets retained without a session**: 500,000 partitions, 50,000 for each connection; released after a minute
 //!   without a request. A set of mostly rejected partitions is not retained.
-//! - **The journal of a directory**: `log.journal.max.bytes` on disk, 4 MiB for a frame in memory; half of the open
-//!   segment files.
+//! - **The journal of a directory**: `log.journal.max.bytes` on disk, 4 MiB for a frame in memory.
 //! - **Tail buffers**: 64 KiB for each log that is being written, and `log.journal.buffer.bytes` for all, including
 //!   those that unread responses hold.
 //!
@@ -288,17 +287,9 @@ pub const DISK_WAITER_THREADS: usize = 32;
 /// The threads of the blocking pool that one slow log directory can occupy.
 pub const THREADS_PER_DIRECTORY: usize = QUEUED_APPEND_THREADS + DISK_JOB_THREADS + DISK_WAITER_THREADS;
 
-/// Threads that sync the logs of one directory, each one log at a time. The file system commits what they ask for at
-/// the same time together, so several syncs at once take little longer than one.
+/// The threads that flush the logs of one directory for commits. The file system commits concurrent syncs together, so several
+/// take little longer than one.
 pub const SYNC_THREADS: usize = 8;
-
-/// From so many logs on that wait for a sync, one sync of the whole file system serves them all.
-pub const SYNC_TOGETHER: usize = 32;
-
-/// So long after it was made, a log to which nobody writes is synced: many are made at once, and most have their first record soon.
-pub const NEW_LOG_SYNC: Duration = Duration::from_secs(5);
-
-const _: () = assert!(SYNC_THREADS < SYNC_TOGETHER);
 
 /// Bytes of a partition on its way to another log directory that are copied before it is the next one's turn; with less
 /// than this left, the copy takes over.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{Log, StorageError};
 
@@ -284,12 +283,9 @@ impl Partition {
         Ok(())
     }
 
-    /// To be called of a log whose topic id is new on its disk: that is synced soon, also if nobody writes to it.
+    /// To be called for a log whose topic id is new on its disk. The checkpointer syncs that, even if nothing is appended.
     pub fn sync_soon(self: &Arc<Self>) {
-        let ms = self.with_config(|config| config.flush_ms);
-        let within = Duration::from_millis(u64::try_from(ms).unwrap_or(0)).min(limits::NEW_LOG_SYNC);
-        let location = self.location.load_full();
-        location.flusher.ask_within(self, &location, within);
+        self.log().flush_in_background();
     }
 
     pub(crate) fn ask_for_sync(self: &Arc<Self>) {

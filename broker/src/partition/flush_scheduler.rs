@@ -2,34 +2,31 @@
 
 use std::collections::VecDeque;
 
-use jackdaw_broker_core::limits::{SYNC_THREADS, SYNC_TOGETHER};
+use jackdaw_broker_core::limits::SYNC_THREADS;
+
+/// The most logs that one thread flushes before it reports their results.
+const FLUSH_LOGS_MAX: usize = 64;
 
 /// The work of one thread.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Turn {
     /// All logs that have asked go to the journal. One at a time: who asks meanwhile shares the next sync.
     Journal,
-    /// One log that the journal has left is flushed.
+    /// Logs that the journal has left are flushed. They are divided among the free threads.
     Flush,
-    /// So many were left that one sync of the file system serves them all. No flush begins beside it: that would write the same
-    /// inodes, and flush the disk, for a few logs that the next sync of all takes along.
-    FlushAll,
-    /// The journal gets room.
-    Tend,
 }
 
 /// The logs that wait, and the turns that are under way.
 pub(super) struct Turns<T> {
     asked: Vec<T>,
     left: VecDeque<T>,
-    wants_tending: bool,
     /// By [`Turn`].
-    under_way: [usize; 4],
+    under_way: [usize; 2],
 }
 
 impl<T> Default for Turns<T> {
     fn default() -> Turns<T> {
-        Turns { asked: Vec::new(), left: VecDeque::new(), wants_tending: false, under_way: [0; 4] }
+        Turns { asked: Vec::new(), left: VecDeque::new(), under_way: [0; 2] }
     }
 }
 
@@ -38,18 +35,12 @@ impl<T> Turns<T> {
         self.asked.push(log);
     }
 
-    pub(super) fn ask_for_tending(&mut self) {
-        self.wants_tending = true;
-    }
-
     /// The turns that may begin now; what somebody waits for comes first.
     fn possible(&self) -> impl Iterator<Item = Turn> {
         let count = |turn: Turn| self.under_way[turn as usize];
-        let flush = if self.left.len() >= SYNC_TOGETHER { Turn::FlushAll } else { Turn::Flush };
         let turns = [
             (Turn::Journal, !self.asked.is_empty() && count(Turn::Journal) == 0),
-            (Turn::Tend, self.wants_tending && count(Turn::Tend) == 0),
-            (flush, !self.left.is_empty() && count(Turn::FlushAll) == 0 && count(Turn::Flush) < SYNC_THREADS),
+            (Turn::Flush, !self.left.is_empty() && count(Turn::Flush) < SYNC_THREADS),
         ];
         turns.into_iter().filter_map(|(turn, may)| may.then_some(turn))
     }
@@ -67,14 +58,14 @@ impl<T> Turns<T> {
     /// Begins the next turn, with its logs.
     pub(super) fn take(&mut self) -> Option<(Turn, Vec<T>)> {
         let turn = self.possible().next()?;
-        self.under_way[turn as usize] += 1;
-        self.wants_tending &= turn != Turn::Tend;
         let logs = match turn {
             Turn::Journal => std::mem::take(&mut self.asked),
-            Turn::Flush => self.left.pop_front().into_iter().collect(),
-            Turn::FlushAll => self.left.drain(..).collect(),
-            Turn::Tend => Vec::new(),
+            Turn::Flush => {
+                let share = self.left.len().div_ceil(SYNC_THREADS - self.under_way[turn as usize]);
+                self.left.drain(..share.min(FLUSH_LOGS_MAX)).collect()
+            }
         };
+        self.under_way[turn as usize] += 1;
         Some((turn, logs))
     }
 

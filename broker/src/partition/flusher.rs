@@ -211,16 +211,6 @@ impl Flusher {
         self.call_thread(asked);
     }
 
-    /// Has the journal emptied in the background.
-    pub(crate) fn rotate_journal(self: &Arc<Self>) {
-        self.dir.rotate_journal();
-        if self.dir.journal_needs_tending() {
-            let mut asked = self.asked.lock();
-            asked.turns.ask_for_tending();
-            self.call_thread(asked);
-        }
-    }
-
     /// Wakes or starts a thread, if there is work for one. It calls the next when it has taken its own.
     fn call_thread(self: &Arc<Self>, mut asked: MutexGuard<'_, Asked>) {
         let ready = asked.turns.ready();
@@ -278,7 +268,6 @@ impl Flusher {
 
     /// Ends the threads after the syncs asked for so far, and waits for that.
     pub fn stop(&self) {
-        self.dir.stop_pacing_journal();
         let threads = {
             let mut asked = self.asked.lock();
             asked.stopping = true;
@@ -296,8 +285,7 @@ impl Flusher {
             let mut taken = Taken { flusher: self, turn, wanted, left: Vec::new() };
             match turn {
                 Turn::Journal => taken.left = self.journal(&mut taken.wanted),
-                Turn::Flush | Turn::FlushAll => self.flush(&taken.wanted),
-                Turn::Tend => self.tend(),
+                Turn::Flush => self.flush(&taken.wanted),
             }
         }
     }
@@ -318,7 +306,7 @@ impl Flusher {
 
     fn flush(&self, wanted: &[Wanted]) {
         let logs = begin(wanted);
-        let (results, duration) = self.measure(wanted, || self.dir.flush_many(&logs), || true);
+        let (results, duration) = self.measure(wanted, || self.dir.flush_in_groups(&logs), || true);
         self.log_syncs.record(duration);
         report(wanted, results);
     }
@@ -351,13 +339,6 @@ impl Flusher {
         flushed
     }
 
-    fn tend(&self) {
-        if let Err(error) = self.dir.tend_journal() {
-            // A failed disk has told by itself.
-            tracing::debug!(dir = %self.dir.path().display(), %error, "no space in the journal: syncing each log separately");
-        }
-    }
-
     /// What to do next. `None` when the thread must end: those at work do what is left.
     fn next(self: &Arc<Self>) -> Option<(Turn, Vec<Wanted>)> {
         let mut asked = self.asked.lock();
@@ -365,12 +346,7 @@ impl Flusher {
             let until_due = self.queue_due(&mut asked);
             if let Some((turn, wanted)) = asked.turns.take() {
                 wanted.iter().for_each(|(_, location)| location.sync.running.store(true, Ordering::Relaxed));
-                // Tending takes long, so another thread must wait for what is due next.
-                if turn == Turn::Tend && until_due.is_some() && !asked.idle.is_empty() {
-                    wake_one(asked)
-                } else {
-                    self.call_thread(asked)
-                }
+                self.call_thread(asked);
                 return Some((turn, wanted));
             }
             if asked.stopping {
@@ -423,9 +399,6 @@ impl Drop for Taken<'_> {
     fn drop(&mut self) {
         let mut asked = self.flusher.asked.lock();
         asked.turns.end(self.turn, self.left.drain(..));
-        if self.flusher.dir.journal_needs_tending() {
-            asked.turns.ask_for_tending();
-        }
         for wanted in &self.wanted {
             wanted.1.sync.running.store(false, Ordering::Relaxed);
             if wanted.1.sync.asked.load(Ordering::Acquire) {

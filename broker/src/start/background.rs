@@ -10,7 +10,7 @@ use crate::broker::Broker;
 use crate::control_plane::{log_reports, write_times};
 use crate::spawn::OnFailure::{Restart, ShutDown, StayStopped};
 use crate::tasks::{
-    discarded, heap, hot_keys, housekeeping, leader_balance, producer_expiry, sketches, state_change_log, writeback,
+    checkpointer, discarded, heap, hot_keys, housekeeping, leader_balance, producer_expiry, sketches, state_change_log,
 };
 use crate::tiering::Tiering;
 use crate::tiering::tasks::{bucket, upload};
@@ -49,7 +49,7 @@ pub(super) fn start(broker: &Arc<Broker>) -> Vec<JoinHandle<()>> {
     tasks.extend(of_object_store(broker));
     for flusher in broker.flushers() {
         let (dir, due) = (flusher.dir().clone(), Arc::default());
-        tasks.push(broker.supervise("writeback", Restart, move |_| writeback::run(dir.clone(), Arc::clone(&due))));
+        tasks.push(broker.supervise("writeback", Restart, move |_| checkpointer::run(dir.clone(), Arc::clone(&due))));
     }
     tasks.into_iter().map(tokio::spawn).chain(recover(broker)).collect()
 }

@@ -66,7 +66,7 @@ impl Upkeep {
         let now = broker.clock.monotonic();
         let dir = self.flusher.dir();
         dir.set_time(now);
-        let checkpoint = now.saturating_sub(self.checkpointed) >= every || dir.holds_too_many_files();
+        let checkpoint = now.saturating_sub(self.checkpointed) >= every;
         let is_full = dir.is_full();
         if dir.has_deleted() && !self.purging.swap(true, Ordering::AcqRel) {
             // Most of retention's CPU time is here, where the kernel frees the files' pages and blocks.
@@ -90,16 +90,11 @@ impl Upkeep {
         // A panic in there is reported by the panic hook; the next round tries again.
         spawn::blocking(move || {
             let (_busy, dir) = (busy, flusher.dir());
-            dir.release_old_buffers();
             dir.unmap_large_maps();
             dir.check_place();
             if is_full {
                 // Lets appends go on if there is room again; the log directory tells of both.
                 dir.probe_space();
-            }
-            // Its logs hold their descriptors, and their recovery points stand still.
-            if dir.is_journal_old() || (checkpoint && dir.is_journal_idle()) {
-                flusher.rotate_journal();
             }
             if checkpoint {
                 warn_unless_told(dir, dir.checkpoint(), "cannot write the checkpoint");

@@ -1,57 +1,26 @@
-//! Many logs brought to the disk together.
+//! Flushes of many logs: in groups while the broker serves, and with `syncfs` for startup, shutdown and bulk changes.
+//!
+//! A group starts the writeback of all its files before it syncs any, so that they share one commit of the file system. Unlike
+//! `syncfs`, it never waits for the files of other logs.
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::parallel::in_parallel;
+use crate::checkpointer::GROUP_LOGS;
 use crate::disk::Disk;
 use crate::error::StorageError;
-use crate::journal::{Journal, Urgency};
-use crate::log::{EpochFile, FlushJob, Log};
+use crate::log::{EpochFile, FlushJob, Log, Scope};
 
-/// Syncs of single files that go to the disk at the same time.
+/// The syncs of single files that go to the disk concurrently.
 pub(super) const SYNCS_AT_ONCE: usize = 8;
-/// From so many dirty logs on, syncing the file system is cheaper than syncing their files.
+/// Above this many dirty logs, syncing the file system is cheaper than syncing their files.
 pub(super) const SYNC_TOGETHER_MIN: usize = 16;
 
-/// Flushes in the background that go to the disk at the same time when they are behind.
-const BACKGROUND_SYNCS: usize = 4;
-/// Between two flushes in the background, producers have the disk to themselves for this long: several syncs, and a few rounds
-/// of replication.
-const PAUSE: Duration = Duration::from_millis(5);
-
-/// Flushes what these logs have now, as gently as `urgency` allows, which is given the number that are done. A sync of the file
-/// system, or many flushes in a row, would fill the disk's queue and delay the syncs that producers wait for.
-pub(super) fn flush_in_background(
-    disk: &Disk,
-    journal: &Journal,
-    logs: &[Arc<Log>],
-    urgency: impl Fn(usize) -> Urgency,
-) -> Result<(), StorageError> {
-    let (mut done, mut frames) = (0, journal.frames());
-    while let rest @ [next, ..] = &logs[done..] {
-        match urgency(done) {
-            Urgency::OnSchedule => {
-                let has_producers = std::mem::replace(&mut frames, journal.frames()) != frames;
-                if has_producers {
-                    std::thread::sleep(PAUSE);
-                }
-                unless_gone(next.flush())?;
-                done += 1;
-            }
-            Urgency::Behind => {
-                let count = rest.len().min(BACKGROUND_SYNCS);
-                in_parallel(count, count, 1, |at| rest[at.start].flush()).into_iter().try_for_each(unless_gone)?;
-                done += count;
-            }
-            Urgency::Awaited => {
-                return flush_many(disk, rest).into_iter().try_for_each(|(_, result)| unless_gone(result));
-            }
-        }
-    }
-    Ok(())
-}
+/// The result for each index into the logs, in any order.
+type Flushed = Vec<(usize, Result<i64, StorageError>)>;
+/// The flush of the log with this index, whose files are written.
+type Staged<'a> = (usize, FlushJob<'a>, EpochFile);
 
 /// A deleted log needs no flush, and a moved one was flushed in its new directory.
 pub(super) fn unless_gone(flushed: Result<i64, StorageError>) -> Result<(), StorageError> {
@@ -61,52 +30,86 @@ pub(super) fn unless_gone(flushed: Result<i64, StorageError>) -> Result<(), Stor
     }
 }
 
-pub(super) fn flush_many(disk: &Disk, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
+pub(super) fn flush_in_groups(logs: &[Arc<Log>]) -> Flushed {
+    if let [log] = logs {
+        return vec![(0, log.flush())];
+    }
+    let groups = logs.chunks(GROUP_LOGS).enumerate().flat_map(|(number, group)| {
+        flush_group(group, Scope::All, &|| {}).into_iter().map(move |(at, result)| (number * GROUP_LOGS + at, result))
+    });
+    groups.collect()
+}
+
+/// Flushes a group, with a `pause` after it has started the writeback of each file.
+pub(super) fn flush_group(logs: &[Arc<Log>], scope: Scope, pause: &dyn Fn()) -> Flushed {
+    let (mut started, mut results) = (Vec::new(), Vec::new());
+    for (at, log) in logs.iter().enumerate() {
+        match log.start_writeback(pause) {
+            Ok(()) => started.push((at, &**log)),
+            Err(error) => results.push((at, Err(error))),
+        }
+    }
+    results.extend(flush_with(started, scope, |staged| {
+        let jobs = Vec::from_iter(staged.iter().map(|(_, job, _)| job));
+        jobs.iter().for_each(|job| job.start_writeback_of_epochs());
+        let sync = |range: Range<usize>| jobs[range].iter().try_for_each(|job| job.sync_staged());
+        in_parallel(SYNCS_AT_ONCE, jobs.len(), SYNC_TOGETHER_MIN, sync).into_iter().collect::<Result<(), _>>()?;
+        commit_epochs(staged)?;
+        FlushJob::sync_names(&jobs)
+    }));
+    results
+}
+
+/// With one sync of the file system if there are many.
+pub(super) fn flush_many(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     if logs.len() <= SYNC_TOGETHER_MIN {
         return logs.iter().map(|log| log.flush()).enumerate().collect();
     }
     flush_together(disk, logs)
 }
 
-/// With one sync of the file system, where that tells of errors.
-pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
+/// With one sync of the file system, if that reports errors.
+pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     if !disk.syncs_together(logs.len(), 0) {
-        let flush = |range: Range<usize>| (range.start, logs[range.start].flush());
-        return in_parallel(SYNCS_AT_ONCE, logs.len(), 1, flush);
+        return flush_in_groups(logs);
     }
-    let mut results = Vec::with_capacity(logs.len());
-    let mut jobs: Vec<(usize, FlushJob<'_>, EpochFile)> = Vec::with_capacity(logs.len());
-    let mut busy = Vec::new(); // being flushed by somebody else, or listed twice
-    for (i, log) in logs.iter().enumerate() {
-        match log.try_flush_job() {
-            None => busy.push(i),
-            Some(Err(error)) => results.push((i, Err(error))),
+    flush_with(logs.iter().map(|log| &**log).enumerate().collect(), Scope::All, |staged| {
+        disk.sync_file_system()?;
+        if commit_epochs(staged)? {
+            disk.sync_file_system()?;
+        }
+        FlushJob::list_new_logs(staged.iter().map(|(_, job, _)| job))
+    })
+}
+
+/// Stages the flushes of these logs, and finishes them if `sync` succeeds.
+fn flush_with(
+    logs: Vec<(usize, &Log)>,
+    scope: Scope,
+    sync: impl FnOnce(&[Staged<'_>]) -> Result<(), StorageError>,
+) -> Flushed {
+    let (mut results, mut staged) = (Vec::with_capacity(logs.len()), Vec::with_capacity(logs.len()));
+    let mut busy = Vec::new(); // another thread is flushing them, or they are listed twice
+    for (at, log) in logs {
+        match log.try_flush_job(scope) {
+            None => busy.push((at, log)),
+            Some(Err(error)) => results.push((at, Err(error))),
             Some(Ok(job)) => match job.stage() {
-                Ok(epochs) => jobs.push((i, job, epochs)),
-                Err(error) => results.push((i, Err(job.give_back(error)))),
+                Ok(epochs) => staged.push((at, job, epochs)),
+                Err(error) => results.push((at, Err(job.give_back(error)))),
             },
         }
     }
-    match sync_jobs(disk, &jobs) {
-        Ok(()) => results.extend(jobs.into_iter().map(|(i, job, epochs)| match job.check_place() {
-            Ok(()) => (i, Ok(job.finish(epochs))),
-            Err(error) => (i, Err(job.give_back(error))),
-        })),
-        Err(error) => results.extend(jobs.into_iter().map(|(i, job, _)| (i, Err(job.give_back(error.clone()))))),
-    }
-    results.extend(busy.into_iter().map(|i| (i, logs[i].flush())));
+    let synced = sync(&staged);
+    results.extend(staged.into_iter().map(|(at, job, epochs)| match synced.clone().and_then(|()| job.check_place()) {
+        Ok(()) => (at, Ok(job.finish(epochs))),
+        Err(error) => (at, Err(job.give_back(error))),
+    }));
+    results.extend(busy.into_iter().map(|(at, log)| (at, log.flush())));
     results
 }
 
-fn sync_jobs(disk: &Disk, jobs: &[(usize, FlushJob<'_>, EpochFile)]) -> Result<(), StorageError> {
-    disk.sync_file_system()?;
-    // The bytes of the epoch files are on the disk: now they may take their names.
-    let mut renamed = false;
-    for (_, job, epochs) in jobs {
-        renamed |= job.commit_epochs(*epochs)?;
-    }
-    if renamed {
-        disk.sync_file_system()?;
-    }
-    FlushJob::list_new_logs(jobs.iter().map(|(_, job, _)| job))
+/// Renames the epoch files, which must be synced. Returns whether there were any.
+fn commit_epochs(staged: &[Staged<'_>]) -> Result<bool, StorageError> {
+    staged.iter().try_fold(false, |renamed, (_, job, epochs)| Ok(job.commit_epochs(*epochs)? || renamed))
 }

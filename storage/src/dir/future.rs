@@ -161,7 +161,7 @@ impl FutureLog {
     pub fn take_over(&self, adopt: impl FnOnce(&Arc<Log>)) -> Result<Arc<Log>, StorageError> {
         let source = &self.source;
         // A start would write the records of a former log of this name into the new one.
-        self.to.leave_journal(&source.key())?;
+        self.to.leave_journal(&[source.key()], i64::MAX)?;
         let syncs_wait = source.hold_flushes();
         catch_up(&self.log, source)?;
         self.log.flush()?;

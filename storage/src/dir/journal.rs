@@ -1,34 +1,35 @@
-//! Which logs become durable by the journal, and how it is emptied behind them.
+//! Which logs become durable by the journal.
 
 use std::cell::LazyCell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::LogDir;
-use super::flush::{flush_in_background, flush_many, unless_gone};
+use super::flush::{flush_in_groups, unless_gone};
 use super::shared::Shared;
 use crate::error::StorageError;
-use crate::journal::{Frame, Key, Urgency, is_worth_journaling};
+use crate::journal::{Frame, Key, is_worth_journaling};
 use crate::log::{Log, Tail};
+use crate::segment::BufferBudget;
 
-/// What [`LogDir::journal`] has come to, by the index of each log.
+/// The result of [`LogDir::journal`], by the index of each log.
 #[derive(Debug, Default)]
 pub struct Journaled {
     /// The offset below which that log is on the disk.
     pub done: Vec<(usize, Result<i64, StorageError>)>,
-    /// These need a flush: they have much to sync, or are new or truncated, or the journal has no room.
+    /// These need a flush: they have much to sync or were truncated, or the journal is full or missing.
     pub left: Vec<usize>,
 }
 
 impl LogDir {
-    /// Makes what has been appended to these logs durable with one sync of the journal, as far as that takes it.
-    /// [`Log::durable_offset`] moves; the recovery point does not. Never waits for a flush.
+    /// Makes the appends to these logs durable through the journal, as far as it takes them: with one sync, unless they exceed a
+    /// frame. [`Log::durable_offset`] moves; the recovery point does not. Never waits for a flush.
     pub fn journal(&self, logs: &[Arc<Log>]) -> Journaled {
-        let Shared { journal, disk, .. } = &*self.shared;
-        let mut journaled = Journaled::default();
-        let mut tails: Vec<(usize, Tail<'_>)> = Vec::new();
-        // Asked only where it is needed: that has the files made.
-        let room = LazyCell::new(|| journal.room());
+        let Shared { journal, disk, checkpointer, .. } = &*self.shared;
+        let (mut journaled, mut tails) = (Journaled::default(), Vec::new());
+        let was_untended = journal.is_untended();
+        // Only if it is needed, because it has the files created.
+        let capacity = LazyCell::new(|| journal.frame_capacity());
         let period = disk.period.load(Ordering::Relaxed);
         let is_busy = journal.load.is_busy(period);
         let (mut len, mut waiting) = (0, 0);
@@ -36,22 +37,35 @@ impl LogDir {
             let tail = log.tail().inspect(|tail| waiting += u64::from(tail.len()));
             match tail.filter(|tail| is_worth_journaling(tail.size(), is_busy)) {
                 Some(tail) if tail.len() == 0 => journaled.done.push((at, tail.finish())),
-                Some(tail) if len + tail.entries_len() <= room.bytes && tails.len() < room.logs => {
-                    len += tail.entries_len();
+                Some(tail) if tail.entries_len() <= *capacity => {
+                    let entries_len = tail.entries_len();
+                    if len + entries_len > *capacity {
+                        self.commit_frame(std::mem::take(&mut tails), std::mem::take(&mut len), &mut journaled);
+                    }
+                    len += entries_len;
                     tails.push((at, tail));
                 }
                 _ => journaled.left.push(at),
             }
         }
         journal.load.add(waiting, period);
+        self.commit_frame(tails, len, &mut journaled);
+        if !was_untended && journal.is_untended() {
+            checkpointer.wake();
+        }
+        journaled
+    }
+
+    /// Writes and syncs one frame, whose entries have `len` bytes.
+    fn commit_frame(&self, mut tails: Vec<(usize, Tail<'_>)>, len: usize, journaled: &mut Journaled) {
         let mut frame = Frame::with_capacity(len);
         let unread = tails.extract_if(.., |(_, tail)| tail.copy_into(&mut frame).is_err());
         journaled.left.extend(unread.map(|(at, _)| at));
         if tails.is_empty() {
-            return journaled;
+            return;
         }
-        let segments: Vec<_> = tails.iter().map(|(at, tail)| (logs[*at].key(), tail.base())).collect();
-        let committed = journal.commit(disk, frame, &segments);
+        let logs = tails.iter().map(|(_, tail)| tail.key_and_offsets());
+        let committed = self.shared.journal.commit(&self.shared.disk, frame, logs);
         for (at, tail) in tails {
             match &committed {
                 Ok(true) => journaled.done.push((at, tail.finish())),
@@ -59,15 +73,20 @@ impl LogDir {
                 Err(error) => journaled.done.push((at, Err(error.clone()))),
             }
         }
-        journaled
     }
 
-    /// [`LogDir::journal`], and [`LogDir::flush_many`] of what that leaves.
+    /// [`LogDir::journal`], and a flush of the logs that it leaves.
     pub fn make_durable(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
         let Journaled { mut done, left } = self.journal(logs);
         let rest: Vec<_> = left.iter().map(|at| Arc::clone(&logs[*at])).collect();
-        done.extend(self.flush_many(&rest).into_iter().map(|(at, result)| (left[at], result)));
+        done.extend(flush_in_groups(&rest).into_iter().map(|(at, result)| (left[at], result)));
         done
+    }
+
+    /// [`LogDir::flush_many`] that never waits for the files of other logs. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn flush_in_groups(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
+        flush_in_groups(logs)
     }
 
     /// The number of the journal's syncs so far. Internal to Jackdaw.
@@ -76,65 +95,53 @@ impl LogDir {
         self.shared.journal.frames()
     }
 
-    /// Whether [`LogDir::tend_journal`] has something to do. Free to ask after every sync; `true` once for each reason.
+    /// The size of the journal's frames, and that of its files. May wait for the disk. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn journal_used_and_total_bytes(&self) -> (u64, u64) {
+        self.shared.journal.used_and_total_bytes()
+    }
+
+    /// Lets appends use [`Buffering`](crate::Buffering) within `budget`. Must precede the first append or read. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn set_buffer_budget(&self, budget: Arc<BufferBudget>) {
+        self.shared.disk.buffer_budget.get_or_init(|| budget);
+    }
+
+    /// That budget, if it was set. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn buffer_budget(&self) -> Option<&BufferBudget> {
+        self.shared.disk.buffer_budget.get().map(|budget| &**budget)
+    }
+
+    /// Whether [`LogDir::tend_journal`] has work. Cheap enough for every sync; `true` once for each cause.
     pub fn journal_needs_tending(&self) -> bool {
         self.shared.journal.needs_tending()
     }
 
-    /// Makes the journal's files, and empties one that is full by a flush of its logs. Blocks for the disk, and holds up
+    /// Creates the journal's files, and reuses one that is full after a flush of its logs. Blocks for the disk, and delays
     /// neither appends nor the other file. If it is never called, every log is synced by itself.
     pub fn tend_journal(&self) -> Result<(), StorageError> {
-        self.shared.journal.tend(&self.shared.disk, &|keys| self.shared.flush_named_in_background(keys, &|| false))
+        self.shared.journal.tend(&self.shared.disk, &|logs| self.shared.flush_named(logs))
     }
 
-    /// Whether the journal holds something, and has taken nothing since the last call.
+    /// Whether the journal has frames, and has taken none since the last call.
     pub fn is_journal_idle(&self) -> bool {
         self.shared.journal.is_idle()
     }
 
-    /// Flushes the logs that the journal holds something of: their recovery points move, and their files may be closed.
+    /// Flushes the logs that have records in the journal: their recovery points move, and their files may be closed.
     pub fn empty_journal(&self) -> Result<(), StorageError> {
-        self.shared.journal.empty(&self.shared.disk, &|keys| self.shared.flush_named_in_background(keys, &|| false))
-    }
-
-    /// Whether the journal should be emptied for its age. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn is_journal_old(&self) -> bool {
-        self.shared.journal.is_old(self.shared.disk.period.load(Ordering::Relaxed))
-    }
-
-    /// Leaves the work of [`LogDir::empty_journal`] to [`LogDir::tend_journal`]. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn rotate_journal(&self) {
-        self.shared.journal.rotate();
-    }
-
-    /// Before a shutdown: the journal is emptied at full speed from now on. Internal to Jackdaw.
-    #[doc(hidden)]
-    pub fn stop_pacing_journal(&self) {
-        self.shared.journal.stop_pacing();
+        self.shared.journal.empty(&self.shared.disk, &|logs| self.shared.flush_named(logs))
     }
 }
 
 impl Shared {
-    /// Flushes the logs of these names that still exist.
-    pub(super) fn flush_named(&self, keys: &[Key]) -> Result<(), StorageError> {
-        flush_many(&self.disk, &self.named(keys)).into_iter().try_for_each(|(_, result)| unless_gone(result))
-    }
-
-    /// The same at the journal's pace, until `is_awaited`.
-    pub(super) fn flush_named_in_background(
-        &self,
-        keys: &[Key],
-        is_awaited: &dyn Fn() -> bool,
-    ) -> Result<(), StorageError> {
-        let logs = self.named(keys);
-        let urgency = |done| if is_awaited() { Urgency::Awaited } else { self.journal.urgency(done, logs.len()) };
-        flush_in_background(&self.disk, &self.journal, &logs, urgency)
-    }
-
-    pub(super) fn named<'a>(&self, keys: impl IntoIterator<Item = &'a Key>) -> Vec<Arc<Log>> {
+    /// See [`FlushLogs`](crate::journal::FlushLogs).
+    pub(super) fn flush_named(&self, logs: &[(Key, i64)]) -> Result<(), StorageError> {
         let all = self.logs.lock();
-        keys.into_iter().filter_map(|key| all.get(key).cloned()).collect()
+        let unflushed = |(key, end): &(Key, i64)| all.get(key).filter(|log| log.flushed_offset() < *end).cloned();
+        let logs = Vec::from_iter(logs.iter().filter_map(unflushed));
+        drop(all);
+        flush_in_groups(&logs).into_iter().try_for_each(|(_, result)| unless_gone(result))
     }
 }

@@ -17,6 +17,7 @@ use super::retention_schedule::Agenda;
 use crate::checkpoint::{
     HIGH_WATERMARK, LOG_START, OffsetLines, PARTITION_METADATA, RECOVERY_POINT, encode_partition_metadata,
 };
+use crate::checkpointer::Checkpointer;
 use crate::config::LogConfig;
 use crate::discard::{Entry, Reason, Records, Store};
 use crate::disk::Disk;
@@ -30,7 +31,6 @@ use crate::producers::Producers;
 use crate::segment::{End, Segment};
 use crate::suspects::Suspects;
 use crate::synced_logs::SyncedLogs;
-use crate::writeback::Writeback;
 
 /// By topic and partition.
 pub(super) type Logs = BTreeMap<(Arc<str>, i32), Arc<Log>>;
@@ -50,15 +50,13 @@ pub(crate) struct Shared {
     pub(super) to_roll: Mutex<BTreeSet<(Arc<str>, i32)>>,
     /// Tiered logs that may have records to upload, now or later.
     pub(super) to_upload: Mutex<BTreeSet<(Arc<str>, i32)>>,
-    /// Logs that may have a tail buffer.
-    pub(super) buffered: Mutex<BTreeSet<(Arc<str>, i32)>>,
     pub(super) cleaned: Cleaned,
     pub(crate) agenda: Agenda,
     pub(super) found_damage: FoundDamage,
     pub(super) suspects: Suspects,
     pub(super) synced_logs: SyncedLogs,
     pub(super) discarded: Store,
-    pub(super) writeback: Writeback,
+    pub(super) checkpointer: Checkpointer,
 }
 
 impl Shared {
@@ -105,8 +103,9 @@ impl Shared {
             // The recovery point of a deleted log of that name would make the new one look damaged.
             self.checkpoint()?;
         }
-        // A start would write the records of a deleted log of that name into the new one.
-        self.leave_journal(&key)?;
+        // Replay would write the records of a deleted log of that name into the new one.
+        self.leave_journal(std::slice::from_ref(&key), i64::MAX)?;
+        let is_unlisted = self.synced_logs.lacks(&key);
         self.settle_cleaned()?;
         self.disk.rename_deleted_logs(topic, partition)?;
         let mut logs = self.logs.lock();
@@ -114,6 +113,9 @@ impl Shared {
             return Err(StorageError::Exists { path });
         }
         let log = self.fresh_log(&key, topic_id, path, 0, config)?;
+        if is_unlisted {
+            log.journal_creation();
+        }
         logs.insert(key, Arc::clone(&log));
         Ok(log)
     }
@@ -183,18 +185,16 @@ impl Shared {
             // An undeletion does not check every batch. A directory that is full or has failed keeps nothing.
             drop(flush_many(&self.disk, logs));
         }
-        for log in logs {
-            log.stop_cleaning();
-            // No startup replays the journal into a renamed directory.
-            if reason.is_kept()
-                && let Err(error) = self.leave_journal(&log.key())
-            {
-                tracing::debug!(path = %log.path().display(), %error, "cannot flush a log before its removal");
-            }
-            // Before the locks of the directory are taken: a thread that cuts a log holds the log's, and waits for
-            // those.
-            log.mark_deleted();
+        logs.iter().for_each(|log| log.stop_cleaning());
+        let keys = Vec::from_iter(logs.iter().map(|log| log.key()));
+        // No startup replays the journal into a renamed directory.
+        if reason.is_kept()
+            && let Err(error) = self.leave_journal(&keys, i64::MAX)
+        {
+            tracing::debug!(dir = %self.disk.root().display(), %error, "cannot flush logs before their removal");
         }
+        // Before the directory's locks are taken: a truncation holds the log's locks, and waits for those.
+        logs.iter().for_each(|log| log.mark_deleted());
         // Whatever fails from here on: a new log of such a name is not to be taken for compacted.
         let forgotten = self.forget_cleaned(logs);
         let present = Vec::from_iter(logs.iter().filter(|log| self.has(log)));
@@ -208,10 +208,8 @@ impl Shared {
             self.disk.sync_dir(self.disk.root())?;
         }
         // Once their directories are purged, a startup would set aside what the journal has of them.
-        if !reason.is_kept()
-            && let Err(error) = logs.iter().try_for_each(|log| self.leave_journal(&log.key()))
-        {
-            tracing::debug!(dir = %self.disk.root().display(), %error, "cannot empty the journal after a deletion");
+        if let Err(error) = self.leave_journal(&keys, i64::MAX) {
+            tracing::debug!(dir = %self.disk.root().display(), %error, "cannot void the journal entries of removed logs");
         }
         forgotten
     }
@@ -227,8 +225,8 @@ impl Shared {
 
     pub(super) fn set_aside(&self, log: &Arc<Log>) -> Result<PathBuf, StorageError> {
         log.stop_cleaning();
-        // No start will bring it what the journal holds.
-        self.leave_journal(&log.key())?;
+        // No startup replays the journal into a renamed directory.
+        self.leave_journal(&[log.key()], i64::MAX)?;
         log.mark_deleted();
         let forgotten = self.forget_cleaned(std::slice::from_ref(log));
         let aside = if self.has(log) { self.remove_log(log, Reason::Stray, None)? } else { None };
@@ -340,12 +338,12 @@ impl Directory for Shared {
         self.to_upload.lock().insert((Arc::clone(log.topic_arc()), log.partition()));
     }
 
-    fn queue_for_writeback(&self, log: &Log, bytes: u32) {
-        self.writeback.add(log.key(), bytes, self.disk.period.load(Ordering::Relaxed));
+    fn queue_for_flush(&self, log: &Log) {
+        self.checkpointer.add_log(log.key(), self.disk.period.load(Ordering::Relaxed));
     }
 
-    fn watch_buffer(&self, log: &Log) {
-        self.buffered.lock().insert(log.key());
+    fn count_unflushed(&self, log: &Log, bytes: u32) {
+        self.checkpointer.add_bytes(log.key(), bytes);
     }
 
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError) {
@@ -372,13 +370,8 @@ impl Directory for Shared {
         self.write_removal_offset(log, offset)
     }
 
-    fn leave_journal(&self, log: &Key) -> Result<(), StorageError> {
-        self.journal.leave(&self.disk, &|keys| self.flush_named(keys), (log, i64::MAX), &|| true)
-    }
-
-    fn leave_journal_below(&self, log: &Key, offset: i64, is_awaited: &dyn Fn() -> bool) -> Result<(), StorageError> {
-        let flush = |keys: &[Key]| self.flush_named_in_background(keys, is_awaited);
-        self.journal.leave(&self.disk, &flush, (log, offset), is_awaited)
+    fn leave_journal(&self, logs: &[Key], offset: i64) -> Result<(), StorageError> {
+        self.journal.forget(&self.disk, logs, offset, &|logs| self.flush_named(logs))
     }
 
     fn synced_logs(&self) -> &SyncedLogs {

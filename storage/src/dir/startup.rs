@@ -1,6 +1,5 @@
 //! Startup of a log directory: checks its cluster and node id, lists its logs and loads them.
 
-use std::cell::LazyCell;
 use std::collections::HashMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -21,12 +20,10 @@ use crate::config::{LogConfig, LogDirOptions};
 use crate::disk::What;
 use crate::disk::{Disk, Stamp, unless_full};
 use crate::error::{OpenError, StorageError};
-use crate::journal::{Place, replay};
 use crate::log::Directory;
 use crate::names::partition_of;
 use crate::recovery::{LoadRequest, Loaded, Watch, load, unchecked_bytes};
 use crate::segment_list::HAS_SEGMENT_LISTS;
-use crate::suspects::Suspects;
 
 /// Told after each partition that was loaded, and now and then within one that takes long.
 #[derive(Debug, Clone)]
@@ -128,27 +125,6 @@ pub(super) fn checkpointed_logs(disk: &Disk) -> Result<Vec<(Arc<str>, i32)>, Ope
         logs.extend(offsets.into_keys().map(|(topic, partition)| (Arc::<str>::from(topic), partition)));
     }
     Ok(logs)
-}
-
-/// Brings to the segments what a crash has left in the journal alone. Not what is known to be synced there: a program that knows
-/// no journal may have gone on with the log since.
-pub(super) fn replay_journal(disk: &Disk, clean: bool, suspects: &Suspects) -> Result<(), OpenError> {
-    let stored = if clean { None } else { disk.read_file(&disk.root().join(RECOVERY_POINT))? };
-    // A corrupt file is reported when the logs are loaded.
-    let recovery_points = LazyCell::new(|| stored.and_then(|bytes| decode_offsets(&bytes).ok()).unwrap_or_default());
-    let lost = |directory: Option<&str>| match directory.map(partition_of) {
-        // A clean shutdown has synced the segments.
-        _ if clean => Ok(()),
-        None => suspects.add_all(disk),
-        Some(Some((topic, partition))) => suspects.add(disk, topic, partition, "its last segment is missing"),
-        Some(None) => Ok(()),
-    };
-    replay(disk, &lost, &|Place { directory, end_offset, .. }| {
-        let Some((topic, partition)) = partition_of(directory).filter(|_| !directory.contains('/')) else {
-            return false;
-        };
-        !clean && recovery_points.get(&(topic.to_owned(), partition)).is_none_or(|point| *point < end_offset)
-    })
 }
 
 /// Topic and partition of every log in the directory. Strays are added to `strays`; logs that were being deleted when the broker stopped go now.

@@ -100,7 +100,7 @@ impl LogDir {
             if one.recovery_point.is_none() {
                 shared.suspects.add(disk, topic, *partition, "it is taken back from a stray directory")?;
             }
-            shared.leave_journal(&one.key)?;
+            shared.leave_journal(std::slice::from_ref(&one.key), i64::MAX)?;
             disk.rename_deleted_logs(topic, *partition)?;
             checked.push(self.load_returning(one, config)?);
         }

@@ -35,6 +35,10 @@ impl<T> Slot<T> {
         }
     }
 
+    pub(crate) fn is_pinned(&self) -> bool {
+        self.pinned.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn clear(&self) {
         self.value.store(None);
     }

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -65,7 +66,15 @@ impl DataFile {
 
     /// Reserves blocks for `len` bytes at `position`, the end of the file, whose length stays. Returns whether that space is
     /// guaranteed. If not, the write allocates its blocks, and reports a full disk by itself.
-    pub(crate) fn reserve(&self, disk: &Disk, position: u64, len: u64) -> bool {
+    ///
+    /// A failure frees the blocks after `position`, so `complete` must then write what the file lacks before it.
+    pub(crate) fn reserve(
+        &self,
+        disk: &Disk,
+        position: u64,
+        len: u64,
+        complete: impl FnOnce() -> Result<(), StorageError>,
+    ) -> bool {
         if !disk.can_allocate.load(Ordering::Relaxed) {
             return false;
         }
@@ -77,11 +86,11 @@ impl DataFile {
             }
             Err(e) if e.is_full_disk() => {
                 // Blocks reserved before it failed would be missing elsewhere.
-                let _ = self.set_len(disk, position);
+                let _ = complete().and_then(|()| self.set_len(disk, position));
             }
             _ => {}
         }
-        result.is_ok() && disk.guarantees_reservations
+        result.is_ok()
     }
 
     /// Fills as much of `buffer` as the file has bytes at `position`; returns how much.
@@ -141,6 +150,14 @@ impl DataFile {
         if let Ok(modified) = other.file.metadata().and_then(|meta| meta.modified()) {
             let _ = self.file.set_modified(modified);
         }
+    }
+
+    /// Starts to write the dirty pages, without waiting for them. A later sync reports their errors.
+    pub(crate) fn start_writeback(&self) {
+        let _running = self.operations.begin();
+        #[expect(unsafe_code, reason = "rustix does not wrap sync_file_range")]
+        // SAFETY: the call takes no pointer, and the descriptor is open.
+        let _ = unsafe { libc::sync_file_range(self.file.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WRITE) };
     }
 
     /// `fdatasync`: bytes and length are on the disk when it returns.

@@ -5,7 +5,8 @@ use std::fs::File;
 /// File systems of which `syncfs` answers with the errors of writes that failed since it was last asked. Others pass them
 /// on to `fdatasync` only (overlayfs, under which the disk is another file system's), or do not sync their server (FUSE).
 const TELLING: [u64; 5] = [EXT4, XFS, BTRFS, F2FS, TMPFS];
-/// File systems that write preallocated blocks in place. Those that copy on write may accept `fallocate` and still reject the write.
+/// File systems that write preallocated blocks in place. Those that copy on write may accept `fallocate` and still reject the write,
+/// and btrfs does not return the unused part.
 const WRITING_IN_PLACE: [u64; 3] = [EXT4, XFS, TMPFS];
 
 /// Also ext2 and ext3.
@@ -20,8 +21,6 @@ const OVERLAYFS: u64 = 0x794c_7630;
 const MAPS_A_SEGMENT: usize = 2;
 /// What Linux allows a process if nobody has changed it.
 const USUAL_MAP_COUNT: usize = 65_530;
-/// More than this for a directory saves nobody anything.
-const MAPPED_SEGMENTS_MAX: usize = 16 * 1024;
 
 /// Whether a sync of the file system that `root` is on reports what could not be written. Linux reports failed data
 /// writes since 5.8, but failures of the file system's own log only since 5.17.
@@ -59,7 +58,7 @@ pub fn map_budget(directories: usize) -> usize {
 }
 
 fn share_of_maps(allowed: usize, directories: usize) -> usize {
-    (allowed / 2 / MAPS_A_SEGMENT / directories.max(1)).clamp(1, MAPPED_SEGMENTS_MAX)
+    (allowed / 2 / MAPS_A_SEGMENT / directories.max(1)).max(1)
 }
 
 #[cfg(test)]

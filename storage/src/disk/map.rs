@@ -1,4 +1,4 @@
-//! The only unsafe code of the crate: read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
+//! Read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
 //! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] unmaps the free pages of the heap.
 
 pub(super) mod faults;

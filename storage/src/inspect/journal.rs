@@ -3,26 +3,50 @@
 use std::io;
 
 use super::ReadAt;
-use crate::journal::{JournalFlaw, Place, Scanned, scan};
+use crate::journal::{Entry, FrameId, JournalFlaw, ReplayRule, Scanned, scan};
 
 /// The first unreadable part of a journal file of `len` bytes; `None` if all of its frames are intact.
 ///
 /// # Errors
 /// The file cannot be read, or a later release wrote it.
 pub fn journal_flaw(file: &impl ReadAt, len: u64) -> io::Result<Option<JournalFlaw>> {
-    journal_entries(file, len, |_, _, _, _| {})
+    for_each_entry(file, len, |_, _| {})
 }
 
-/// [`journal_flaw`], which also passes each intact entry to `take`: its partition directory, the base offset of its segment, its
-/// position there, and its bytes. Internal to Jackdaw.
+/// Passes the records that a startup would replay from these files, which come with their lengths, to `take`: the partition's
+/// directory, the base offset of the segment, the position there, and the bytes. `recovery_points` is the content of that checkpoint.
+/// Returns the directories whose creation is in the journal. Internal to Jackdaw.
+///
+/// # Errors
+/// As for [`journal_flaw`].
 #[doc(hidden)]
-pub fn journal_entries(
+pub fn replayed_records(
+    files: &[(impl ReadAt, u64)],
+    recovery_points: &[u8],
+    mut take: impl FnMut(&str, i64, u64, &[u8]),
+) -> io::Result<Vec<String>> {
+    let mut rule = ReplayRule::new(recovery_points);
+    for (file, len) in files {
+        for_each_entry(file, *len, |frame, entry| rule.note(frame, entry))?;
+    }
+    for (file, len) in files {
+        for_each_entry(file, *len, |frame, entry| match entry {
+            Entry::Records(at, bytes) if rule.applies(frame, at) => {
+                take(at.directory, at.base, at.position.into(), bytes)
+            }
+            _ => {}
+        })?;
+    }
+    Ok(rule.created().map(|(topic, partition, _)| format!("{topic}-{partition}")).collect())
+}
+
+fn for_each_entry(
     file: &impl ReadAt,
     len: u64,
-    mut take: impl FnMut(&str, i64, u64, &[u8]),
+    mut take: impl FnMut(FrameId, Entry<'_>),
 ) -> io::Result<Option<JournalFlaw>> {
-    let take = |place: Place<'_>, bytes: &[u8]| {
-        take(place.directory, place.base, place.position.into(), bytes);
+    let take = |frame, entry: Entry<'_>| {
+        take(frame, entry);
         Ok(())
     };
     match scan(len, |buffer, position| file.read_at(buffer, position), take)? {

@@ -1,30 +1,60 @@
 //! The bytes of a journal file. Pure.
 //!
 //! ```text
-//! head:  magic u32 | format u32 | salt u64
+//! head:  magic u32 | format u32 | salt u64 | sequence number u64 | CRC-32C of these u32
 //! frame: salt u64 | length of its entries u32 | their CRC-32C u32 | entries
 //! entry: name of the partition's directory (u8 length), base offset of the segment i64, position in it u32,
 //!        offset after its last record i64, bytes of the segment (u32 length)
 //! ```
 //!
-//! The head and each frame begin a block, so that no write touches a block that holds a promise. A file is used again under
-//! a new salt: frames of before, and records that look like frames, lack it.
+//! An entry with the base offset -1 is a [`Entry::Forget`]. One with -2 is a [`Entry::Create`], whose bytes are the topic id.
+//! Format 2 has neither, and its head ends after the salt.
+//!
+//! The head and each frame begin a block, so that no write touches a block with acknowledged records. A file is reused with
+//! a new salt, which earlier frames lack, as do records that look like frames.
 
 use jackdaw_protocol::crc::crc32c;
+use uuid::Uuid;
 
-/// Head and frames are filled up to this with zeros.
+/// The head and the frames are padded with zeros to a multiple of this size.
 pub(super) const BLOCK: usize = 4096;
-/// Of data directories: a directory of format 1 has no journal.
-pub(crate) const FORMAT: u32 = 2;
-/// What a frame takes beside its entries.
+/// The format that this release writes.
+pub(crate) const FORMAT: u32 = 3;
+/// The size of a file's head without its padding.
+pub(super) const FILE_HEAD: usize = 28;
+/// The size of a frame without its entries and its padding.
 pub(super) const FRAME_HEAD: usize = 16;
 
 const MAGIC: u32 = 0x4a44_4a4e;
 const ENTRY_HEAD: usize = 1 + 8 + 4 + 8 + 4;
+const FORGET: i64 = -1;
+const CREATE: i64 = -2;
+
+/// One entry of a frame. A log is named by its directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Entry<'a> {
+    /// Bytes of a segment.
+    Records(Location<'a>, &'a [u8]),
+    /// The log is new, has this topic id, and begins at offset 0.
+    Create(&'a str, Uuid),
+    /// The log's entries in earlier frames are void.
+    Forget(&'a str),
+}
+
+impl Entry<'_> {
+    /// Its size in a frame.
+    pub(crate) fn len(&self) -> usize {
+        match *self {
+            Entry::Records(location, bytes) => location.entry_len(bytes.len()),
+            Entry::Create(directory, topic_id) => ENTRY_HEAD + directory.len() + topic_id.as_bytes().len(),
+            Entry::Forget(directory) => ENTRY_HEAD + directory.len(),
+        }
+    }
+}
 
 /// Where bytes of an entry belong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place<'a> {
+pub(crate) struct Location<'a> {
     /// `<topic>-<partition>`, at most 255 bytes.
     pub(crate) directory: &'a str,
     pub(crate) base: i64,
@@ -33,66 +63,88 @@ pub(crate) struct Place<'a> {
     pub(crate) end_offset: i64,
 }
 
-impl Place<'_> {
+impl Location<'_> {
     /// The size of an entry with so many bytes of the segment.
     pub(crate) fn entry_len(&self, bytes: usize) -> usize {
         ENTRY_HEAD + self.directory.len() + bytes
     }
 }
 
+/// The head of a file.
+pub(super) enum Head {
+    /// Of two files, the one with the lower sequence number has the earlier frames.
+    Known {
+        salt: u64,
+        sequence: u64,
+    },
+    OtherFormat(u32),
+}
+
 /// The first block of a file.
-pub(super) fn encode_head(salt: u64) -> Vec<u8> {
-    let mut head = [&MAGIC.to_be_bytes()[..], &FORMAT.to_be_bytes(), &salt.to_be_bytes()].concat();
+pub(super) fn encode_head(salt: u64, sequence: u64) -> Vec<u8> {
+    let mut head =
+        [&MAGIC.to_be_bytes()[..], &FORMAT.to_be_bytes(), &salt.to_be_bytes(), &sequence.to_be_bytes()].concat();
+    head.extend_from_slice(&crc32c(&head).to_be_bytes());
     head.resize(BLOCK, 0);
     head
 }
 
-/// Format and salt; `None` for a file whose making was interrupted.
-pub(super) fn decode_head(mut bytes: &[u8]) -> Option<(u32, u64)> {
-    (u32::from_be_bytes(take(&mut bytes)?) == MAGIC).then_some(())?;
-    Some((u32::from_be_bytes(take(&mut bytes)?), u64::from_be_bytes(take(&mut bytes)?)))
+/// `None` if the head is corrupt, or was never written.
+pub(super) fn decode_head(head: &[u8]) -> Option<Head> {
+    let bytes = &mut &*head;
+    (u32::from_be_bytes(take(bytes)?) == MAGIC).then_some(())?;
+    let (format, salt) = (u32::from_be_bytes(take(bytes)?), u64::from_be_bytes(take(bytes)?));
+    match format {
+        2 => Some(Head::Known { salt, sequence: 0 }),
+        FORMAT => {
+            let (sequence, crc) = (u64::from_be_bytes(take(bytes)?), u32::from_be_bytes(take(bytes)?));
+            (crc32c(&head[..FILE_HEAD - 4]) == crc).then_some(Head::Known { salt, sequence })
+        }
+        other => Some(Head::OtherFormat(other)),
+    }
 }
 
-/// A frame that is being put together.
+/// A frame under construction.
 pub(crate) struct Frame(Vec<u8>);
 
 impl Frame {
-    /// With room for entries of this size in all.
+    /// With capacity for entries of this total size.
     pub(crate) fn with_capacity(entries_len: usize) -> Frame {
         let mut bytes = Vec::with_capacity(frame_len(entries_len));
         bytes.resize(FRAME_HEAD, 0);
         Frame(bytes)
     }
 
-    /// Adds an entry whose `len` bytes `read` fills in. Where that fails, the frame is as it was.
-    pub(crate) fn push<E>(
-        &mut self,
-        place: Place<'_>,
-        len: u32,
-        read: impl FnOnce(&mut [u8]) -> Result<(), E>,
-    ) -> Result<(), E> {
-        let before = self.0.len();
-        self.0.push(place.directory.len() as u8);
-        self.0.extend_from_slice(place.directory.as_bytes());
-        self.0.extend_from_slice(&place.base.to_be_bytes());
-        self.0.extend_from_slice(&place.position.to_be_bytes());
-        self.0.extend_from_slice(&place.end_offset.to_be_bytes());
+    pub(crate) fn push(&mut self, entry: Entry<'_>) {
+        let marker = |directory, base| Location { directory, base, position: 0, end_offset: 0 };
+        let (location, bytes) = match &entry {
+            Entry::Records(location, bytes) => (*location, *bytes),
+            Entry::Create(directory, topic_id) => (marker(directory, CREATE), &topic_id.as_bytes()[..]),
+            Entry::Forget(directory) => (marker(directory, FORGET), &[][..]),
+        };
+        self.push_blank(location, bytes.len() as u32).copy_from_slice(bytes);
+    }
+
+    /// Adds an entry with `len` bytes of a segment, and returns them for the caller to fill.
+    pub(crate) fn push_blank(&mut self, location: Location<'_>, len: u32) -> &mut [u8] {
+        self.0.push(location.directory.len() as u8);
+        self.0.extend_from_slice(location.directory.as_bytes());
+        self.0.extend_from_slice(&location.base.to_be_bytes());
+        self.0.extend_from_slice(&location.position.to_be_bytes());
+        self.0.extend_from_slice(&location.end_offset.to_be_bytes());
         self.0.extend_from_slice(&len.to_be_bytes());
         let from = self.0.len();
         self.0.resize(from + len as usize, 0);
-        read(&mut self.0[from..]).inspect_err(|_| self.0.truncate(before))
+        &mut self.0[from..]
     }
 
-    /// [`Frame::push`] of all of these entries, or of none.
-    pub(crate) fn push_all<'a, E>(
-        &mut self,
-        mut entries: impl Iterator<Item = (Place<'a>, u32, impl FnOnce(&mut [u8]) -> Result<(), E>)>,
-    ) -> Result<(), E> {
+    /// Keeps the entries that `push` adds only if it succeeds.
+    pub(crate) fn push_all<E>(&mut self, push: impl FnOnce(&mut Frame) -> Result<(), E>) -> Result<(), E> {
         let before = self.0.len();
-        entries.try_for_each(|(place, len, read)| self.push(place, len, read)).inspect_err(|_| self.0.truncate(before))
+        push(self).inspect_err(|_| self.0.truncate(before))
     }
 
-    /// Whole but for its salt, which is that of the file that takes it.
+    /// Completes it except for the salt, which depends on the file.
     pub(super) fn finish(self) -> Finished {
         let Frame(mut bytes) = self;
         let (head, entries) = bytes.split_at_mut(FRAME_HEAD);
@@ -117,7 +169,7 @@ impl Finished {
     }
 }
 
-/// What a frame with entries of this size takes in its file.
+/// The size in its file of a frame with entries of this size.
 pub(super) fn frame_len(entries_len: usize) -> usize {
     (FRAME_HEAD + entries_len).next_multiple_of(BLOCK)
 }
@@ -144,19 +196,24 @@ pub(super) fn is_fully_written(entries: &[u8], crc: u32) -> bool {
     FRAME_HEAD + entries.len() <= SECTOR || effects.take(32 + 8 * entries.len()).any(|effect| effect == difference)
 }
 
-/// The entries of a frame; `None` if it is not whole.
-pub(super) fn decode_entries(mut bytes: &[u8], crc: u32) -> Option<Vec<(Place<'_>, &[u8])>> {
+/// The entries of a frame; `None` if it is not intact.
+pub(super) fn decode_entries(mut bytes: &[u8], crc: u32) -> Option<Vec<Entry<'_>>> {
     (crc32c(bytes) == crc).then_some(())?;
     let mut entries = Vec::new();
     while let Some([name_len]) = take(&mut bytes) {
-        let place = Place {
+        let location = Location {
             directory: str::from_utf8(bytes.split_off(..usize::from(name_len))?).ok()?,
             base: i64::from_be_bytes(take(&mut bytes)?),
             position: u32::from_be_bytes(take(&mut bytes)?),
             end_offset: i64::from_be_bytes(take(&mut bytes)?),
         };
         let len = u32::from_be_bytes(take(&mut bytes)?);
-        entries.push((place, bytes.split_off(..len as usize)?));
+        let content = bytes.split_off(..len as usize)?;
+        entries.push(match location.base {
+            FORGET => Entry::Forget(location.directory),
+            CREATE => Entry::Create(location.directory, Uuid::from_slice(content).ok()?),
+            _ => Entry::Records(location, content),
+        });
     }
     Some(entries)
 }

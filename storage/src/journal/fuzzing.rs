@@ -1,8 +1,6 @@
 //! The journal's encoder and scanner on bytes in memory, for the targets in `tests/fuzz/`.
 
-use std::io::Read;
-
-use super::frame::{Frame, Place, encode_head};
+use super::frame::{self, Frame, Location, encode_head};
 use super::scan::{Scanned, scan};
 use crate::inspect::ReadAt;
 
@@ -14,25 +12,25 @@ pub type Entry = (String, i64, u32, i64, Vec<u8>);
 
 /// Encodes a journal file.
 pub fn encode(salt: u64, frames: &[&[Entry]]) -> Vec<u8> {
-    let mut file = encode_head(salt);
+    let mut file = encode_head(salt, 1);
     for entries in frames {
         let mut frame = Frame::with_capacity(0);
         for (directory, base, position, end_offset, bytes) in *entries {
-            let place = Place { directory, base: *base, position: *position, end_offset: *end_offset };
-            frame
-                .push(place, bytes.len() as u32, |out| bytes.as_slice().read_exact(out))
-                .expect("the lengths are equal");
+            let location = Location { directory, base: *base, position: *position, end_offset: *end_offset };
+            frame.push(frame::Entry::Records(location, bytes));
         }
         file.extend_from_slice(frame.finish().salted(salt));
     }
     file
 }
 
-/// Returns the entries that recovery would replay, and whether it would consider the file intact.
+/// Returns the entries with records, and whether recovery would consider the file intact.
 pub fn decode(file: &[u8]) -> (Vec<Entry>, bool) {
     let mut entries = Vec::new();
-    let take = |place: Place<'_>, bytes: &[u8]| {
-        entries.push((place.directory.to_owned(), place.base, place.position, place.end_offset, bytes.to_vec()));
+    let take = |_, entry: frame::Entry<'_>| {
+        if let frame::Entry::Records(Location { directory, base, position, end_offset }, bytes) = entry {
+            entries.push((directory.to_owned(), base, position, end_offset, bytes.to_vec()));
+        }
         Ok(())
     };
     let scanned = scan(file.len() as u64, |buffer, position| file.read_at(buffer, position), take);

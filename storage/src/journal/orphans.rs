@@ -10,7 +10,7 @@ use std::sync::Arc;
 use jackdaw_protocol::records::Header;
 use uuid::Uuid;
 
-use super::frame::Place;
+use super::frame::Location;
 use crate::checkpoint::{LOG_START, Offsets, PARTITION_METADATA, decode_offsets, decode_partition_metadata};
 use crate::discard::{Part, Reason, Records, Request, discard};
 use crate::disk::{Disk, unless_full};
@@ -60,16 +60,16 @@ pub(super) struct Orphans {
 
 impl Orphans {
     /// Notes an entry whose segment does not exist.
-    pub(super) fn add(&mut self, disk: &Disk, place: Place<'_>) -> Result<(), StorageError> {
-        let key = (place.directory.to_owned(), place.base);
+    pub(super) fn add(&mut self, disk: &Disk, location: Location<'_>) -> Result<(), StorageError> {
+        let key = (location.directory.to_owned(), location.base);
         if !self.segments.contains_key(&key) {
-            let (absence, name) = (self.absence(disk, place)?, self.segments.len().to_string());
+            let (absence, name) = (self.absence(disk, location)?, self.segments.len().to_string());
             let copy = self.temporary.get_or_insert_with(|| disk.root().join(temporary_name())).join(name);
             let orphan = Orphan { absence, copy, extents: Vec::new(), is_incomplete: false, has_start: false };
             self.segments.insert(key.clone(), orphan);
         }
         if let Some(orphan) = self.segments.get_mut(&key) {
-            orphan.has_start |= place.position == 0;
+            orphan.has_start |= location.position == 0;
             self.deleted_entries += u64::from(orphan.absence == Absence::Deleted);
         }
         Ok(())
@@ -95,32 +95,32 @@ impl Orphans {
     }
 
     /// Copies an entry if its segment is lost.
-    pub(super) fn copy(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
-        let orphan = self.segments.get_mut(&(place.directory.to_owned(), place.base));
+    pub(super) fn copy(&mut self, disk: &Disk, location: Location<'_>, bytes: &[u8]) -> Result<(), StorageError> {
+        let orphan = self.segments.get_mut(&(location.directory.to_owned(), location.base));
         if let Some(orphan) = orphan.filter(|orphan| orphan.absence != Absence::Deleted) {
-            orphan.is_incomplete |= !unless_full(orphan.write(disk, place, bytes))?;
+            orphan.is_incomplete |= !unless_full(orphan.write(disk, location, bytes))?;
         }
         Ok(())
     }
 
-    fn absence(&mut self, disk: &Disk, place: Place<'_>) -> Result<Absence, StorageError> {
-        let directory = disk.root().join(place.directory);
+    fn absence(&mut self, disk: &Disk, location: Location<'_>) -> Result<Absence, StorageError> {
+        let directory = disk.root().join(location.directory);
         if !disk.exists(&directory)? {
             if self.deleted_stems.is_none() {
                 self.deleted_stems = Some(disk.deleted_stems()?);
             }
             // A deleted log leaves the journal right after its directory is renamed.
-            let stem = partition_of(place.directory).map(|(topic, partition)| deleted_stem(topic, partition));
+            let stem = partition_of(location.directory).map(|(topic, partition)| deleted_stem(topic, partition));
             let is_deleted = self.deleted_stems.as_ref().zip(stem).is_some_and(|(stems, stem)| stems.contains(&stem));
             return Ok(if is_deleted { Absence::Deleted } else { Absence::Lost });
         }
         let files = disk.list(&directory)?;
         // Retention leaves a later segment, and a truncated or compacted log has left the journal.
-        if files.iter().filter_map(|file| base_of(&file.name, "log")).all(|base| base < place.base) {
+        if files.iter().filter_map(|file| base_of(&file.name, "log")).all(|base| base < location.base) {
             return Ok(Absence::LostLast);
         }
         let mut starts = files.iter().filter_map(|file| base_of(&file.name, "log").or(start_marker_base(&file.name)));
-        Ok(if starts.any(|start| start <= place.base) { Absence::Lost } else { Absence::Deleted })
+        Ok(if starts.any(|start| start <= location.base) { Absence::Lost } else { Absence::Deleted })
     }
 
     /// The number of entries that were not copied, because their records are deleted.
@@ -144,17 +144,17 @@ impl Orphans {
 }
 
 impl Orphan {
-    fn write(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<(), StorageError> {
+    fn write(&mut self, disk: &Disk, location: Location<'_>, bytes: &[u8]) -> Result<(), StorageError> {
         if let Some(temporary) = self.copy.parent()
             && !disk.exists(temporary)?
         {
             disk.create_dir(temporary)?;
         }
-        let position = u64::from(place.position);
+        let position = u64::from(location.position);
         let copy = disk.open_data(&self.copy, !disk.exists(&self.copy)?)?;
         copy.write_all_at(disk, &mut [IoSlice::new(bytes)], position)?;
-        let first_offset = Header::parse(bytes).map_or(place.base, |header| header.base_offset());
-        let (bytes, offsets) = (position..position + bytes.len() as u64, first_offset..place.end_offset);
+        let first_offset = Header::parse(bytes).map_or(location.base, |header| header.base_offset());
+        let (bytes, offsets) = (position..position + bytes.len() as u64, first_offset..location.end_offset);
         self.extents.push(Extent { bytes, offsets });
         Ok(())
     }

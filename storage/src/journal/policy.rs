@@ -1,4 +1,4 @@
-//! When the journal is worth writing bytes twice, and how fast it is emptied. No IO.
+//! When the journal is worth writing bytes twice, and how soon a file must be reused. No IO.
 //!
 //! The journal saves one sync for each log, and costs the bandwidth for a second copy. While a disk has bandwidth to spare, that
 //! is a gain. On a busy disk it is one only if the log's bytes cost less than its sync.
@@ -13,8 +13,6 @@ const SYNC_COST: u32 = 32 << 10;
 /// A directory is busy from this many durable bytes in one period of 2 s. Below that, any disk has bandwidth for two copies. A disk
 /// that is bound by seeks does not sustain this rate with a sync for each [`TAIL_MAX`], so it returns to the journal.
 const BUSY_BYTES: u64 = 32 << 20;
-/// The emptying of a file should be under way when the other one is this full, and should have ended at the second share.
-const EMPTYING_SHARES: (f64, f64) = (0.125, 0.75);
 
 /// The bytes of a log that wait for a sync, and the moving average of that size.
 #[derive(Debug, Clone, Copy, Default)]
@@ -42,22 +40,28 @@ pub(crate) fn is_worth_journaling(tail: TailSize, is_busy: bool) -> bool {
     if is_busy && tail.len > 0 { tail.len.max(tail.average) <= SYNC_COST } else { tail.len <= TAIL_MAX }
 }
 
-/// How soon a flush in the background is needed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// How soon the logs of a closed file must be flushed, so that it can be reused.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Urgency {
-    /// It yields to producers.
-    OnSchedule,
-    /// It would end too late if it yielded.
-    Behind,
-    /// Only its duration matters.
-    Awaited,
+    /// They can wait for their age.
+    #[default]
+    Low,
+    /// They are due, at the usual pace.
+    Due,
+    /// They are due without a pause, because commits will soon lack the journal.
+    High,
 }
 
 impl Urgency {
-    /// By the share of the logs that are flushed, and the share of the other file that is used.
-    pub(super) fn of_emptying(flushed: f64, used: f64) -> Urgency {
-        let (start, end) = EMPTYING_SHARES;
-        if used > start + flushed * (end - start) { Urgency::Behind } else { Urgency::OnSchedule }
+    /// By the used shares of the closed file and of the other one.
+    pub(super) fn of(closed: f64, other: f64) -> Urgency {
+        if other > 0.5 {
+            Urgency::High
+        } else if closed + other > 0.5 {
+            Urgency::Due
+        } else {
+            Urgency::Low
+        }
     }
 }
 

@@ -1,89 +1,158 @@
-//! After a crash: what the journal holds goes to its places in the segments, before any log is loaded.
+//! After a crash, writes the journal's entries to their segments, before any log is loaded.
 
 use std::path::Path;
+use std::sync::Arc;
 
-use super::frame::{BLOCK, FORMAT, Place};
+use super::frame::{BLOCK, Entry, FORMAT, Location};
 use super::orphans::Orphans;
 use super::restored::Restored;
+use super::rule::ReplayRule;
 use super::scan::{JournalFlaw, Scanned, scan};
-use super::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, TORN_JOURNALS};
+use super::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, Key, TORN_JOURNALS};
+use crate::checkpoint::RECOVERY_POINT;
 use crate::disk::{DataFile, Disk, unless_full};
 use crate::error::{OpenError, StorageError};
+use crate::names::partition_of;
+use crate::suspects::Suspects;
+use crate::synced_logs::SyncedLogs;
 
-/// Durably records that acknowledged records may be lost: in this partition directory, or with `None` in any.
-type Lost<'a> = &'a dyn Fn(Option<&str>) -> Result<(), StorageError>;
+/// Handles one entry with records.
+type Take<'a> = &'a mut dyn FnMut(Location<'_>, &[u8]) -> Result<(), StorageError>;
 
-/// Handles one entry.
-type Take<'a> = &'a mut dyn FnMut(Place<'_>, &[u8]) -> Result<(), StorageError>;
+/// A journal file that startup has found.
+struct Found {
+    /// Its index in [`JOURNAL_FILES`].
+    at: usize,
+    file: DataFile,
+    /// 0 if it has no entry.
+    sequence: u64,
+    flaw: Option<JournalFlaw>,
+}
 
-/// Writes the entries whose place `is_wanted` to their segments, syncs these, and removes the journal. A file with an
-/// unreadable frame is reported and renamed instead. After a crash or an error the journal still exists, and the next
-/// startup writes the same bytes again. `lost` is called before the evidence is removed.
-pub(crate) fn replay(disk: &Disk, lost: Lost<'_>, is_wanted: &dyn Fn(Place<'_>) -> bool) -> Result<(), OpenError> {
-    let (mut restored, mut orphans, mut files) = (Restored::default(), Orphans::default(), Vec::new());
+/// Writes the entries to their segments, syncs these, and removes the journal. A file with an unreadable frame is reported and
+/// renamed instead. After a crash or an error the journal still exists, and the next startup writes the same bytes again. Logs
+/// become `suspects` before the evidence is removed. If the directory `is_clean`, its segments are synced, and no entry counts.
+pub(crate) fn replay(disk: &Disk, is_clean: bool, suspects: &Suspects, synced: &SyncedLogs) -> Result<(), OpenError> {
+    let mut files = Vec::new();
+    let mut lacks_entries = false;
     for (at, name) in JOURNAL_FILES.iter().enumerate() {
         let path = disk.root().join(name);
         let file = disk.exists(&path)?.then(|| disk.open_read(&path)).transpose()?;
-        let len = file.as_ref().map_or(Ok(0), DataFile::len)?;
         let mark = disk.root().join(JOURNAL_MARKS[at]);
-        if len <= BLOCK as u64 && disk.exists(&mark)? {
+        if file.as_ref().map_or(Ok(0), DataFile::len)? <= BLOCK as u64 && disk.exists(&mark)? {
             tracing::error!(path = %path.display(), "the journal file is missing or empty; acknowledged records may be lost");
-            lost(None)?;
+            lacks_entries = true;
+            if !is_clean {
+                suspects.add_all(disk)?;
+            }
             disk.remove_file(&mark)?;
         }
-        let Some(file) = file else { continue };
-        let take = |place: Place<'_>, bytes: &[u8]| {
-            if !is_wanted(place) || restored.add(disk, place, bytes)? { Ok(()) } else { orphans.add(disk, place) }
-        };
-        let flaw = match scan(len, |buffer, position| file.read_at(buffer, position), take)? {
-            Scanned::Intact => None,
-            Scanned::Flawed(flaw) => Some(flaw),
-            Scanned::OtherFormat(found) => return Err(OpenError::OtherFormat { path, found, known: FORMAT }),
-        };
-        files.push((at, file, flaw));
+        files.extend(file.map(|file| Found { at, file, sequence: 0, flaw: None }));
     }
     if files.is_empty() {
         return Ok(());
     }
-    let scan_again = |take: Take<'_>| {
-        files.iter().try_for_each(|(_, file, _)| {
-            let take = |place: Place<'_>, bytes: &[u8]| if is_wanted(place) { take(place, bytes) } else { Ok(()) };
-            scan(file.len()?, |buffer, position| file.read_at(buffer, position), take).map(drop)
-        })
-    };
-    let recreated = orphans.recreate_rolled(disk)?;
-    if !recreated.is_empty() {
-        scan_again(&mut |place, bytes| {
-            let is_recreated = recreated.contains(&(place.directory.to_owned(), place.base));
-            if is_recreated { restored.add(disk, place, bytes).map(drop) } else { Ok(()) }
-        })?;
-    }
-    let (entries, bytes, segments) = restored.sync(disk)?;
-    let deleted_entries = orphans.deleted_entries();
-    tracing::info!(
-        dir = %disk.root().display(), entries, bytes, segments, deleted_entries, "replayed the journal"
-    );
-    orphans.directories_without_last_segment().try_for_each(|directory| lost(Some(directory)))?;
-    // In a second pass, so that their copies cannot take the space that the segments need.
-    if orphans.has_lost() {
-        scan_again(&mut |place, bytes| orphans.copy(disk, place, bytes))?;
-        orphans.set_aside(disk)?;
-    }
-    for (at, file, flaw) in files {
-        let path = file.path().to_owned();
-        if flaw.is_some_and(|flaw| flaw.may_lose_records()) {
-            lost(None)?;
+    let rule = read_rule(disk, &mut files)?;
+    if !is_clean {
+        let has_flaw = files.iter().any(|found| found.flaw.is_some_and(|flaw| flaw.may_lose_records()));
+        restore(disk, &files, &rule, Restored::new(lacks_entries || has_flaw), suspects, synced)?;
+        if has_flaw {
+            suspects.add_all(disk)?;
         }
+    }
+    // The earlier file first, because the later one may have voided its entries.
+    files.sort_by_key(|found| found.sequence);
+    for Found { at, file, flaw, .. } in files {
         let mark = disk.root().join(JOURNAL_MARKS[at]);
         if disk.exists(&mark)? {
             disk.remove_file(&mark)?;
         }
         match flaw {
-            Some(flaw) => keep(disk, at, &path, flaw)?,
-            None => disk.remove_file(&path)?,
+            Some(flaw) => keep(disk, at, file.path(), flaw)?,
+            None => disk.remove_file(file.path())?,
         }
-        // Before any log is cut or made: a file that came back would write into it.
+        // Before any log is truncated or created: a file that came back would write into it.
         disk.sync_dir(disk.root())?;
+    }
+    Ok(())
+}
+
+/// The first pass, which also finds the order and the flaws of the files.
+fn read_rule(disk: &Disk, files: &mut [Found]) -> Result<ReplayRule, OpenError> {
+    let mut rule = ReplayRule::new(&disk.read_file(&disk.root().join(RECOVERY_POINT))?.unwrap_or_default());
+    for Found { file, sequence, flaw, .. } in files {
+        let scanned = scan(
+            file.len()?,
+            |buffer, position| file.read_at(buffer, position),
+            |frame, entry| {
+                *sequence = frame.sequence;
+                rule.note(frame, entry);
+                Ok(())
+            },
+        );
+        *flaw = match scanned? {
+            Scanned::Intact => None,
+            Scanned::Flawed(flaw) => Some(flaw),
+            Scanned::OtherFormat(found) => {
+                return Err(OpenError::OtherFormat { path: file.path().to_path_buf(), found, known: FORMAT });
+            }
+        };
+    }
+    Ok(rule)
+}
+
+/// Makes the records durable in their segments, or sets them aside.
+fn restore(
+    disk: &Disk,
+    files: &[Found],
+    rule: &ReplayRule,
+    mut restored: Restored,
+    suspects: &Suspects,
+    synced: &SyncedLogs,
+) -> Result<(), StorageError> {
+    let for_each_entry = |take: Take<'_>| {
+        files.iter().try_for_each(|Found { file, .. }| {
+            let take = |frame, entry: Entry<'_>| match entry {
+                Entry::Records(location, bytes) if rule.applies(frame, location) => take(location, bytes),
+                _ => Ok(()),
+            };
+            scan(file.len()?, |buffer, position| file.read_at(buffer, position), take).map(drop)
+        })
+    };
+    // A log that was flushed may have had records which the journal lacks. If it is missing, it is lost.
+    let mut created =
+        Vec::from_iter(rule.created().filter(|(topic, partition, _)| !synced.may_contain(disk, topic, *partition)));
+    created.sort_unstable();
+    for (topic, partition, topic_id) in &created {
+        restored.recreate_log(disk, &format!("{topic}-{partition}"), *topic_id)?;
+    }
+    let mut orphans = Orphans::default();
+    for_each_entry(&mut |location, bytes| {
+        if restored.add(disk, location, bytes)? { Ok(()) } else { orphans.add(disk, location) }
+    })?;
+    let rolled = orphans.recreate_rolled(disk)?;
+    if !rolled.is_empty() {
+        for_each_entry(&mut |location, bytes| {
+            let is_recreated = rolled.contains(&(location.directory.to_owned(), location.base));
+            if is_recreated { restored.add(disk, location, bytes).map(drop) } else { Ok(()) }
+        })?;
+    }
+    let (entries, bytes, segments) = restored.sync(disk)?;
+    if !created.is_empty() {
+        let keys: Vec<Key> = created.iter().map(|(topic, partition, _)| (Arc::from(*topic), *partition)).collect();
+        synced.add(disk, &keys)?;
+    }
+    let deleted_entries = orphans.deleted_entries();
+    tracing::info!(
+        dir = %disk.root().display(), entries, bytes, segments, deleted_entries, "replayed the journal"
+    );
+    for (topic, partition) in orphans.directories_without_last_segment().filter_map(partition_of) {
+        suspects.add(disk, topic, partition, "its last segment is missing")?;
+    }
+    // In another pass, so that their copies cannot take the space that the segments need.
+    if orphans.has_lost() {
+        for_each_entry(&mut |location, bytes| orphans.copy(disk, location, bytes))?;
+        orphans.set_aside(disk)?;
     }
     Ok(())
 }

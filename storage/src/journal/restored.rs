@@ -5,10 +5,13 @@ use std::collections::btree_map::Entry;
 use std::io::IoSlice;
 use std::path::PathBuf;
 
-use super::frame::Place;
+use uuid::Uuid;
+
+use super::frame::Location;
+use crate::checkpoint::{PARTITION_METADATA, encode_partition_metadata};
 use crate::disk::Disk;
 use crate::error::StorageError;
-use crate::names::file_name;
+use crate::names::{base_of, file_name};
 
 /// From so many segments on, syncing the file system is cheaper, though a killed broker may have left much more in it.
 const SYNC_TOGETHER_MIN: usize = 128;
@@ -29,31 +32,61 @@ struct Target {
 pub(super) struct Restored {
     /// By partition directory and base offset.
     targets: BTreeMap<(String, i64), Target>,
+    /// The directories of the logs whose creation may not be on the disk.
+    created: Vec<PathBuf>,
+    /// Entries of the journal are lost, which may have voided others.
+    may_be_void: bool,
     entries: u64,
     bytes: u64,
     written_bytes: u64,
 }
 
 impl Restored {
+    /// If entries `may_be_void`, they only fill the parts of a segment that were never written.
+    pub(super) fn new(may_be_void: bool) -> Restored {
+        Restored { may_be_void, ..Restored::default() }
+    }
+
+    /// Creates what a power failure has undone of a new log.
+    pub(super) fn recreate_log(&mut self, disk: &Disk, directory: &str, topic_id: Uuid) -> Result<(), StorageError> {
+        let partition = disk.root().join(directory);
+        if !disk.exists(&partition)? {
+            disk.check_link(&partition)?;
+            disk.create_dir(&partition)?;
+        }
+        let (path, metadata) = (partition.join(PARTITION_METADATA), encode_partition_metadata(topic_id));
+        if disk.read_file(&path)?.is_none_or(|stored| stored != metadata) {
+            disk.write_file(&path, &metadata)?;
+        }
+        if !disk.list(&partition)?.iter().any(|file| base_of(&file.name, "log").is_some()) {
+            disk.open_data(&partition.join(file_name(0, "log")), true)?;
+        }
+        self.created.push(partition);
+        Ok(())
+    }
+
     /// Returns false, and does nothing, if the entry's segment does not exist.
-    pub(super) fn add(&mut self, disk: &Disk, place: Place<'_>, bytes: &[u8]) -> Result<bool, StorageError> {
-        let target = match self.targets.entry((place.directory.to_owned(), place.base)) {
+    pub(super) fn add(&mut self, disk: &Disk, location: Location<'_>, bytes: &[u8]) -> Result<bool, StorageError> {
+        let target = match self.targets.entry((location.directory.to_owned(), location.base)) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(unknown) => {
-                let partition = disk.root().join(place.directory);
-                let path = partition.join(file_name(place.base, "log"));
+                let partition = disk.root().join(location.directory);
+                let path = partition.join(file_name(location.base, "log"));
                 if !disk.exists(&path)? {
                     return disk.check_link(&partition).map(|()| false);
                 }
                 unknown.insert(Target { path, pending: Vec::new(), position: 0, is_new: false })
             }
         };
-        if target.position + target.pending.len() as u64 != u64::from(place.position) {
+        if self.may_be_void && target.has_other_bytes(disk, bytes, location.position.into())? {
+            return Ok(true);
+        }
+        if target.position + target.pending.len() as u64 != u64::from(location.position) {
             target.write(disk)?;
-            target.position = place.position.into();
+            target.position = location.position.into();
         }
         target.pending.extend_from_slice(bytes);
-        target.is_new |= place.position == 0;
+        target.is_new |= location.position == 0;
         self.entries += 1;
         self.bytes += bytes.len() as u64;
         if self.bytes - self.written_bytes >= PENDING_MAX {
@@ -77,12 +110,26 @@ impl Restored {
                 disk.sync_path(path)?;
                 path.parent().filter(|_| *is_new).map_or(Ok(()), |partition| disk.sync_dir(partition))?;
             }
+            for partition in &self.created {
+                disk.sync_path(&partition.join(PARTITION_METADATA))?;
+                disk.sync_dir(partition)?;
+            }
+            if !self.created.is_empty() {
+                disk.sync_dir(disk.root())?;
+            }
         }
         Ok((self.entries, self.bytes, self.targets.len()))
     }
 }
 
 impl Target {
+    /// Whether the file has anything but `bytes` and zeros at `position`.
+    fn has_other_bytes(&self, disk: &Disk, bytes: &[u8], position: u64) -> Result<bool, StorageError> {
+        let mut stored = vec![0; bytes.len()];
+        disk.open_read(&self.path)?.read_at(&mut stored, position)?;
+        Ok(stored.iter().zip(bytes).any(|(stored, journaled)| *stored != 0 && stored != journaled))
+    }
+
     /// Also writes what the file seems to have: Linux keeps pages that it has failed to write, and takes them for clean.
     fn write(&mut self, disk: &Disk) -> Result<(), StorageError> {
         let (bytes, position) = (std::mem::take(&mut self.pending), self.position);
@@ -92,7 +139,7 @@ impl Target {
         self.position += bytes.len() as u64;
         let file = disk.open_data(&self.path, false)?;
         match file.write_all_at(disk, &mut [IoSlice::new(&bytes)], position) {
-            // Some file systems need new blocks for each write. No append is deferred there, so a killed broker has left all in place.
+            // Some file systems need new blocks for each write. No append is deferred there, so a killed broker has left all in location.
             Err(error) if error.is_full_disk() => {
                 let mut stored = vec![0; bytes.len()];
                 let read = file.read_at(&mut stored, position)?;

@@ -1,6 +1,6 @@
 //! Finds the intact frames of a journal file, and distinguishes its end from corruption. Pure: the caller does the reads.
 //!
-//! A crash can tear any frame that was not synced, and several may be in flight, so an intact frame after a bad one proves
+//! A crash can tear the frame in flight, and earlier releases had several, so an intact frame after a bad one proves
 //! nothing yet. But a log gets its next frame only after its previous one was synced, and a sync covers all earlier frames.
 //! So if one log has two frames after the bad one, the bad one had been synced, and its records were acknowledged.
 //! Without that proof the logs are still suspect, unless the bad frame is the last one and may be partly written.
@@ -9,8 +9,8 @@ use std::collections::HashSet;
 use std::fmt;
 
 use super::frame::{
-    BLOCK, FORMAT, FRAME_HEAD, Place, decode_entries, decode_frame_head, decode_head, frame_len, is_fully_written,
-    salt_distance,
+    BLOCK, Entry, FILE_HEAD, FRAME_HEAD, Head, decode_entries, decode_frame_head, decode_head, frame_len,
+    is_fully_written, salt_distance,
 };
 
 /// Random salts differ in about 32 bits. One that differs in at most this many is the same salt, corrupted.
@@ -53,6 +53,14 @@ impl fmt::Display for JournalFlaw {
     }
 }
 
+/// The order of the frames in both files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct FrameId {
+    /// The sequence number of its file.
+    pub(super) sequence: u64,
+    position: u64,
+}
+
 /// The result of a scan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scanned {
@@ -66,13 +74,13 @@ pub(crate) enum Scanned {
 pub(crate) fn scan<E>(
     file_len: u64,
     read_at: impl Fn(&mut [u8], u64) -> Result<usize, E>,
-    mut take: impl FnMut(Place<'_>, &[u8]) -> Result<(), E>,
+    mut take: impl FnMut(FrameId, Entry<'_>) -> Result<(), E>,
 ) -> Result<Scanned, E> {
-    let mut head = [0; FRAME_HEAD];
+    let mut head = [0; FILE_HEAD];
     let read = read_at(&mut head, 0)?;
-    let salt = match decode_head(&head[..read]) {
-        Some((FORMAT, salt)) => salt,
-        Some((format, _)) => return Ok(Scanned::OtherFormat(format)),
+    let (salt, sequence) = match decode_head(&head[..read]) {
+        Some(Head::Known { salt, sequence }) => (salt, sequence),
+        Some(Head::OtherFormat(format)) => return Ok(Scanned::OtherFormat(format)),
         // A file grows only after its header was synced, so a crash interrupted the creation of this one.
         None if file_len <= BLOCK as u64 => return Ok(Scanned::Intact),
         None => {
@@ -116,12 +124,16 @@ pub(crate) fn scan<E>(
         if let Some(end) = &mut end {
             is_flawed = true;
             end.frames_after += 1;
+            let logs = entries.iter().filter_map(|entry| match entry {
+                Entry::Records(location, _) => Some(location.directory),
+                Entry::Create(..) | Entry::Forget(_) => None,
+            });
             // A log that has rolled has two entries in one frame.
-            for of_log in entries.chunk_by(|(a, _), (b, _)| a.directory == b.directory) {
-                end.is_corrupt |= !logs_after.insert(of_log[0].0.directory.to_owned());
+            for log in HashSet::<_>::from_iter(logs) {
+                end.is_corrupt |= !logs_after.insert(log.to_owned());
             }
         }
-        entries.into_iter().try_for_each(|(place, bytes)| take(place, bytes))?;
+        entries.into_iter().try_for_each(|entry| take(FrameId { sequence, position }, entry))?;
         position += len as u64;
     }
     Ok(end.filter(|_| is_flawed).map_or(Scanned::Intact, Scanned::Flawed))

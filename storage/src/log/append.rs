@@ -175,7 +175,6 @@ impl Log {
             // Coordinators try: their records are small and may make room, such as a topic's deletion.
             self.disk.check_space().map_err(|e| (0, e))?;
         }
-        writer.active.data_file().map_err(|e| (0, e))?;
         writer.producers.set_time(now_ms);
         writer.fence = self.fence.load(Ordering::Acquire);
         let config = self.config.load();
@@ -329,7 +328,6 @@ impl Log {
             // A leader's batch may be larger than a segment is here.
             writer.active.set_capacity(config.segment_bytes.max(writer.end.size));
         }
-        writer.active.pin_file(true);
         let bytes = writer.end.size - before.size;
         let is_buffered = self.prepare_buffer(writer, buffering, bytes)?;
         if u64::from(writer.end.size) > writer.reservation.blocks.end {
@@ -342,7 +340,7 @@ impl Log {
         self.index_staged(writer, config, batches)?;
         if is_buffered {
             let staged = writer.scratch.staged.iter().map(|staged| staged.parts(batches));
-            writer.active.buffer().push(before, staged, is_deferred.then_some((period, now_ms)));
+            writer.active.buffer().push(before, staged, is_deferred.then_some(now_ms));
         }
         writer.active.publish(writer.end);
         if !writer.scratch.aborted.is_empty() {
@@ -362,7 +360,7 @@ impl Log {
 
     fn write_to_file(&self, writer: &Writer, batches: &[Append<'_>], mut position: u64) -> Result<(), StorageError> {
         writer.active.write_buffer()?;
-        let file = writer.active.data_file()?;
+        let file = writer.active.file_for_write()?;
         for chunk in writer.scratch.staged.chunks(PARTS_MAX / 2) {
             let parts = chunk.iter().map(|staged| staged.parts(batches));
             let parts = parts.flat_map(|batch| [IoSlice::new(batch.head), IoSlice::new(batch.rest)]);

@@ -99,7 +99,7 @@ impl Log {
         let dirty = self.still_dirty(dirty).ok_or(CompactError::Interrupted)?;
         // The leftovers of an earlier round would make a start undo this one.
         remove_leftovers(&self.disk, &self.path)?;
-        self.leave_journal_with_sealed(&|| self.check_cleaning_wanted().is_err())?;
+        self.leave_journal_with_sealed()?;
         // To the end: the marker of a transaction that was aborted may lie far above its records.
         if self.needs_flush() {
             self.flush()?;

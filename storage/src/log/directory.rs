@@ -21,10 +21,10 @@ pub(crate) trait Directory: Send + Sync {
     fn queue_for_upload(&self, log: &Log);
     /// The logs that have had a flush.
     fn synced_logs(&self) -> &SyncedLogs;
+    /// The log has changed since the checkpointer last took it.
+    fn queue_for_flush(&self, log: &Log);
     /// So many more bytes were appended.
-    fn queue_for_writeback(&self, log: &Log, bytes: u32);
-    /// Its tail buffer has been allocated.
-    fn watch_buffer(&self, log: &Log);
+    fn count_unflushed(&self, log: &Log, bytes: u32);
     /// A read met damage at `offset`.
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError);
     /// Below it, the log has been compacted; `None` if it never was.
@@ -41,10 +41,8 @@ pub(crate) trait Directory: Send + Sync {
     fn lower_checkpoint(&self, log: &Log, offset: i64, start_moved: bool) -> Result<(), StorageError>;
     /// Makes sure that the recovery point of `log` on the disk is not below `offset`, up to which it has been flushed.
     fn raise_checkpoint(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
-    /// Makes sure that the journal holds nothing of the log of this name. May flush any log of the directory.
-    fn leave_journal(&self, log: &Key) -> Result<(), StorageError>;
-    /// The same for its segments that begin below `offset`. Yields to producers until `is_awaited`.
-    fn leave_journal_below(&self, log: &Key, offset: i64, is_awaited: &dyn Fn() -> bool) -> Result<(), StorageError>;
+    /// Ensures that the journal has no segment that begins below `offset` of the logs with these names. May flush them.
+    fn leave_journal(&self, logs: &[Key], offset: i64) -> Result<(), StorageError>;
     /// Where discarded records are listed.
     fn discarded(&self) -> &Store;
     /// Writes the checkpoint files.

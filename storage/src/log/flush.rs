@@ -1,7 +1,7 @@
-//! Flush: bring to the disk what was appended, without holding up appends meanwhile.
+//! Flushes a log without delaying its appends.
 //!
-//! Order: data and indexes of sealed segments, snapshots, the active segment, the epoch file, the names in the
-//! directory; only then the recovery point moves.
+//! The order is: the data, indexes and snapshots of sealed segments, the active segment, the epoch file, and the names in the
+//! directory. Only then does the recovery point move.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,8 +19,13 @@ use crate::segment::snapshots::load_producers;
 use crate::segment::{End, Segment};
 use crate::suspects::COPY_ID;
 
-/// From so many sealed segments on, each of four or five files, syncing the file system is cheaper.
-const SYNC_TOGETHER_MIN: usize = 4;
+/// How much of a log a flush covers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    All,
+    /// Not the batches that are only in its buffer, whose write would dirty the file again after [`Log::start_writeback`].
+    Written,
+}
 
 /// What one flush has to sync: taken under the append lock, done outside of it.
 pub(crate) struct FlushJob<'a> {
@@ -44,6 +49,11 @@ impl Writer {
     pub(super) fn has_more_than_records(&self) -> bool {
         self.fresh || self.names_dirty || self.epochs_dirty || !self.sealed.is_empty()
     }
+
+    /// The end of the active segment's file.
+    fn written_end(&self) -> End {
+        self.active.unwritten().map_or(self.end, |unwritten| unwritten.from)
+    }
 }
 
 impl Log {
@@ -56,7 +66,7 @@ impl Log {
             self.check_syncable()?;
             return Ok(self.flushed_offset()); // somebody's flush covered it while this one waited
         }
-        self.flush_job(flushing)?.sync()
+        self.flush_job(flushing, Scope::All)?.sync()
     }
 
     /// Whether anything waits to be synced.
@@ -70,20 +80,46 @@ impl Log {
         self.writer.lock().has_more_than_records()
     }
 
+    /// Whether its active segment holds a descriptor until the next flush.
+    pub(crate) fn has_dirty_file(&self) -> bool {
+        self.segments.load().last().is_some_and(|active| active.dirty_file().is_some())
+    }
+
     /// False only for an empty log before its first flush. Never waits.
     pub(crate) fn may_be_synced(&self) -> bool {
         self.log_end_offset() > 0 || self.writer.try_lock().is_none_or(|writer| !writer.fresh)
     }
 
-    /// A flush to be carried out together with others; `None` if one is going on right now.
-    pub(crate) fn try_flush_job(&self) -> Option<Result<FlushJob<'_>, StorageError>> {
-        Some(self.flush_job(self.flush_lock.try_lock()?))
+    /// Writes the buffer, and starts the writeback of the files that the next flush will sync, with a `pause` after each. Takes no
+    /// lock that another flush would wait for.
+    pub(crate) fn start_writeback(&self, pause: &dyn Fn()) -> Result<(), StorageError> {
+        let writer = self.writer.lock();
+        self.check_syncable()?;
+        writer.active.release_buffer()?;
+        let (active, sealed, is_new) = (writer.active.dirty_file(), writer.sealed.clone(), writer.fresh);
+        drop(writer);
+        for file in sealed.iter().filter_map(|sealed| sealed.file.as_ref()).chain(&active) {
+            file.start_writeback();
+            pause();
+        }
+        let of_sealed =
+            |it: &Arc<SealedFiles>| [it.segment.path("index"), it.segment.path("timeindex"), it.snapshot.clone()];
+        for path in sealed.iter().flat_map(of_sealed).chain(is_new.then(|| self.path.join(PARTITION_METADATA))) {
+            self.disk.start_writeback(&path);
+            pause();
+        }
+        Ok(())
     }
 
-    fn flush_job<'a>(&'a self, flushing: MutexGuard<'a, ()>) -> Result<FlushJob<'a>, StorageError> {
+    /// A flush that runs together with others; `None` if another one is in progress.
+    pub(crate) fn try_flush_job(&self, scope: Scope) -> Option<Result<FlushJob<'_>, StorageError>> {
+        Some(self.flush_job(self.flush_lock.try_lock()?, scope))
+    }
+
+    fn flush_job<'a>(&'a self, flushing: MutexGuard<'a, ()>, scope: Scope) -> Result<FlushJob<'a>, StorageError> {
         let mut writer = self.writer.lock();
         self.check_syncable()?;
-        self.take_job(&mut writer, flushing)
+        self.take_job(&mut writer, flushing, scope)
     }
 
     /// To be called before the files of `gone`, just dropped from the front, go: until what follows them (records,
@@ -103,7 +139,7 @@ impl Log {
             drop(writer);
             return self.replace_segment_list().map(|()| flushing);
         }
-        let job = self.take_job(&mut writer, flushing)?;
+        let job = self.take_job(&mut writer, flushing, Scope::All)?;
         drop(writer);
         // The flush writes the snapshots of these segments too: a crash may bring back any of them. If the last one was
         // lost (in a crash, on a full disk), its producers are still in their batches.
@@ -137,9 +173,16 @@ impl Log {
         Ok(bytes.is_some_and(|bytes| decode_snapshot(&bytes).is_ok()))
     }
 
-    fn take_job<'a>(&'a self, writer: &mut Writer, flushing: MutexGuard<'a, ()>) -> Result<FlushJob<'a>, StorageError> {
-        writer.active.release_buffer()?;
-        let end = writer.end.offset;
+    fn take_job<'a>(
+        &'a self,
+        writer: &mut Writer,
+        flushing: MutexGuard<'a, ()>,
+        scope: Scope,
+    ) -> Result<FlushJob<'a>, StorageError> {
+        if scope == Scope::All {
+            writer.active.release_buffer()?;
+        }
+        let End { offset: end, size } = writer.written_end();
         let is_dirty = end > self.flushed_offset() && end > writer.active.base();
         let file = if is_dirty { Some(writer.active.data_file()?) } else { None };
         let epochs = std::mem::take(&mut writer.epochs_dirty).then(|| encode_epochs(&writer.epochs));
@@ -149,7 +192,7 @@ impl Log {
             log: self,
             flushing,
             end,
-            size: writer.end.size,
+            size,
             active: Arc::clone(&writer.active),
             file,
             sealed: std::mem::take(&mut writer.sealed),
@@ -170,37 +213,50 @@ impl<'a> FlushJob<'a> {
     }
 
     fn sync_files(&self) -> Result<EpochFile, StorageError> {
-        let disk = &self.log.disk;
         self.write_sealed()?;
-        if disk.syncs_together(self.sealed.len(), SYNC_TOGETHER_MIN) {
-            disk.sync_file_system()?;
-        } else {
-            for sealed in &self.sealed {
-                match &sealed.file {
-                    Some(file) => file.sync(disk)?,
-                    None => disk.sync_path(&sealed.segment.path("log"))?,
-                }
-                sealed.segment.sync_indexes()?;
-                disk.sync_path(&sealed.snapshot)?;
+        self.sync_contents()?;
+        let epochs = self.write_epochs()?;
+        FlushJob::sync_names(&[self]).map(|()| epochs)
+    }
+
+    /// Syncs all files except that of the epochs.
+    fn sync_contents(&self) -> Result<(), StorageError> {
+        let disk = &self.log.disk;
+        for sealed in &self.sealed {
+            match &sealed.file {
+                Some(file) => file.sync(disk)?,
+                None => disk.sync_path(&sealed.segment.path("log"))?,
             }
+            sealed.segment.sync_indexes()?;
+            disk.sync_path(&sealed.snapshot)?;
         }
         if let Some(file) = &self.file {
             file.sync(disk)?;
             self.check_place()?;
         }
-        let epochs = self.write_epochs()?;
         if self.fresh {
             disk.sync_path(&self.log.path.join(PARTITION_METADATA))?;
             let copy_id = self.log.path.join(COPY_ID);
             if disk.exists(&copy_id)? {
                 disk.sync_path(&copy_id)?;
             }
-            disk.sync_dir(disk.root())?;
         }
-        if self.sync_names {
-            disk.sync_dir(&self.log.path)?;
+        Ok(())
+    }
+
+    /// Syncs the files that [`FlushJob::stage`] has left.
+    pub(crate) fn sync_staged(&self) -> Result<(), StorageError> {
+        self.sync_contents()?;
+        if self.epochs.is_some() { self.log.disk.sync_path(&aside(&self.log.path)) } else { Ok(()) }
+    }
+
+    /// Syncs the directories of logs on one disk, after their files.
+    pub(crate) fn sync_names(jobs: &[&Self]) -> Result<(), StorageError> {
+        if let Some(job) = jobs.iter().find(|job| job.fresh) {
+            job.log.disk.sync_dir(job.log.disk.root())?;
         }
-        FlushJob::list_new_logs([self]).map(|()| epochs)
+        jobs.iter().filter(|job| job.sync_names).try_for_each(|job| job.log.disk.sync_dir(&job.log.path))?;
+        FlushJob::list_new_logs(jobs.iter().copied())
     }
 
     /// The last step of the first flush of logs of one directory.
@@ -229,8 +285,7 @@ impl<'a> FlushJob<'a> {
         Ok(())
     }
 
-    /// For many logs at once: writes what the sync of the file system, which replaces all other syncs, is to find; the
-    /// epochs aside, for [`FlushJob::commit_epochs`] afterwards.
+    /// For a flush of several logs: writes the files that are to be synced, the epochs under a temporary name.
     pub(crate) fn stage(&self) -> Result<EpochFile, StorageError> {
         self.write_sealed()?;
         let Some(bytes) = &self.epochs else { return Ok(EpochFile::Current) };
@@ -238,7 +293,14 @@ impl<'a> FlushJob<'a> {
         Ok(if written { EpochFile::Current } else { EpochFile::Behind })
     }
 
-    /// Puts what was written aside in its place; durable after the next sync of the file system. Whether there was any.
+    /// Lets the staged epochs of several logs share one commit of the file system.
+    pub(crate) fn start_writeback_of_epochs(&self) {
+        if self.epochs.is_some() {
+            self.log.disk.start_writeback(&aside(&self.log.path));
+        }
+    }
+
+    /// Renames the staged epochs, which must be synced. Returns whether there were any.
     pub(crate) fn commit_epochs(&self, staged: EpochFile) -> Result<bool, StorageError> {
         if self.epochs.is_none() || staged == EpochFile::Behind {
             return Ok(false);
@@ -276,8 +338,8 @@ impl<'a> FlushJob<'a> {
         log.journal.note_flush(&self.active, End { offset: self.end, size: self.size }, is_current);
         if epochs == EpochFile::Behind {
             writer.epochs_dirty = true;
-        } else if writer.end.offset == self.end {
-            self.active.pin_file(false);
+        } else if writer.written_end().offset == self.end {
+            self.active.unpin_file();
         }
         drop(writer);
         log.extend_segment_list();

@@ -1,9 +1,9 @@
-//! A log's part in the journal of its directory: which of its bytes the next frame takes, and when only a flush will do.
+//! A log's part in the journal of its directory: which of its bytes the next frame takes, and when it needs a flush instead.
 //!
-//! The journal never takes the append lock, so a blocked append delays no other log. A frame can stand for whatever recovery
-//! rebuilds from batches: a new leader epoch, and one new segment, whose file replay recreates. It cannot stand for a new
-//! directory or a truncation.
+//! The journal never takes the append lock, so a blocked append delays no other log. A frame can replace the sync of whatever
+//! recovery rebuilds: a new leader epoch, one new segment, and the directory of a new log. It cannot replace that of a truncation.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -12,7 +12,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::Log;
 use crate::disk::DataFile;
 use crate::error::StorageError;
-use crate::journal::{Frame, Key, Place, TailSize};
+use crate::journal::{Entry, Frame, Key, Location, TailSize};
 use crate::segment::{End, Segment};
 
 /// How far a log is durable without its recovery point.
@@ -35,12 +35,21 @@ struct Cursor {
     last_tail: TailSize,
     /// The period in which the segment's file was last checked for a removal by hand.
     checked_period: Option<u32>,
+    /// The log's creation precedes its first bytes in the journal.
+    is_new_log: bool,
 }
 
 impl Cursor {
     fn at(segment: &Arc<Segment>, position: u32) -> Cursor {
         let segment = Arc::clone(segment);
-        Cursor { segment, position, next: None, last_tail: TailSize::default(), checked_period: None }
+        Cursor {
+            segment,
+            position,
+            next: None,
+            last_tail: TailSize::default(),
+            checked_period: None,
+            is_new_log: false,
+        }
     }
 
     fn advance(&mut self, segment: &Arc<Segment>, position: u32) {
@@ -127,6 +136,7 @@ pub(crate) struct Tail<'a> {
     rolled: Option<Extent>,
     active: Extent,
     size: TailSize,
+    creation: Option<Entry<'a>>,
     /// The active segment's file, if its check is due.
     unchecked: Option<Arc<DataFile>>,
 }
@@ -136,7 +146,14 @@ impl Log {
         (Arc::clone(&self.topic), self.partition)
     }
 
-    /// `None` where only a flush will do, or can report what is wrong. Waits neither for a flush nor for an append.
+    /// Lets a log that was just created use the journal before its first flush. Its name must be missing from the
+    /// [synced logs](crate::synced_logs), or replay would take it for lost if a power failure undid its creation.
+    pub(crate) fn journal_creation(&self) {
+        let active = Arc::clone(&self.writer.lock().active);
+        *self.journal.cursor.lock() = Some(Cursor { is_new_log: true, ..Cursor::at(&active, 0) });
+    }
+
+    /// `None` if only a flush can make the log durable, or report its error. Waits neither for a flush nor for an append.
     pub(crate) fn tail(&self) -> Option<Tail<'_>> {
         let _in_flight = self.journal.in_flight.try_lock()?;
         self.check_syncable().ok()?;
@@ -151,30 +168,27 @@ impl Log {
         cursor.last_tail =
             cursor.last_tail.followed_by(rolled.as_ref().map_or(0, Extent::len).saturating_add(active.len()));
         let (size, is_check_due) = (cursor.last_tail, cursor.checked_period.replace(period) != Some(period));
+        let is_first = cursor.is_new_log && (cursor.segment.base(), cursor.position) == (0, 0);
         drop(locked);
+        let creation = is_first.then(|| Entry::Create(directory, self.topic_id()));
         let unchecked = if is_check_due { Some(active.segment.borrow_file().ok()?) } else { None };
-        Some(Tail { log: self, _in_flight, directory, rolled, active, size, unchecked })
+        Some(Tail { log: self, _in_flight, directory, rolled, active, size, creation, unchecked })
     }
 
-    /// To be called before files of the log are replaced by others of their names, with neither flush nor append lock. Until the
-    /// guard is dropped, the journal holds nothing of this log.
+    /// Must precede the replacement of the log's files by others of their names, and needs neither the flush nor the append lock.
+    /// Until the guard is dropped, the journal has nothing of this log.
     pub(super) fn leave_journal(&self) -> Result<MutexGuard<'_, ()>, StorageError> {
         let paused = self.journal.pause();
-        if let Some(shared) = self.shared.upgrade() {
-            shared.leave_journal(&self.key())?;
-        }
-        Ok(paused)
+        self.shared.upgrade().map_or(Ok(()), |shared| shared.leave_journal(&[self.key()], i64::MAX)).map(|()| paused)
     }
 
-    /// [`Log::leave_journal`] for the segments that are sealed now, which get no further frame. Yields to producers until
-    /// `is_awaited`.
-    pub(super) fn leave_journal_with_sealed(&self, is_awaited: &dyn Fn() -> bool) -> Result<(), StorageError> {
-        let active = {
-            let (_paused, writer) = (self.journal.pause(), self.writer.lock());
-            self.journal.cursor.lock().take_if(|cursor| cursor.next.is_some());
-            writer.active.base()
-        };
-        self.shared.upgrade().map_or(Ok(()), |shared| shared.leave_journal_below(&self.key(), active, is_awaited))
+    /// [`Log::leave_journal`] for the segments that are sealed now, which get no further frame.
+    pub(super) fn leave_journal_with_sealed(&self) -> Result<(), StorageError> {
+        let (_paused, writer) = (self.journal.pause(), self.writer.lock());
+        self.journal.cursor.lock().take_if(|cursor| cursor.next.is_some());
+        let active = writer.active.base();
+        drop(writer);
+        self.shared.upgrade().map_or(Ok(()), |shared| shared.leave_journal(&[self.key()], active))
     }
 }
 
@@ -188,31 +202,35 @@ impl Tail<'_> {
         self.size
     }
 
-    /// The base offset of its first segment.
-    pub(crate) fn base(&self) -> i64 {
-        self.rolled.as_ref().unwrap_or(&self.active).segment.base()
+    /// Its log, with the offsets from the base of its first segment to its end.
+    pub(crate) fn key_and_offsets(&self) -> (Key, Range<i64>) {
+        (self.log.key(), self.rolled.as_ref().unwrap_or(&self.active).segment.base()..self.active.end.offset)
     }
 
-    fn entries(&self) -> impl Iterator<Item = (Place<'_>, &Extent)> {
+    fn extents(&self) -> impl Iterator<Item = (Location<'_>, &Extent)> {
         self.rolled.iter().chain([&self.active]).filter(|extent| extent.len() > 0).map(|extent| {
             let (base, end_offset) = (extent.segment.base(), extent.end.offset);
-            (Place { directory: self.directory, base, position: extent.from, end_offset }, extent)
+            (Location { directory: self.directory, base, position: extent.from, end_offset }, extent)
         })
     }
 
-    /// What it takes in a frame.
+    /// Its size in a frame.
     pub(crate) fn entries_len(&self) -> usize {
-        self.entries().map(|(place, extent)| place.entry_len(extent.len() as usize)).sum()
+        let records = self.extents().map(|(location, extent)| location.entry_len(extent.len() as usize));
+        records.chain(self.creation.as_ref().map(Entry::len)).sum()
     }
 
-    /// After an error, the frame is as it was.
+    /// After an error, the frame is unchanged.
     pub(crate) fn copy_into(&self, frame: &mut Frame) -> Result<(), StorageError> {
-        frame.push_all(self.entries().map(|(place, extent)| {
-            (place, extent.len(), |bytes: &mut [u8]| extent.segment.read_exact_at(bytes, extent.from))
-        }))
+        frame.push_all(|frame| {
+            self.creation.into_iter().for_each(|entry| frame.push(entry));
+            self.extents().try_for_each(|(location, extent)| {
+                extent.segment.read_exact_at(frame.push_blank(location, extent.len()), extent.from)
+            })
+        })
     }
 
-    /// Its frame is on the disk. Returns the offset below which the log is.
+    /// Follows the sync of its frame. Returns the log's durable offset.
     pub(crate) fn finish(self) -> Result<i64, StorageError> {
         let Extent { segment, end, .. } = &self.active;
         if let Some(file) = &self.unchecked {

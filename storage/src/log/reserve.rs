@@ -11,13 +11,12 @@ use crate::error::StorageError;
 impl Log {
     /// Preallocates from `position`, the published end, at least up to the end of what is staged.
     pub(super) fn reserve(&self, writer: &mut Writer, config: &LogConfig, position: u64) -> Result<(), StorageError> {
-        // A step that fails frees the blocks after the end of the file.
-        writer.active.write_buffer()?;
         let now = self.disk.period.load(Ordering::Relaxed);
         let left = u64::from(config.segment_bytes).saturating_sub(position);
         let step = if config.preallocate { left } else { writer.reservation.next_step(position, now).min(left) };
         let step = step.max(u64::from(writer.end.size) - position);
-        let is_guaranteed = writer.active.data_file()?.reserve(&self.disk, position, step);
+        let is_guaranteed =
+            writer.active.data_file()?.reserve(&self.disk, position, step, || writer.active.write_buffer());
         writer.reservation = Reservation::after_step(position, step, now, is_guaranteed);
         Ok(())
     }

@@ -127,7 +127,7 @@ impl Log {
         let file = self.disk.open_data(&path, true)?;
         let share = (config.segment_bytes / RESERVED_SHARE).min(RESERVED_MAX);
         let end = u64::from(if config.preallocate { config.segment_bytes } else { share });
-        Ok(Prepared { path, blocks: Blocks { end, are_guaranteed: file.reserve(&self.disk, 0, end) } })
+        Ok(Prepared { path, blocks: Blocks { end, are_guaranteed: file.reserve(&self.disk, 0, end, || Ok(())) } })
     }
 
     /// Asks for the next segment when this one comes near its end: once.
@@ -220,6 +220,7 @@ impl Log {
         (writer.first_append_ms, writer.has_earlier_appends) = (None, false);
         writer.next_asked = false;
         self.untended.store(true, Ordering::Release);
+        self.queue_for_flush(writer);
         self.queue_for_sketches();
         self.queue_for_upload();
         self.queue_for_compaction();

@@ -70,10 +70,7 @@ impl Log {
 
     fn cut_to_published(&self, writer: &Writer) -> Result<(), StorageError> {
         // Staged bytes reach the file only after the buffered ones, which still need their preallocated blocks.
-        if writer.active.unwritten().is_some() {
-            return Ok(());
-        }
-        let file = writer.active.data_file()?;
-        file.set_len(&self.disk, u64::from(writer.end.size))
+        let file = writer.active.dirty_file().filter(|_| writer.active.unwritten().is_none());
+        file.map_or(Ok(()), |file| file.set_len(&self.disk, u64::from(writer.end.size)))
     }
 }

@@ -1,4 +1,4 @@
-//! A log's part in the writeback of its directory: it reports its appended bytes, and takes recovery snapshots.
+//! A log's part in the work of the checkpointer: it reports its changes and its appended bytes, and takes recovery snapshots.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -36,7 +36,7 @@ impl PendingSnapshots {
         self.uncommitted.is_none() && self.committed.is_none()
     }
 
-    /// Precedes a flush.
+    /// Precedes the write of the log's buffer for a flush.
     pub(crate) fn capture(&mut self, log: &Log) {
         self.uncommitted = self.uncommitted.take().or_else(|| log.capture_snapshot());
     }
@@ -65,10 +65,30 @@ impl PendingSnapshots {
 }
 
 impl Log {
-    /// An append that `is_buffered` is about to be synced, and emptying the journal flushes its log. The writeback then only keeps
-    /// the recovery snapshot current.
+    /// Has the checkpointer flush the log, even if nothing is appended. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn flush_in_background(&self) {
+        self.queue_for_flush(&mut self.writer.lock());
+    }
+
+    #[inline]
+    pub(super) fn queue_for_flush(&self, writer: &mut Writer) {
+        if !std::mem::replace(&mut writer.is_queued, true)
+            && let Some(shared) = self.shared.upgrade()
+        {
+            shared.queue_for_flush(self);
+        }
+    }
+
+    /// The checkpointer has taken the log from its queue, so the next change must add it again.
+    pub(crate) fn note_dequeued(&self) {
+        self.writer.lock().is_queued = false;
+    }
+
+    /// The bytes of an append that `is_buffered` go to the journal, so they count only to keep the recovery snapshot current.
     #[inline]
     pub(super) fn count_for_writeback(&self, writer: &mut Writer, bytes: u32, is_buffered: bool) {
+        self.queue_for_flush(writer);
         writer.unreported_bytes = writer.unreported_bytes.saturating_add(bytes);
         if writer.unreported_bytes >= if is_buffered { SNAPSHOT_INTERVAL as u32 } else { REPORTED_BYTES } {
             self.report_for_writeback(writer);
@@ -80,7 +100,7 @@ impl Log {
         let bytes = std::mem::take(&mut writer.unreported_bytes);
         writer.bytes_since_snapshot = writer.bytes_since_snapshot.saturating_add(bytes);
         if let Some(shared) = self.shared.upgrade() {
-            shared.queue_for_writeback(self, bytes);
+            shared.count_unflushed(self, bytes);
         }
     }
 

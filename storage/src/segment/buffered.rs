@@ -16,10 +16,6 @@ impl Segment {
         self.buffer.get_or_init(Arc::default)
     }
 
-    pub(crate) fn has_buffer(&self) -> bool {
-        self.buffer.get().is_some_and(|buffer| buffer.is_allocated())
-    }
-
     pub(crate) fn unwritten(&self) -> Option<Unwritten> {
         self.buffer.get()?.unwritten()
     }
@@ -40,7 +36,14 @@ impl Segment {
     pub(crate) fn write_buffer(&self) -> Result<(), StorageError> {
         let Some(buffer) = self.buffer.get() else { return Ok(()) };
         buffer.write_with(|bytes, position| {
-            self.data_file()?.write_all_at(&self.disk, &mut [IoSlice::new(bytes)], position.into())
+            let file = self.file_for_write().inspect_err(|error| {
+                // Its file was removed by hand, so acknowledged records can never leave the journal.
+                if error.io_kind() == Some(ErrorKind::NotFound) && !self.is_gone() {
+                    self.disk.check_place();
+                    self.disk.take_offline(error);
+                }
+            });
+            file?.write_all_at(&self.disk, &mut [IoSlice::new(bytes)], position.into())
         })
     }
 
@@ -49,7 +52,7 @@ impl Segment {
         self.write_buffer().map(|()| self.buffer.get().into_iter().for_each(|buffer| buffer.clear()))
     }
 
-    /// [`Segment::write_buffer`], after which the buffer holds no memory. Must precede whatever syncs, shortens, seals, renames
+    /// [`Segment::write_buffer`], after which the buffer holds no memory. Must precede whatever shortens, seals, renames
     /// or copies the file.
     pub(crate) fn release_buffer(&self) -> Result<(), StorageError> {
         self.write_buffer().map(|()| self.buffer.get().into_iter().for_each(|buffer| buffer.release()))

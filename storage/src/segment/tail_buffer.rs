@@ -18,8 +18,8 @@ use parking_lot::RwLock;
 use super::end::End;
 use crate::disk::Overlay;
 
-/// The capacities of a buffer. At the largest one, a write costs little more than its bytes.
-const CAPACITIES: [usize; 3] = [4 << 10, 16 << 10, BUFFER_MAX];
+/// A buffer doubles from the first size to the second, at which a write costs little more than its bytes.
+const BUFFER_MIN: usize = 1 << 10;
 pub(super) const BUFFER_MAX: usize = 64 << 10;
 /// The list of the smallest batches takes this fraction of their bytes.
 const LIST_SHARE: usize = 4;
@@ -36,6 +36,11 @@ impl BufferBudget {
     /// A budget of `limit` bytes.
     pub fn new(limit: usize) -> Arc<BufferBudget> {
         Arc::new(BufferBudget { limit, used: AtomicUsize::new(0) })
+    }
+
+    /// The bytes that buffers may hold.
+    pub fn limit(&self) -> usize {
+        self.limit
     }
 
     /// The bytes that buffers and their readers hold now.
@@ -151,48 +156,40 @@ impl Content {
 #[derive(Clone, Copy)]
 pub(crate) struct Unwritten {
     /// The end of the file.
-    pub(super) from: End,
-    /// The period of the first of them.
-    pub(crate) since_period: u32,
+    pub(crate) from: End,
     /// The time of the last of them, which the file would have as its modification time.
     pub(super) appended_ms: i64,
 }
 
 impl TailBuffer {
-    /// Whether it holds memory.
-    pub(crate) fn is_allocated(&self) -> bool {
-        self.0.read().chunk.is_some()
-    }
-
     pub(crate) fn unwritten(&self) -> Option<Unwritten> {
         self.0.read().unwritten
     }
 
-    /// Whether `len` more bytes fit. It grows as far as the budget allows, and calls `on_allocation` if it held no memory before.
-    pub(crate) fn try_reserve(&self, len: usize, budget: &Arc<BufferBudget>, on_allocation: impl FnOnce()) -> bool {
+    /// Whether `len` more bytes fit. It grows as far as the budget allows.
+    pub(crate) fn try_reserve(&self, len: usize, budget: &Arc<BufferBudget>) -> bool {
         let mut content = self.0.write();
-        let (needed, is_new) = (content.bytes().len() + len, content.chunk.is_none());
-        let Some(capacity) = CAPACITIES.into_iter().find(|capacity| *capacity >= needed) else { return false };
+        let needed = content.bytes().len() + len;
+        let capacity = needed.next_power_of_two().max(BUFFER_MIN);
+        if capacity > BUFFER_MAX {
+            return false;
+        }
         if let Some(chunk) = content.chunk.as_mut().and_then(Arc::get_mut) {
             let has_space = needed <= chunk.bytes.capacity();
             return if has_space { budget.used() <= budget.limit } else { chunk.try_grow(capacity) };
         }
         let Some(chunk) = Chunk::try_new(&[content.bytes()], capacity, budget) else { return false };
         content.chunk = Some(Arc::new(chunk));
-        drop(content);
-        if is_new {
-            on_allocation();
-        }
         true
     }
 
-    /// Adds the batches that follow `end`, after [`TailBuffer::try_reserve`]. `deferred` is the period and the time in ms, if the
-    /// file lacks them.
+    /// Adds the batches that follow `end`, after [`TailBuffer::try_reserve`]. `deferred_ms` is their time, if the file
+    /// lacks them.
     pub(crate) fn push<'a>(
         &self,
         end: End,
         batches: impl Iterator<Item = BufferedBatch<'a>>,
-        deferred: Option<(u32, i64)>,
+        deferred_ms: Option<i64>,
     ) {
         let content = &mut *self.0.write();
         let bytes = &mut Arc::make_mut(content.chunk.as_mut().expect("the space was reserved")).bytes;
@@ -204,9 +201,8 @@ impl TailBuffer {
             bytes.extend_from_slice(rest);
             content.batches.push((last_offset, bytes.len() as u32));
         }
-        if let Some((since_period, appended_ms)) = deferred {
-            content.unwritten.get_or_insert(Unwritten { from: end, since_period, appended_ms }).appended_ms =
-                appended_ms;
+        if let Some(appended_ms) = deferred_ms {
+            content.unwritten.get_or_insert(Unwritten { from: end, appended_ms }).appended_ms = appended_ms;
         }
     }
 

@@ -117,6 +117,34 @@ fn a_thousand_small_appends_share_a_few_writes_and_are_never_read_back() {
 }
 
 #[test]
+fn journal_takes_more_logs_than_there_are_descriptors() {
+    let temp = fast_temp();
+    let dir = open_with(temp.path(), &LogConfig::default(), |options| options.descriptor_budget = 8);
+    dir.set_buffer_budget(BufferBudget::new(1 << 20));
+    dir.clear_suspects().and_then(|()| dir.tend_journal()).unwrap();
+    let create = |partition| dir.create(TOPIC, Uuid::from_u128(7), partition, LogConfig::default()).unwrap();
+    let logs: Vec<_> = (0..100).map(create).collect();
+    for _ in 0..3 {
+        logs.iter().for_each(|log| buffer(log, &batch(&["small"]), Buffering::Deferred, 0));
+        assert_eq!(dir.journal(&logs).left, [] as [usize; 0]);
+        dir.run_checkpointer().unwrap();
+    }
+    assert!(!dir.holds_too_many_files());
+    assert!(logs.iter().all(|log| (log.flushed_offset(), log.durable_offset()) == (0, 3)));
+}
+
+#[test]
+fn buffered_log_whose_directory_was_removed_takes_its_disk_offline() {
+    let node = Node::new(LogConfig::default());
+    let log = node.log(0);
+    node.acknowledge(&log, "buffered");
+    (0..2).for_each(|_| node.dir.let_go_of_idle_files());
+    std::fs::remove_dir_all(log.path()).unwrap();
+    node.dir.set_time(Duration::from_secs(20));
+    assert!(node.dir.run_checkpointer().is_err() && !node.dir.is_online());
+}
+
+#[test]
 fn records_that_only_the_journal_has_survive_a_kill_a_power_failure_and_both() {
     let node = Node::new(LogConfig::default());
     let log = node.log(0);
@@ -234,13 +262,13 @@ fn one_read_returns_the_end_of_the_file_and_the_buffer() {
 }
 
 #[test]
-fn appends_are_written_at_once_beyond_the_budget_until_an_idle_log_returns_its_buffer() {
-    let node = Node::on(|_| SegmentCalls::default(), LogConfig::default(), 6 << 10);
+fn appends_are_written_at_once_beyond_the_budget_until_a_flushed_log_returns_its_buffer() {
+    let node = Node::on(|_| SegmentCalls::default(), LogConfig::default(), 2 << 10);
     let (first, second) = (node.log(0), node.log(1));
     [&first, &second].iter().for_each(|log| node.acknowledge(log, "small"));
     assert_eq!((unwritten(&first) > 0, unwritten(&second)), (true, 0));
-    node.dir.set_time(Duration::from_secs(4));
-    node.dir.release_old_buffers();
+    node.dir.set_time(Duration::from_secs(20));
+    node.dir.run_checkpointer().unwrap();
     assert_eq!((unwritten(&first), node.budget.used()), (0, 0));
     node.acknowledge(&second, "small");
     assert!(unwritten(&second) > 0);
@@ -265,7 +293,7 @@ fn readers_share_a_buffer_and_keep_its_charge_until_the_last_one_drops_it() {
 
 #[test]
 fn append_is_written_at_once_while_readers_hold_the_whole_budget() {
-    let node = Node::on(|_| SegmentCalls::default(), LogConfig::default(), 6 << 10);
+    let node = Node::on(|_| SegmentCalls::default(), LogConfig::default(), 2 << 10);
     let log = node.log(0);
     node.acknowledge(&log, "first");
     let held = log.read(0, 1 << 20, true, 1).unwrap().bytes;
@@ -283,7 +311,7 @@ fn the_file_of_a_busy_log_lags_by_at_most_20_seconds_and_is_complete_after_a_shu
     let is_complete_at = |second| {
         node.dir.set_time(Duration::from_secs(second));
         buffer(&log, &batch(&["never synced"]), Buffering::Deferred, 0);
-        node.dir.release_old_buffers();
+        node.dir.run_checkpointer().unwrap();
         unwritten(&log) == 0
     };
     assert_eq!(Vec::from_iter((0..25).filter(|second| is_complete_at(*second))), [20]);

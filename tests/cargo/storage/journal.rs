@@ -178,50 +178,143 @@ fn power_cut_while_a_file_grows_keeps_every_acknowledged_record() {
     }
 }
 
-/// A disk that counts the syncs of its whole file system.
-#[derive(Default)]
-struct FileSystemSyncs(AtomicU64);
+#[test]
+fn appends_that_exceed_a_frame_take_the_next_one() {
+    let machine = Machine::new(LogConfig::default());
+    let logs: Vec<_> = (0..4).map(|partition| machine.log(partition)).collect();
+    logs.iter().for_each(|log| _ = append(log, &keyed(&"x".repeat(10_000))).unwrap());
+    assert_eq!((machine.dir.journal(&logs).left, machine.dir.journal_frames()), (vec![], 2));
+    machine.after_cuts(|left| assert!(open(left, &machine.config).logs().iter().all(|log| log.log_end_offset() == 2)));
+}
 
-impl FileSystem for FileSystemSyncs {
-    fn sync_all(&self, _: &File, _: &Path) -> io::Result<()> {
-        self.0.fetch_add(1, Ordering::Relaxed);
-        Ok(())
-    }
-
-    fn sync_all_tells(&self, _: &File) -> bool {
-        true
+#[test]
+fn truncation_and_deletion_flush_no_other_log() {
+    let truncate: fn(&LogDir, &Arc<Log>) = |_, log| log.truncate_to(1).unwrap();
+    for remove in [truncate, |dir, log| dir.delete(log).unwrap(), |dir, log| drop(dir.set_aside(log).unwrap())] {
+        let machine = Machine::new(LogConfig::default());
+        let (log, other) = (machine.log(0), machine.log(1));
+        assert!(journal(&machine.dir, &log, "removed") && journal(&machine.dir, &other, "stays"));
+        remove(&machine.dir, &log);
+        assert!(other.needs_flush());
+        machine.dir.purge_all();
+        machine.after_cuts(|left| assert_eq!(all_values(left).concat(), "stays"));
     }
 }
 
 #[test]
-fn old_file_with_many_logs_is_emptied_without_syncfs_until_a_shutdown() {
-    let (temp, disk, config) = (fast_temp(), Arc::new(FileSystemSyncs::default()), LogConfig::default());
-    let dir = open_with(temp.path(), &config, |options| {
-        options.faults = Some(disk.clone());
-        options.descriptor_budget = 4_000;
+fn truncation_voids_the_entries_of_both_files_whichever_is_the_earlier() {
+    // A file takes seven frames.
+    for (earlier_frames, frames) in [(0, 7), (0, 9), (8, 7), (8, 9)] {
+        let machine = Machine::new(LogConfig::default());
+        let log = machine.log(0);
+        assert!((0..earlier_frames).all(|_| journal(&machine.dir, &log, "earlier")));
+        machine.dir.tend_journal().unwrap();
+        assert!((0..frames).all(|_| journal(&machine.dir, &log, "of the last leader")));
+        log.truncate_to(1).unwrap();
+        machine.every_cut_leaves(&["first"]);
+        log.flush().unwrap();
+        assert!(journal(&machine.dir, &log, "new"));
+        machine.every_cut_leaves(&["first", "new"]);
+        machine.dir.tend_journal().unwrap();
+        machine.every_cut_leaves(&["first", "new"]);
+    }
+}
+
+#[test]
+fn truncation_empties_a_journal_that_has_no_space_for_its_entry() {
+    let machine = Machine::new(LogConfig::default());
+    let log = machine.log(0);
+    while journal(&machine.dir, &log, "of the last leader") {}
+    log.truncate_to(1).unwrap();
+    machine.every_cut_leaves(&["first"]);
+}
+
+#[test]
+fn corrupt_frame_that_voided_entries_costs_no_synced_record() {
+    let machine = Machine::new(LogConfig::default());
+    let (root, log) = (machine.temp.path(), machine.log(0));
+    assert!(journal(&machine.dir, &log, "of the last leader"));
+    log.truncate_to(1).unwrap();
+    append(&log, &keyed("synced")).unwrap();
+    log.flush().unwrap();
+    drop(machine.dir);
+    let mut bytes = bytes_of(&root.join("journal-a")).to_vec();
+    bytes[2 * 4096 + 20] ^= 1;
+    std::fs::write(root.join("journal-a"), bytes).unwrap();
+    let dir = open(root, &machine.config);
+    assert_eq!(values(&only_log(&dir)), ["first", "synced"]);
+    assert!(dir.is_suspect(TOPIC, 0));
+}
+
+/// A machine whose broker has settled its logs after the startup, with so many new logs that have one durable record each.
+fn with_new_logs(count: i32) -> (Machine, Vec<Arc<Log>>) {
+    let machine = Machine::new(LogConfig::default());
+    machine.dir.clear_suspects().unwrap();
+    let create = |partition| machine.dir.create(TOPIC, Uuid::from_u128(7), partition, LogConfig::default()).unwrap();
+    let logs: Vec<_> = (0..count).map(create).collect();
+    logs.iter().for_each(|log| _ = append(log, &keyed("first")).unwrap());
+    assert_eq!((machine.dir.journal(&logs).left, machine.dir.journal_frames()), (vec![], 1));
+    (machine, logs)
+}
+
+#[test]
+fn first_records_of_a_hundred_new_logs_take_one_sync_and_outlast_a_power_cut() {
+    let (machine, logs) = with_new_logs(100);
+    assert!(logs.iter().all(|log| (log.flushed_offset(), log.durable_offset()) == (0, 1)));
+    machine.after_cuts(|left| {
+        let dir = open(left, &machine.config);
+        assert_eq!(dir.logs().len(), 100, "[DATA_LOSS]");
+        for log in dir.logs() {
+            assert_eq!((values(&log), log.topic_id()), (vec!["first".to_owned()], Uuid::from_u128(7)), "[DATA_LOSS]");
+            assert!(!dir.is_suspect(TOPIC, log.partition()) && dir.may_have_synced(TOPIC, log.partition()));
+        }
     });
-    dir.tend_journal().unwrap();
-    let logs: Vec<_> = (0..520).map(|partition| flushed_log(&dir, partition, &config)).collect();
-    for (seconds, syncs) in [(20, 0), (40, 1)] {
-        assert!(logs.iter().all(|log| journal(&dir, log, "small")) && !dir.is_journal_old());
-        dir.set_time(Duration::from_secs(seconds));
-        assert!(dir.is_journal_old());
-        dir.rotate_journal();
-        assert!(dir.journal_needs_tending());
-        dir.tend_journal().unwrap();
-        assert!(logs.iter().all(|log| !log.needs_flush()));
-        assert_eq!(disk.0.load(Ordering::Relaxed), syncs);
-        dir.stop_pacing_journal();
+}
+
+#[test]
+fn power_cut_while_replay_recreates_a_log_loses_no_record() {
+    for operations in 0.. {
+        let (machine, _) = with_new_logs(1);
+        drop(machine.dir);
+        std::fs::remove_dir_all(partition_path(machine.temp.path())).unwrap();
+        let disk = Arc::new(Faulty::new(machine.temp.path()));
+        disk.cut_power_after(operations);
+        let options = LogDirOptions { faults: Some(disk.clone()), ..LogDirOptions::new(1) };
+        drop(LogDir::open(machine.temp.path(), options, &|_| LogConfig::default(), &|_| {}));
+        for seed in 0..6 {
+            let left = fast_temp();
+            disk.materialize(left.path(), &mut StdRng::seed_from_u64(seed));
+            let log = only_log(&open(left.path(), &machine.config));
+            assert_eq!(
+                (log.log_end_offset(), log.topic_id()),
+                (1, Uuid::from_u128(7)),
+                "[DATA_LOSS] after {operations}"
+            );
+        }
+        if !disk.is_off() {
+            break;
+        }
     }
 }
 
 #[test]
-fn it_keeps_no_more_than_half_of_the_descriptors_open() {
-    let machine = Machine::with(LogConfig::default(), |options| options.descriptor_budget = 8);
-    let logs: Vec<_> = (0..9).map(|partition| machine.log(partition)).collect();
-    assert_eq!(logs.iter().filter(|log| journal(&machine.dir, log, "one")).count(), 4);
-    machine.dir.tend_journal().unwrap();
-    assert!(journal(&machine.dir, &logs[8], "two"));
+fn new_log_that_was_flushed_or_deleted_is_not_recreated() {
+    let (machine, logs) = with_new_logs(2);
+    append(&logs[0], &keyed("only in its segment")).unwrap();
+    logs[0].flush().unwrap();
+    machine.dir.delete(&logs[1]).unwrap();
+    drop(machine.dir);
+    std::fs::remove_dir_all(logs[0].path()).unwrap();
+    let dir = open(machine.temp.path(), &machine.config);
+    assert!(dir.logs().is_empty() && dir.may_have_synced(TOPIC, 0));
+}
+
+#[test]
+fn new_log_with_the_name_of_a_flushed_one_needs_a_flush() {
+    let (machine, logs) = with_new_logs(1);
+    logs[0].flush().unwrap();
+    machine.dir.delete(&logs[0]).unwrap();
+    assert!(!journal(&machine.dir, &create(&machine.dir, &machine.config), "first"));
 }
 
 #[test]
@@ -363,11 +456,11 @@ fn a_journal_of_a_later_release_is_refused_and_kept() {
     drop(machine.dir);
     let path = machine.temp.path().join("journal-b");
     let mut bytes = bytes_of(&path).to_vec();
-    bytes[7] = 3;
+    bytes[7] = 4;
     std::fs::write(&path, &bytes).unwrap();
     let error =
         LogDir::open(machine.temp.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {}).err().unwrap();
-    assert!(matches!(error, OpenError::OtherFormat { found: 3, known: 2, .. }), "{error}");
+    assert!(matches!(error, OpenError::OtherFormat { found: 4, known: 3, .. }), "{error}");
     assert_eq!(bytes_of(&path), bytes);
 }
 
@@ -522,6 +615,7 @@ fn an_unreadable_frame_is_reported_its_file_is_kept_and_later_frames_are_restore
         (5, salt, "corrupt", ["0 2 3", "1", ""]),
         (0, zeros, "corrupt", ["", "", ""]),
         (0, |block| block[11] ^= 1, "corrupt", ["", "", ""]),
+        (0, |block| block[23] ^= 2, "corrupt", ["", "", ""]),
     ];
     for (case, (block, change, kept_as, expected)) in cases.into_iter().enumerate() {
         let temp = only_in_the_journal(&[0, 1, 0, 0, 2]);

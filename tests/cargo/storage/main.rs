@@ -4,6 +4,7 @@
 
 mod buffers;
 mod cache;
+mod checkpointer;
 mod committed;
 mod compaction;
 mod corruption;

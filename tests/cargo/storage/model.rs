@@ -75,6 +75,8 @@ struct Model {
     was_compacting: bool,
     /// Records made so far; also the time, in ms.
     made: i64,
+    /// The checkpointer's clock.
+    seconds: u64,
     is_restarted: bool,
     /// Whether the steps are noted: only where somebody will read them.
     tells: bool,
@@ -105,6 +107,10 @@ impl Model {
         let has_buffers = !seed.is_multiple_of(4);
         let disk = disk_at(&root, has_buffers);
         let dir = open_on(&disk, &root, &config);
+        if seed % 5 < 3 {
+            // The log's creation then goes to the journal.
+            dir.clear_suspects().and_then(|()| dir.tend_journal()).unwrap();
+        }
         let log = create(&dir, &config);
         Model {
             rng,
@@ -127,6 +133,7 @@ impl Model {
             leader_epoch: 0,
             was_compacting: false,
             made: 0,
+            seconds: 0,
             is_restarted: false,
             tells,
             trace: Vec::new(),

@@ -1,4 +1,4 @@
-//! The writeback keeps the work of a recovery small, and a recovery that uses its snapshots finds what a full scan finds.
+//! The checkpointer keeps the work of a recovery small, and a recovery that uses its snapshots finds what a full scan finds.
 
 use std::fs;
 use std::os::unix::fs::FileExt as _;
@@ -34,7 +34,7 @@ fn end_transaction(log: &Log, marker: &Batch) {
 /// What the broker does over a few seconds.
 fn write_back(dir: &LogDir, log: &Log) {
     log.set_high_watermark(log.log_end_offset());
-    let _ = dir.write_back().and_then(|_| dir.checkpoint()).and_then(|()| dir.write_back());
+    let _ = dir.run_checkpointer().and_then(|_| dir.checkpoint()).and_then(|()| dir.run_checkpointer());
 }
 
 /// The directory, and the bytes that its recovery has scanned.
@@ -82,18 +82,18 @@ fn with_snapshot(path: &Path) -> (LogDir, Arc<Log>) {
 }
 
 #[test]
-fn busy_log_wakes_the_writeback_and_a_slow_one_is_flushed_after_seconds() {
+fn busy_log_wakes_the_checkpointer_and_a_slow_one_is_flushed_after_seconds() {
     let temp = fast_temp();
     let (dir, wakeups) = (open(temp.path(), &LogConfig::default()), Arc::new(AtomicU64::new(0)));
     let (log, counter) = (create(&dir, &LogConfig::default()), wakeups.clone());
-    dir.on_writeback_due(move || _ = counter.fetch_add(1, Ordering::Relaxed));
+    dir.set_checkpointer_waker(move || _ = counter.fetch_add(1, Ordering::Relaxed));
     fill(&log, 1, 0);
-    assert!(dir.write_back().unwrap() && log.flushed_offset() == 0);
-    dir.set_time(Duration::from_secs(6));
-    assert!(!dir.write_back().unwrap() && log.flushed_offset() == log.log_end_offset());
+    assert!(dir.run_checkpointer().unwrap() && log.flushed_offset() == 0);
+    dir.set_time(Duration::from_secs(20));
+    assert!(!dir.run_checkpointer().unwrap() && log.flushed_offset() == log.log_end_offset());
     fill(&log, 4, 0);
     assert_eq!(wakeups.load(Ordering::Relaxed), 3, "twice for a first report, and once for 4 MiB");
-    dir.write_back().unwrap();
+    dir.run_checkpointer().unwrap();
     assert_eq!(log.flushed_offset(), log.log_end_offset());
 }
 
@@ -116,10 +116,10 @@ fn checkpoint_is_followed_by_the_latest_committed_snapshot() {
         if is_committed {
             log.set_high_watermark(log.log_end_offset());
         }
-        dir.write_back().unwrap();
+        dir.run_checkpointer().unwrap();
     }
     dir.checkpoint().unwrap();
-    dir.write_back().unwrap();
+    dir.run_checkpointer().unwrap();
     drop((dir, log));
     assert!((5 * MIB..6 * MIB).contains(&assert_same_as_a_full_scan(temp.path())));
 }
@@ -129,10 +129,10 @@ fn snapshot_is_not_replaced_before_a_checkpoint_has_the_high_watermark_of_the_ne
     let temp = fast_temp();
     let (dir, log) = with_snapshot(temp.path());
     fill(&log, 5, 0);
-    dir.write_back().unwrap();
+    dir.run_checkpointer().unwrap();
     dir.checkpoint().unwrap();
     log.set_high_watermark(log.log_end_offset());
-    (0..2).for_each(|_| _ = dir.write_back().unwrap());
+    (0..2).for_each(|_| _ = dir.run_checkpointer().unwrap());
     drop((dir, log));
     assert!((5 * MIB..6 * MIB).contains(&assert_same_as_a_full_scan(temp.path())));
 }

@@ -12,7 +12,7 @@ use clap::{Args, ValueEnum};
 use jackdaw_storage::inspect::{FileKind, abort_flag_base, loss_check_purpose, partition_dir};
 use serde_json::json;
 
-use crate::files::{self, Entry, FileError};
+use crate::files::{Entry, FileError};
 use crate::{CANNOT, DAMAGED, Format, SOUND, schema};
 use printer::{DumpError, Printer};
 
@@ -126,9 +126,14 @@ fn dump(path: &Path, args: &DumpArgs, printer: &mut Printer) -> Result<(), DumpE
     if !meta.is_dir() {
         return file(&Entry { name, path: path.to_path_buf(), is_dir: false, len: meta.len() }, args, printer);
     }
-    let (dirs, entries): (Vec<Entry>, Vec<Entry>) = files::list(path)?.into_iter().partition(|entry| entry.is_dir);
+    directory(path, args, printer)
+}
+
+fn directory(path: &Path, args: &DumpArgs, printer: &mut Printer) -> Result<(), DumpError> {
+    let (dirs, entries): (Vec<Entry>, Vec<Entry>) =
+        crate::journal::list(path)?.into_iter().partition(|entry| entry.is_dir);
     for entry in entries.iter().chain(&dirs) {
-        let result = if entry.is_dir { dump(&entry.path, args, printer) } else { file(entry, args, printer) };
+        let result = if entry.is_dir { directory(&entry.path, args, printer) } else { file(entry, args, printer) };
         match result {
             Err(DumpError::File(error)) => printer.cannot_read(&error),
             other => other?,

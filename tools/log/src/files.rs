@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 
 use jackdaw_storage::inspect::{ReadAt, SegmentReader};
 
+use crate::journal::{self, Extents};
+
 /// A file that cannot be looked at.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {what} {}: {error}", path.display())]
@@ -51,38 +53,65 @@ impl ReadAt for OnDisk {
     }
 }
 
-/// A segment file, continued by what only the journal has of it.
+/// A segment file with the bytes that the journal has of it.
 pub struct Segment {
-    file: OnDisk,
-    journaled: Vec<u8>,
+    /// `None` if a power failure has undone its creation.
+    file: Option<OnDisk>,
+    journaled: Extents,
+    len: u64,
+}
+
+impl Segment {
+    fn open(path: &Path, base: i64) -> Result<Segment, FileError> {
+        let mut journaled = journal::extents(path, base)?;
+        let has_start = journaled.first().is_some_and(|(position, _)| *position == 0);
+        let file = match OnDisk::open(path) {
+            Err(missing) if has_start && missing.error.kind() == io::ErrorKind::NotFound => None,
+            opened => Some(opened?),
+        };
+        let mut len = file.as_ref().map_or(0, |file| file.len);
+        journaled.retain(|(position, bytes)| {
+            let is_adjacent = *position <= len;
+            len = if is_adjacent { len.max(position + bytes.len() as u64) } else { len };
+            is_adjacent
+        });
+        Ok(Segment { file, journaled, len })
+    }
 }
 
 impl ReadAt for Segment {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        let in_file = self.file.len.saturating_sub(position).min(buffer.len() as u64) as usize;
-        let (first, rest) = buffer.split_at_mut(in_file);
-        let read = if first.is_empty() { 0 } else { self.file.read_at(first, position)? };
-        if read < in_file {
-            return Ok(read);
+        let size_below = |end: u64| end.saturating_sub(position).min(buffer.len() as u64) as usize;
+        let (size, in_file) = (size_below(self.len), size_below(self.file.as_ref().map_or(0, |file| file.len)));
+        if let Some(file) = self.file.as_ref().filter(|_| in_file > 0) {
+            let read = file.read_at(&mut buffer[..in_file], position)?;
+            if read < in_file {
+                return Ok(read);
+            }
         }
-        Ok(read + self.journaled.as_slice().read_at(rest, position.saturating_sub(self.file.len))?)
+        for (start, bytes) in &self.journaled {
+            let skipped = start.saturating_sub(position).min(size as u64) as usize;
+            bytes.as_slice().read_at(&mut buffer[skipped..size], position.saturating_sub(*start))?;
+        }
+        Ok(size)
     }
 }
 
 /// Reads the batches of a segment, or of a snapshot of metadata.
 pub fn segment(path: &Path, base: i64) -> Result<SegmentReader<Segment>, FileError> {
-    let (file, journaled) = crate::journal::continue_segment(path, base, || OnDisk::open(path))?;
-    let len = file.len + journaled.len() as u64;
-    Ok(SegmentReader::new(Segment { file, journaled }, len, base))
+    let segment = Segment::open(path, base)?;
+    let len = segment.len;
+    Ok(SegmentReader::new(segment, len, base))
 }
 
 /// The whole of a segment.
 pub fn segment_bytes(path: &Path, base: i64) -> Result<Vec<u8>, FileError> {
-    let (file, mut journaled) = crate::journal::continue_segment(path, base, || OnDisk::open(path))?;
-    let mut bytes = vec![0; file.len as usize];
-    file.file.read_exact_at(&mut bytes, 0).map_err(FileError::new("read", path))?;
-    bytes.append(&mut journaled);
-    Ok(bytes)
+    let segment = Segment::open(path, base)?;
+    let mut bytes = vec![0; segment.len as usize];
+    match segment.read_at(&mut bytes, 0).map_err(FileError::new("read", path))? {
+        read if read < bytes.len() => Err(FileError::new("read", path)(io::ErrorKind::UnexpectedEof.into())),
+        _ => Ok(bytes),
+    }
 }
 
 /// The whole of a small file; `None` if there is none.

@@ -23,24 +23,25 @@ fn logs_that_ask_during_a_sync_of_the_journal_share_the_next_one() {
 
 #[test]
 fn the_journal_has_its_turn_however_many_flushes_are_under_way() {
-    let mut turns = with_left(SYNC_THREADS + 1);
+    let mut turns = with_left(SYNC_THREADS);
     for log in 0..SYNC_THREADS {
         assert_eq!(turns.take(), Some((Turn::Flush, vec![log])));
     }
+    for log in [77, 78] {
+        turns.ask(log);
+        assert_eq!(turns.take(), Some((Turn::Journal, vec![log])));
+        turns.end(Turn::Journal, [log]);
+    }
     assert_eq!((turns.take(), turns.ready(), turns.under_way()), (None, 0, SYNC_THREADS));
-    turns.ask_for_tending();
-    turns.ask(77);
-    assert_eq!([turns.take(), turns.take()], [Some((Turn::Journal, vec![77])), Some((Turn::Tend, vec![]))]);
+    turns.end(Turn::Flush, []);
+    assert_eq!(turns.take(), Some((Turn::Flush, vec![77, 78])));
 }
 
 #[test]
-fn many_logs_are_flushed_at_once_and_no_other_beside_them() {
-    let mut turns = with_left(SYNC_TOGETHER);
-    assert_eq!(turns.take(), Some((Turn::FlushAll, (0..SYNC_TOGETHER).collect())));
-    turns.ask(77);
-    turns.take();
-    turns.end(Turn::Journal, [77]);
-    assert_eq!(turns.take(), None);
-    turns.end(Turn::FlushAll, []);
-    assert_eq!(turns.take(), Some((Turn::Flush, vec![77])));
+fn many_logs_are_divided_among_the_threads() {
+    for (logs, share) in [(5 * SYNC_THREADS, 5), (10_000, FLUSH_LOGS_MAX)] {
+        let mut turns = with_left(logs);
+        let shares = Vec::from_iter(std::iter::from_fn(|| turns.take()).map(|(_, logs)| logs.len()));
+        assert_eq!(shares, [share; SYNC_THREADS]);
+    }
 }

@@ -63,6 +63,7 @@ fn what_nobody_waits_for_is_synced_when_flush_ms_is_over() {
 
 /// Appends one record and waits until it is acknowledged; whether the journal alone has it then.
 fn is_journaled(partition: &Arc<Partition>) -> bool {
+    partition.flusher().dir().run_checkpointer().unwrap();
     produce(partition);
     let end = partition.log().log_end_offset();
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
@@ -109,7 +110,7 @@ fn a_log_is_synced_with_its_own_directory_though_its_partition_is_moved_meanwhil
 #[test]
 fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_of_a_hundred() {
     let config = Arc::new(Config::load(&ConfigSources::default()).unwrap().config.topic_defaults);
-    for count in [1, limits::SYNC_TOGETHER as i32 - 1, 100] {
+    for count in [1, limits::SYNC_THREADS as i32 + 1, 100] {
         let temp = tempfile::tempdir().unwrap();
         let dir = LogDir::open(temp.path(), LogDirOptions::new(1), &|_| config.log(), &|_| {}).unwrap();
         let flusher = Flusher::start(Arc::new(dir), Arc::new(Clock::new())).unwrap();

@@ -27,5 +27,5 @@ fn the_maps_of_all_directories_are_fewer_than_the_system_allows() {
         }
     }
     assert_eq!((share_of_maps(65_530, 1), share_of_maps(65_530, 2)), (16_382, 8_191));
-    assert_eq!((share_of_maps(1 << 30, 1), share_of_maps(0, 0)), (16_384, 1));
+    assert_eq!((share_of_maps(1 << 20, 1), share_of_maps(0, 0)), (262_144, 1));
 }

@@ -35,10 +35,8 @@ fn a_directory_is_busy_until_a_whole_period_was_quiet() {
 }
 
 #[test]
-fn emptying_yields_while_it_keeps_ahead_of_the_other_file() {
-    let yields = |(flushed, used)| Urgency::of_emptying(flushed, used) == Urgency::OnSchedule;
-    assert_eq!(
-        [(0.0, 0.1), (0.0, 0.2), (0.5, 0.4), (0.5, 0.5), (0.99, 0.8)].map(yields),
-        [true, false, true, false, false]
-    );
+fn logs_of_a_closed_file_are_hurried_only_if_the_journal_is_filling_up() {
+    let urgencies =
+        [(0.1, 0.1), (0.3, 0.3), (1.0, 0.0), (1.0, 0.6), (0.1, 1.0)].map(|(closed, other)| Urgency::of(closed, other));
+    assert_eq!(urgencies, [Urgency::Low, Urgency::Due, Urgency::Due, Urgency::High, Urgency::High]);
 }

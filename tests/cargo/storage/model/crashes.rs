@@ -71,7 +71,7 @@ impl Model {
 
     /// The machine stops within one.
     pub(crate) fn power_cut_in_the_middle(&mut self) {
-        // The journal is emptied first, which takes as many again.
+        // The log leaves the journal first, which takes as many again.
         let is_journaled = self.log.durable_offset() > self.log.flushed_offset();
         let operations = self.rng.random_range(0..if is_journaled { 28 } else { 14 });
         let before = (self.end, self.start);
@@ -147,6 +147,7 @@ impl Model {
             }
             7 => {
                 self.disk.cut_power_after(operations);
+                let _ = self.run_checkpointer();
                 let _ = self.dir().empty_journal().and_then(|()| self.dir().tend_journal());
             }
             _ => {

@@ -1,9 +1,11 @@
 //! What happens to the log, one random step at a time.
 
+use std::time::Duration;
+
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
     Append, AppendError, Buffering, CleanerMemory, CompactError, Compacted, CompactionHooks, Hold, Log, Origin, Pace,
-    TxnCheck,
+    StorageError, TxnCheck,
 };
 use rand::Rng;
 
@@ -38,7 +40,12 @@ impl Model {
             42..46 if self.config.compact => self.compact(),
             42..46 | 72..75 if self.is_tiered => self.delete_local(),
             42..46 => self.append(),
-            46..52 => self.flush(),
+            46..49 => self.flush(),
+            49..52 => {
+                let ran = self.run_checkpointer();
+                tell!(self, "checkpointer: {ran:?}, flushed at {}", self.log.flushed_offset());
+                ran.unwrap();
+            }
             52..54 => self.finish_recovery(),
             54..60 => self.checkpoint(),
             60..66 => self.delete_records(),
@@ -269,6 +276,15 @@ impl Model {
         tell!(self, "flush at {}", self.end);
         assert_eq!((self.log.flush().unwrap(), self.log.durable_offset()), (self.end, self.end));
         self.durable_end = self.end;
+    }
+
+    /// After a time in which the changes may have become due.
+    pub(crate) fn run_checkpointer(&mut self) -> Result<bool, StorageError> {
+        self.seconds += 15;
+        self.dir().set_time(Duration::from_secs(self.seconds));
+        let ran = self.dir().run_checkpointer();
+        self.durable_end = self.durable_end.max(self.log.flushed_offset());
+        ran
     }
 
     fn checkpoint(&mut self) {

@@ -30,7 +30,7 @@ type Offsets = HashMap<(String, i32), i64>;
 
 /// Checks a data directory, or a single partition's.
 pub(super) fn verify(dir: &Path, with_records: bool, threads: usize, report: &mut Report) -> Result<(), FileError> {
-    let entries = files::list(dir)?;
+    let entries = crate::journal::list(dir)?;
     let is_single = entries.iter().any(|entry| matches!(FileKind::of(&entry.name), FileKind::Segment { .. }));
     let root = if is_single { dir.canonicalize().map_err(FileError::new("find", dir))? } else { dir.to_path_buf() };
     let (root, partitions) = if is_single {

@@ -56,7 +56,7 @@ fn look(
     done: &dyn Fn(u64),
     report: &mut PartitionReport,
 ) -> Result<(), FileError> {
-    let files = files::list(&entry.path)?;
+    let files = crate::journal::list(&entry.path)?;
     let mut segments: Vec<(i64, &Entry)> = Vec::new();
     for file in files.iter().filter(|file| !file.is_dir) {
         match FileKind::of(&file.name) {
@@ -94,7 +94,32 @@ fn look(
     for (i, (base, file)) in segments.iter().enumerate() {
         walk.segment(*base, file, segments.get(i + 1).map(|(base, _)| *base))?;
     }
-    walk.finish(&entry.path, &files, &segments)
+    walk.finish(&entry.path, &files, &segments)?;
+    if !context.is_settled {
+        let recovery_point = walk.recovery_point;
+        excuse_unsynced_files(report, &segments, recovery_point);
+    }
+    Ok(())
+}
+
+/// After a crash, a file above the recovery point may be incomplete. That is no corruption if recovery rebuilds it.
+fn excuse_unsynced_files(report: &mut PartitionReport, segments: &[(i64, &Entry)], recovery_point: i64) {
+    let is_unsynced =
+        |base: i64| segments.iter().find(|(next, _)| *next > base).is_none_or(|(next, _)| *next >= recovery_point);
+    for finding in report.findings.iter_mut().filter(|finding| finding.kind == Kind::Damage) {
+        let is_rebuilt = match FileKind::of(&finding.file.file_name().unwrap_or_default().to_string_lossy()) {
+            FileKind::OffsetIndex { base } | FileKind::TimeIndex { base } | FileKind::TxnIndex { base } => {
+                is_unsynced(base)
+            }
+            FileKind::ProducerSnapshot { offset } => offset >= recovery_point,
+            FileKind::PartitionMetadata => recovery_point == 0,
+            _ => false,
+        };
+        if is_rebuilt {
+            finding.kind = Kind::Note;
+            finding.what.push_str("; it is above the recovery point, so recovery rebuilds it");
+        }
+    }
 }
 
 fn leftover(suffix: &str) -> &'static str {
@@ -303,7 +328,9 @@ impl Walk<'_> {
                 "epoch {} starts at offset {}, beyond the log end offset {end}",
                 start.epoch, start.start_offset
             );
-            self.report.damage(&dir.join("leader-epoch-checkpoint"), None, text);
+            // Recovery truncates the epochs with the log.
+            let kind = if self.context.is_settled { Kind::Damage } else { Kind::Note };
+            self.report.found(kind, &dir.join("leader-epoch-checkpoint"), None, text);
         }
         for file in files {
             match FileKind::of(&file.name) {

@@ -1,0 +1,132 @@
+//! Runs the [checkpointer](crate::checkpointer): flushes its groups, and reuses the journal's files after them.
+//!
+//! The checkpoint files follow by the bytes flushed, and then the recovery snapshots of the active segments. So the work of a
+//! recovery does not depend on how much was written.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::LogDir;
+use super::flush::{flush_group, flush_in_groups, unless_gone};
+use crate::checkpointer::{Group, Progress};
+use crate::error::StorageError;
+use crate::journal::{Key, Urgency};
+use crate::log::{Log, Scope};
+
+/// The checkpoint is written after this many flushed bytes.
+const CHECKPOINT_BYTES: u64 = 128 << 20;
+/// And no earlier than after this many for each log, because it has a line for each.
+const CHECKPOINT_BYTES_PER_LOG: u64 = 16 << 10;
+/// A file of the journal takes frames for this many periods of 2 s, so that it grows only with the rate of writes.
+const JOURNAL_PERIODS: u32 = 15;
+
+impl LogDir {
+    /// Sets what is called when [`LogDir::run_checkpointer`] is due, perhaps under a log's lock. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn set_checkpointer_waker(&self, wake: impl Fn() + Send + Sync + 'static) {
+        self.shared.checkpointer.waker.get_or_init(|| Box::new(wake));
+    }
+
+    /// Flushes the logs that are due, and returns whether it must be called again within a second or so. Blocks for the disk, but
+    /// delays no append. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn run_checkpointer(&self) -> Result<bool, StorageError> {
+        let (shared, queue) = (&self.shared, &self.shared.checkpointer.queue);
+        let progress = &mut *shared.checkpointer.progress.lock();
+        progress.snapshots.retain(|_, (log, _)| !log.is_deleted() && !log.is_moved());
+        progress.snapshots.values_mut().for_each(|(log, snapshots)| snapshots.store(log));
+        let tended = loop {
+            shared.disk.check_open()?;
+            self.close_excess_files();
+            let period = shared.disk.period.load(Ordering::Relaxed);
+            // A journal that cannot be reused must not stop the flushes.
+            let tended = self.reuse_journal(progress, period);
+            let (mark, urgency) = progress.journal_mark.zip(shared.journal.urgency()).unwrap_or((0, Urgency::Low));
+            let Some(group) = queue.lock().take_group(period, mark, urgency) else { break tended };
+            self.flush_due(progress, &group)?;
+        };
+        progress.advance_snapshots();
+        let is_waiting = !progress.snapshots.is_empty() || !queue.lock().numbers().is_empty();
+        tended.map(|()| is_waiting || shared.journal.used_and_total_bytes().0 > 0)
+    }
+
+    /// Closes a file of the journal for its age, and reuses a closed one once the queue has passed its logs. That flushes the logs
+    /// which the queue has missed, so no record depends on the queue.
+    fn reuse_journal(&self, progress: &mut Progress, period: u32) -> Result<(), StorageError> {
+        let (journal, queue) = (&self.shared.journal, &self.shared.checkpointer.queue);
+        let is_idle = queue.lock().numbers().is_empty();
+        journal.close_file_if(|first| is_idle || period.wrapping_sub(first) >= JOURNAL_PERIODS);
+        let has_closed_file = journal.urgency().is_some();
+        if has_closed_file {
+            let queued = queue.lock().numbers();
+            if queued.start < *progress.journal_mark.get_or_insert(queued.end) {
+                return Ok(());
+            }
+        }
+        progress.journal_mark = None;
+        if journal.needs_tending() || has_closed_file { self.tend_journal() } else { Ok(()) }
+    }
+
+    fn flush_due(&self, progress: &mut Progress, group: &Group) -> Result<(), StorageError> {
+        let (shared, mut logs) = (&self.shared, self.named(&group.old));
+        logs.iter().for_each(|log| log.note_dequeued());
+        logs.extend(self.named(&group.large));
+        for log in &logs {
+            let pending = progress.snapshots.entry(log.key()).or_insert_with(|| (Arc::clone(log), Default::default()));
+            pending.1.capture(&pending.0);
+        }
+        let frames = shared.journal.frames();
+        let has_producers = std::mem::replace(&mut progress.frames, frames) != frames;
+        let pause = || {
+            if has_producers && !group.pause.is_zero() {
+                std::thread::sleep(group.pause);
+            }
+        };
+        let mut flushed = Ok(());
+        for (at, result) in flush_group(&logs, Scope::Written, &pause) {
+            if let Err(error) = unless_gone(result)
+                && logs[at].quarantine().is_none()
+            {
+                logs[at].flush_in_background();
+                flushed = Err(error);
+            }
+        }
+        progress.advance_snapshots();
+        flushed?;
+        progress.since_checkpoint += group.bytes;
+        let log_count = shared.logs.lock().len() as u64;
+        if progress.since_checkpoint >= CHECKPOINT_BYTES.max(log_count * CHECKPOINT_BYTES_PER_LOG) {
+            progress.since_checkpoint = 0;
+            shared.checkpoint_if_due()?;
+        }
+        progress.snapshots.values_mut().for_each(|(log, snapshots)| snapshots.store(log));
+        Ok(())
+    }
+
+    fn named(&self, keys: &[Key]) -> Vec<Arc<Log>> {
+        let all = self.shared.logs.lock();
+        keys.iter().filter_map(|key| all.get(key).cloned()).collect()
+    }
+
+    /// If too many descriptors are open, closes those of synced files, and if that is not enough, flushes the logs of the others.
+    pub(super) fn close_excess_files(&self) {
+        let files = &self.shared.disk.files;
+        if files.is_over() {
+            files.shrink();
+        }
+        if !files.is_over() {
+            return;
+        }
+        let dirty: Vec<_> = self.logs().into_iter().filter(|log| log.has_dirty_file()).collect();
+        if !self.has_warned_of_files.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                dir = %self.path().display(), unsynced_logs = dirty.len(),
+                "syncing logs early to close their files: more partitions are being written than the open file limit \
+                 allows; raise the hard limit (LimitNOFILE, ulimit -Hn)"
+            );
+        }
+        // A failed disk reports itself, and the logs stay in the queue.
+        drop(flush_in_groups(&dirty));
+        files.shrink();
+    }
+}

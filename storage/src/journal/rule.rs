@@ -1,0 +1,62 @@
+//! Which entries of a journal count after a crash, for startup and for the log tools. Pure.
+
+use std::collections::HashMap;
+
+use uuid::Uuid;
+
+use super::frame::{Entry, Location};
+use super::scan::FrameId;
+use crate::checkpoint::{Offsets, decode_offsets};
+use crate::names::partition_of;
+
+/// It must have [seen](ReplayRule::note) all entries of both files, in any order, before it is used.
+pub(crate) struct ReplayRule {
+    recovery_points: Offsets,
+    /// The last such entry of each log.
+    forgotten: HashMap<String, FrameId>,
+    created: HashMap<String, (FrameId, Uuid)>,
+}
+
+impl ReplayRule {
+    /// `recovery_points` is the content of that checkpoint. If it is corrupt, no record is known to be synced.
+    pub(crate) fn new(recovery_points: &[u8]) -> ReplayRule {
+        let recovery_points = decode_offsets(recovery_points).unwrap_or_default();
+        ReplayRule { recovery_points, forgotten: HashMap::new(), created: HashMap::new() }
+    }
+
+    pub(crate) fn note(&mut self, frame: FrameId, entry: Entry<'_>) {
+        match entry {
+            Entry::Records(..) => {}
+            Entry::Create(directory, topic_id) => {
+                let last = self.created.entry(directory.to_owned()).or_insert((frame, topic_id));
+                *last = (frame, topic_id).max(*last);
+            }
+            Entry::Forget(directory) => {
+                let last = self.forgotten.entry(directory.to_owned()).or_insert(frame);
+                *last = frame.max(*last);
+            }
+        }
+    }
+
+    /// Whether these records replace the bytes of their segment. Those below the recovery point do not: a program that knows no
+    /// journal may have changed the log since.
+    pub(crate) fn applies(&self, frame: FrameId, location: Location<'_>) -> bool {
+        let is_unsynced = |(topic, partition): (&str, i32)| {
+            self.recovery_points.get(&(topic.to_owned(), partition)).is_none_or(|point| *point < location.end_offset)
+        };
+        self.valid_log(frame, location.directory).is_some_and(is_unsynced)
+    }
+
+    /// The topic, the partition and the topic id of each log whose creation is in the journal.
+    pub(crate) fn created(&self) -> impl Iterator<Item = (&str, i32, Uuid)> {
+        self.created.iter().filter_map(|(directory, (frame, topic_id))| {
+            self.valid_log(*frame, directory).map(|(topic, partition)| (topic, partition, *topic_id))
+        })
+    }
+
+    /// The topic and the partition of an entry, unless it is void or names no log.
+    fn valid_log<'a>(&self, frame: FrameId, directory: &'a str) -> Option<(&'a str, i32)> {
+        let is_void = self.forgotten.get(directory).is_some_and(|last| frame < *last);
+        partition_of(directory).filter(|_| !is_void && !directory.contains('/'))
+    }
+}
