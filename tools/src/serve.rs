@@ -224,6 +224,8 @@ fn request_runtime(config: &Config) -> std::io::Result<Runtime> {
         builder.worker_threads(cores + 1);
     }
     builder.max_blocking_threads(BLOCKING_THREADS + limits::THREADS_PER_DIRECTORY * config.log_dirs.len());
+    // A worker's queue holds 256 tasks. Sockets that a larger poll wakes would overflow it, and wait behind newer requests.
+    builder.max_io_events_per_tick(128).max_io_events_per_busy_tick(32);
     builder.enable_all().thread_name("worker").build()
 }
 
