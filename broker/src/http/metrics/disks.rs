@@ -1,4 +1,4 @@
-//! The metrics of log directories: space, failures, corruption and discarded records.
+//! The metrics of log directories: space, the journal, failures, corruption and discarded records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -14,13 +14,18 @@ use crate::partition::Flusher;
 /// The facts of a log directory that may take a wait for its disk.
 pub(super) struct DirReading {
     total_and_usable_bytes: Option<(u64, u64)>,
+    journal_used_and_total_bytes: (u64, u64),
     corrupt: Vec<DamagedRange>,
 }
 
 impl DirReading {
     pub(super) fn read(flusher: &Flusher) -> DirReading {
         let dir = flusher.dir();
-        DirReading { total_and_usable_bytes: dir.total_and_usable_bytes().ok(), corrupt: dir.damaged_ranges() }
+        DirReading {
+            total_and_usable_bytes: dir.total_and_usable_bytes().ok(),
+            journal_used_and_total_bytes: dir.journal_used_and_total_bytes(),
+            corrupt: dir.damaged_ranges(),
+        }
     }
 }
 
@@ -67,8 +72,22 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, states: &[DirState])
     scrape.gauge("kafka_log_logmanager_offlinelogdirectorycount", help, offline);
     let help = "Log directories that reject appends because the disk is full";
     scrape.gauge("jackdaw_log_dirs_full", help, dirs().filter(|dir| dir.is_full()).count());
+    collect_journal(scrape, broker, states);
     collect_corruption(scrape, states);
     collect_discarded(scrape, broker);
+}
+
+fn collect_journal(scrape: &mut Scrape, broker: &Broker, states: &[DirState]) {
+    let dirs = || broker.flushers().iter().map(|flusher| flusher.dir());
+    let bytes = |state: &DirState| state.reading.as_ref().map(|reading| reading.journal_used_and_total_bytes);
+    let rows: Vec<_> = dirs().zip(states).map(|(dir, state)| (labels(dir.path()), bytes(state))).collect();
+    let help = "Size of the frames in the log directory's journal";
+    scrape.gauge_rows("jackdaw_journal_used_bytes", help, &rows, |it| it.map(|(used, _)| used));
+    let help = "Size of the journal's files";
+    scrape.gauge_rows("jackdaw_journal_size_bytes", help, &rows, |it| it.map(|(_, total)| total));
+    let (used, limit) = dirs().find_map(|dir| dir.buffer_budget()).map_or((0, 0), |it| (it.used(), it.limit()));
+    scrape.gauge("jackdaw_journal_buffer_used_bytes", "Memory of the small appends that wait for their segments", used);
+    scrape.gauge("jackdaw_journal_buffer_limit_bytes", "The limit of that memory, log.journal.buffer.bytes", limit);
 }
 
 fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
