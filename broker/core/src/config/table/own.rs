@@ -164,12 +164,13 @@ pub(super) const BROKER_DEFS: &[Def] = &[
     row(
         "log.journal.max.bytes",
         Long,
-        Some("134217728"),
+        Some("1073741824"),
         Check::Range(0, MAX_LONG),
         Low,
         ReadOnly,
         "Jackdaw only. The maximum size of a log directory's journal, which makes small appends to many partitions \
-         durable with one sync. 0 disables the journal: each partition is then synced separately.",
+         durable with one sync. It grows with the rate of writes, to at most 1/32 of the free disk space. 0 disables the \
+         journal: each partition is then synced separately.",
     ),
     row(
         "broker.unresponsive.timeout.ms",
