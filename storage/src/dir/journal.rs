@@ -17,7 +17,7 @@ use crate::segment::BufferBudget;
 pub struct Journaled {
     /// The offset below which that log is on the disk.
     pub done: Vec<(usize, Result<i64, StorageError>)>,
-    /// These need a flush: they have much to sync or were truncated, or the journal is full or missing.
+    /// These need a flush: they have much to sync or were truncated, the journal is full or missing, or descriptors are short.
     pub left: Vec<usize>,
 }
 
@@ -34,6 +34,11 @@ impl LogDir {
         let is_busy = journal.load.is_busy(period);
         let (mut len, mut waiting) = (0, 0);
         for (at, log) in logs.iter().enumerate() {
+            // Its flush frees a descriptor, and slows the producers that use them up.
+            if disk.files.is_over() && log.has_dirty_file() {
+                journaled.left.push(at);
+                continue;
+            }
             let tail = log.tail().inspect(|tail| waiting += u64::from(tail.len()));
             match tail.filter(|tail| is_worth_journaling(tail.size(), is_busy)) {
                 Some(tail) if tail.len() == 0 => journaled.done.push((at, tail.finish())),

@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::ops::Range;
-use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -155,9 +154,7 @@ impl DataFile {
     /// Starts to write the dirty pages, without waiting for them. A later sync reports their errors.
     pub(crate) fn start_writeback(&self) {
         let _running = self.operations.begin();
-        #[expect(unsafe_code, reason = "rustix does not wrap sync_file_range")]
-        // SAFETY: the call takes no pointer, and the descriptor is open.
-        let _ = unsafe { libc::sync_file_range(self.file.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WRITE) };
+        super::map::start_writeback(&self.file);
     }
 
     /// `fdatasync`: bytes and length are on the disk when it returns.

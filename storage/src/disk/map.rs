@@ -1,5 +1,6 @@
-//! Read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
-//! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] unmaps the free pages of the heap.
+//! The only unsafe code of the crate: read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
+//! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] unmaps the free pages of the heap, and
+//! [`start_writeback`] writes the dirty ones of a file.
 
 pub(super) mod faults;
 pub(super) mod list;
@@ -35,6 +36,13 @@ pub fn trim_heap() {
     #[expect(unsafe_code, reason = "rustix does not wrap the allocator")]
     // SAFETY: the function has no precondition, takes the allocator's locks, and touches only free memory.
     let _ = unsafe { libc::malloc_trim(0) };
+}
+
+/// Starts to write the dirty pages of a file, without waiting for them.
+pub(super) fn start_writeback(file: &impl std::os::fd::AsRawFd) {
+    #[expect(unsafe_code, reason = "rustix does not wrap sync_file_range")]
+    // SAFETY: the call takes no pointer, and changes no content.
+    let _ = unsafe { libc::sync_file_range(file.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WRITE) };
 }
 
 impl AsRef<[u8]> for Map {

@@ -167,8 +167,10 @@ impl Log {
         };
         cursor.last_tail =
             cursor.last_tail.followed_by(rolled.as_ref().map_or(0, Extent::len).saturating_add(active.len()));
-        let (size, is_check_due) = (cursor.last_tail, cursor.checked_period.replace(period) != Some(period));
         let is_first = cursor.is_new_log && (cursor.segment.base(), cursor.position) == (0, 0);
+        // The first frame of a new log replaces a flush, which has a check of its own.
+        let (size, is_check_due) =
+            (cursor.last_tail, is_first || cursor.checked_period.replace(period) != Some(period));
         drop(locked);
         let creation = is_first.then(|| Entry::Create(directory, self.topic_id()));
         let unchecked = if is_check_due { Some(active.segment.borrow_file().ok()?) } else { None };

@@ -356,6 +356,8 @@ fn a_data_directory_that_is_removed_or_replaced_under_it_takes_no_more_records()
         let mut client = broker.client();
         requests::create_topic(&mut client, "lost", 1);
         requests::produce(&mut client, "lost", 0, &Batch::of(["once"]));
+        // Its creation would fail first, with another message.
+        broker.wait_for("the journal", || broker.data_dir().join(".has-journal-b").exists());
         std::fs::remove_dir_all(broker.data_dir()).unwrap();
         if is_replaced {
             std::fs::create_dir(broker.data_dir()).unwrap();

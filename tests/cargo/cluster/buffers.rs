@@ -51,6 +51,38 @@ fn records_that_only_the_journals_have_are_dumped_and_survive_a_kill_of_all_node
 }
 
 #[test]
+fn log_tools_find_all_records_and_no_corruption_in_what_a_power_failure_leaves() {
+    let mut cluster = Cluster::start(3);
+    // The first write creates the journal, which then has the whole next topic.
+    create_topic(&cluster, "earlier", &[1, 2, 3]);
+    cluster.wait_for("the journals", |cluster| {
+        cluster.produce("earlier", 0, &numbered(0, 1));
+        cluster.ids().into_iter().all(|node| cluster.data_dir(node).join(".has-journal-b").exists()).then_some(())
+    });
+    let count = produce_until_buffered(&cluster);
+    cluster.kill_all(&[1, 2, 3]);
+    let partition = |node| cluster.data_dir(node).join(format!("{TOPIC}-0"));
+    let segment = |node| partition(node).join(format!("{:020}.log", 0));
+    // Lengths reach the disk before the data, and names after it.
+    std::fs::write(segment(1), vec![0; numbered(0, 1).bytes().len()]).unwrap();
+    std::fs::write(segment(1).with_extension("snapshot"), []).unwrap();
+    std::fs::remove_file(segment(2)).unwrap();
+    std::fs::remove_dir_all(partition(3)).unwrap();
+    for node in cluster.ids() {
+        let log =
+            |arguments: &[&str]| commands::run(Command::new(binary()).args(arguments).arg(cluster.data_dir(node)), "");
+        log(&["log", "verify"]).expect(0);
+        let dump = log(&["log", "dump", "--records"]).out;
+        let (_, of_topic) = dump.split_once(&format!("{TOPIC}-0/{:020}.log", 0)).expect(&dump);
+        assert!(of_topic.contains(&expected(count)[count - 1]), "node {node}: {dump}");
+    }
+    cluster.ids().into_iter().for_each(|node| cluster.launch(node));
+    cluster.ids().into_iter().for_each(|node| cluster.wait_ready(node));
+    cluster.wait_isr(TOPIC, 0, &[1, 2, 3]);
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(count));
+}
+
+#[test]
 fn a_record_with_acks_1_is_in_the_leaders_file_when_it_is_acknowledged() {
     let cluster = Cluster::start(3);
     let count = produce_until_buffered(&cluster);

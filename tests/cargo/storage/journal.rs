@@ -450,6 +450,33 @@ fn a_stored_journal_of_format_2_gives_its_records_to_a_segment_that_lacks_them()
     assert_eq!(values(&only_log(&open(machine.temp.path(), &machine.config))), ["first", "second"]);
 }
 
+/// Written down by hand too.
+#[test]
+fn a_stored_journal_of_format_3_creates_a_log_without_the_entries_that_it_has_voided() {
+    let machine = Machine::new(LogConfig::default());
+    machine.dir.clear_suspects().unwrap();
+    drop(machine.dir);
+    let crc = |bytes: &[u8]| jackdaw_protocol::crc::crc32c(bytes).to_be_bytes();
+    let len = |bytes: &[u8]| (bytes.len() as u32).to_be_bytes();
+    let entry = |base: i64, end: i64, bytes: &[u8]| {
+        [&b"\x08orders-0"[..], &base.to_be_bytes(), &[0; 4], &end.to_be_bytes(), &len(bytes), bytes].concat()
+    };
+    let new_log = |id: u128, value| [entry(-2, 0, &id.to_be_bytes()), entry(0, 1, keyed(value).bytes())].concat();
+    let files = [
+        ("journal-b", 1_u64, vec![new_log(8, "deleted")]),
+        ("journal-a", 2, vec![entry(-1, 0, &[]), new_log(9, "new")]),
+    ];
+    for (name, sequence, frames) in files {
+        let head = [&b"JDJN\0\0\0\x03any salt"[..], &sequence.to_be_bytes()].concat();
+        let frames = frames.iter().map(|entries| [&b"any salt"[..], &len(entries), &crc(entries), entries].concat());
+        let mut blocks = Vec::from_iter([[&head[..], &crc(&head)].concat()].into_iter().chain(frames));
+        blocks.iter_mut().for_each(|block| block.resize(4096, 0));
+        std::fs::write(machine.temp.path().join(name), blocks.concat()).unwrap();
+    }
+    let log = only_log(&open(machine.temp.path(), &machine.config));
+    assert_eq!((values(&log), log.topic_id()), (vec!["new".to_owned()], Uuid::from_u128(9)));
+}
+
 #[test]
 fn a_journal_of_a_later_release_is_refused_and_kept() {
     let machine = Machine::new(LogConfig::default());
