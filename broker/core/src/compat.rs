@@ -44,8 +44,6 @@ pub(crate) mod limits {
     pub const QUIET_CHECK: std::time::Duration = std::time::Duration::from_secs(5);
     /// Not used: no commit waits for a sync of the whole file system.
     pub const SYNC_TOGETHER: usize = 32;
-    /// Not used: the checkpointer flushes a new log like any other.
-    pub const NEW_LOG_SYNC: std::time::Duration = std::time::Duration::from_secs(5);
 }
 
 pub(crate) mod metadata {

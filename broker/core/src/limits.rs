@@ -291,6 +291,9 @@ pub const THREADS_PER_DIRECTORY: usize = QUEUED_APPEND_THREADS + DISK_JOB_THREAD
 /// take little longer than one.
 pub const SYNC_THREADS: usize = 8;
 
+/// A new log whose creation the journal cannot record is flushed after this time, even without a record.
+pub const NEW_LOG_SYNC: Duration = Duration::from_secs(5);
+
 /// Bytes of a partition on its way to another log directory that are copied before it is the next one's turn; with less
 /// than this left, the copy takes over.
 pub const MOVE_CHUNK_BYTES: usize = 1024 * 1024;

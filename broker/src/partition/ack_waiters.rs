@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{Log, StorageError};
 
@@ -283,9 +284,14 @@ impl Partition {
         Ok(())
     }
 
-    /// To be called for a log whose topic id is new on its disk. The checkpointer syncs that, even if nothing is appended.
+    /// To be called for a log whose topic id is new on its disk, so that it is synced even if nothing is appended.
     pub fn sync_soon(self: &Arc<Self>) {
-        self.log().flush_in_background();
+        let ms = self.with_config(|config| config.flush_ms);
+        let within = Duration::from_millis(u64::try_from(ms).unwrap_or(0)).min(limits::NEW_LOG_SYNC);
+        let location = self.location.load_full();
+        // This flushes only a log that the journal cannot recreate, which a power failure would make suspect.
+        location.flusher.ask_within(self, &location, within);
+        location.log.flush_in_background();
     }
 
     pub(crate) fn ask_for_sync(self: &Arc<Self>) {

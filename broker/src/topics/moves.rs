@@ -412,7 +412,7 @@ impl Hosting {
             partition.update_config(partition.topic_config());
         }
         // The last of it was copied and not synced, and nobody may write any more.
-        partition.ask_for_sync();
+        partition.sync_soon();
         let left = Left { dir: running.dir, flusher: from.clone(), log: old.clone(), since: self.clock.monotonic() };
         self.moves.state.lock().left.push(left);
         tracing::info!(

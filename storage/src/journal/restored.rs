@@ -11,7 +11,7 @@ use super::frame::Location;
 use crate::checkpoint::{PARTITION_METADATA, encode_partition_metadata};
 use crate::disk::Disk;
 use crate::error::StorageError;
-use crate::names::{base_of, file_name};
+use crate::names::file_name;
 
 /// From so many segments on, syncing the file system is cheaper, though a killed broker may have left much more in it.
 const SYNC_TOGETHER_MIN: usize = 128;
@@ -58,8 +58,10 @@ impl Restored {
         if disk.read_file(&path)?.is_none_or(|stored| stored != metadata) {
             disk.write_file(&path, &metadata)?;
         }
-        if !disk.list(&partition)?.iter().any(|file| base_of(&file.name, "log").is_some()) {
-            disk.open_data(&partition.join(file_name(0, "log")), true)?;
+        // Only a flushed log can have deleted its first segment.
+        let first = partition.join(file_name(0, "log"));
+        if !disk.exists(&first)? {
+            disk.open_data(&first, true)?;
         }
         self.created.push(partition);
         Ok(())

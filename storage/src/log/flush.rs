@@ -334,6 +334,9 @@ impl<'a> FlushJob<'a> {
         }
         let mut writer = log.writer.lock();
         writer.sealed.extend(unwritten);
+        if !is_complete {
+            log.queue_for_flush(&mut writer);
+        }
         let is_current = !writer.fresh && Arc::ptr_eq(&self.active, &writer.active);
         log.journal.note_flush(&self.active, End { offset: self.end, size: self.size }, is_current);
         if epochs == EpochFile::Behind {

@@ -101,7 +101,20 @@ impl Journal {
         }
         let recovery_points = files::small(&root.join("recovery-point-offset-checkpoint"))?.unwrap_or_default();
         let mut segments = HashMap::<_, BTreeMap<_, Extents>>::new();
-        let add = |directory: &str, base, position, bytes: &[u8]| {
+        let (is_in_use, mut file_lens) = (files::is_locked(&root)?, HashMap::new());
+        let add = |directory: &str, base, mut position: u64, mut bytes: &[u8]| {
+            // No file of a running broker has lost bytes, and it may replace one while the command runs.
+            if is_in_use {
+                let measure = || root.join(directory).join(segment_file_name(base, "log")).metadata();
+                let len = file_lens
+                    .entry((directory.to_owned(), base))
+                    .or_insert_with(|| measure().map_or(u64::MAX, |it| it.len()));
+                let written = len.saturating_sub(position).min(bytes.len() as u64);
+                (position, bytes) = (position + written, &bytes[written as usize..]);
+            }
+            if bytes.is_empty() {
+                return;
+            }
             let extents = segments.entry(directory.to_owned()).or_default().entry(base).or_default();
             match extents.last_mut() {
                 Some((start, last)) if *start + last.len() as u64 == position => last.extend_from_slice(bytes),
@@ -112,24 +125,9 @@ impl Journal {
         let mut created = read.map_err(FileError::new("read the journal of", &root))?;
         // Either file may have the earlier ones.
         segments.values_mut().flat_map(BTreeMap::values_mut).for_each(|it| it.sort_by_key(|(position, _)| *position));
-        let is_in_use = files::is_locked(&root)?;
         if is_in_use {
-            // No file has lost bytes, and the broker may replace one while the command runs.
             created.clear();
-            segments.iter_mut().for_each(|(directory, segments)| keep_unwritten(&root.join(directory), segments));
         }
         Ok(Journal { root, segments, created, is_in_use })
-    }
-}
-
-/// Drops the bytes that the files of a partition have.
-fn keep_unwritten(partition: &Path, segments: &mut BTreeMap<i64, Extents>) {
-    for (base, extents) in segments {
-        let len = partition.join(segment_file_name(*base, "log")).metadata().map_or(u64::MAX, |it| it.len());
-        extents.retain(|(position, bytes)| position + bytes.len() as u64 > len);
-        for (position, bytes) in extents.iter_mut().filter(|(position, _)| *position < len) {
-            bytes.drain(..(len - *position) as usize);
-            *position = len;
-        }
     }
 }

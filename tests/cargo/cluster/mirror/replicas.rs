@@ -4,7 +4,7 @@ use bytes::Bytes;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::transactions::{self, COMMITTED};
-use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, requests};
+use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, log_dirs, requests};
 
 use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, fetch, stored, ten};
 use super::support::{Destination, request};
@@ -40,9 +40,9 @@ fn assert_replicas(cluster: &Cluster, nodes: &[i32], (start, end): (i64, i64), e
 }
 
 fn log_bytes(cluster: &Cluster, node: i32) -> u64 {
-    let files = std::fs::read_dir(cluster.data_dir(node).join(format!("{TOPIC}-0"))).unwrap().flatten();
-    let logs = files.filter(|file| file.path().extension().is_some_and(|suffix| suffix == "log"));
-    logs.map(|file| file.metadata().unwrap().len()).sum()
+    let dirs = log_dirs::describe(&mut cluster.client(node)).results;
+    let topics = dirs.iter().flat_map(|dir| &dir.topics).filter(|topic| topic.name.as_str() == TOPIC);
+    topics.flat_map(|topic| &topic.partitions).map(|partition| partition.partition_size.unsigned_abs()).sum()
 }
 
 /// Copies `batches` while the leader's successor is paused, and then kills the leader. The third replica is ahead of the new
