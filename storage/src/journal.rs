@@ -282,7 +282,7 @@ impl Journal {
         let is_durable = self.write_and_sync(&in_flight, disk, frame, std::iter::empty())?;
         if is_durable {
             for half in &mut self.state.lock().halves {
-                logs.iter().for_each(|log| _ = half.logs.remove(*log));
+                logs.iter().for_each(|log| _ = half.logs.remove_entry(*log));
             }
         }
         Ok(is_durable)

@@ -117,7 +117,7 @@ impl Queue {
     }
 
     fn take_bytes(&mut self, log: &Key) -> u64 {
-        let bytes = self.unflushed.remove(log).map_or(0, |it| it.bytes);
+        let bytes = self.unflushed.remove_entry(log).map_or(0, |(_, it)| it.bytes);
         self.bytes -= bytes;
         bytes
     }
