@@ -53,11 +53,11 @@ fn wait_entries(cluster: &Cluster, node: i32, count: usize) {
 fn assert_replicated(cluster: &Cluster, name: &str, records: usize) {
     (0..2).for_each(|index| cluster.wait_isr(name, index, &cluster.ids()));
     assert_eq!(texts(&cluster.read_all(name, 0)), expected(records), "[DATA_LOSS]");
-    // The dump includes the records that only the journal has.
+    // The dump's table includes the records that only the journal has, but its heading has the size of the file.
     let segment = |node| {
         let mut dump = Command::new(broker::binary());
         dump.args(["log", "dump", "--records", &format!("{name}-0/{:020}.log", 0)]).current_dir(cluster.data_dir(node));
-        commands::run(&mut dump, "").expect(0).out.clone()
+        commands::run(&mut dump, "").expect(0).out.split_once("POSITION").unwrap().1.to_owned()
     };
     for node in cluster.ids() {
         assert_eq!(segment(node), segment(1), "[DATA_LOSS] on node {node}");
