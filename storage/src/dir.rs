@@ -460,7 +460,7 @@ impl LogDir {
         } else {
             unsynced.iter().try_for_each(|path| self.shared.disk.sync_path(path))?;
         }
-        if self.logs().iter().any(|log| log.checkpointed.load(Ordering::Acquire) < 0) {
+        if self.logs().iter().any(|log| log.stored.recovery_point() < 0) {
             disk.checkpoint_due.store(true, Ordering::SeqCst); // the next start counts the logs that the files speak of
         }
         self.shared.checkpoint_if_due()?;

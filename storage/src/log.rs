@@ -8,12 +8,14 @@ mod append;
 mod buffering;
 mod close;
 mod compact;
+mod compaction_lock;
 mod compaction_pass;
 mod copy;
 mod copy_id;
 mod corruption;
 mod directory;
 mod discard;
+mod due_work;
 pub(crate) mod excerpt;
 mod fence;
 mod flush;
@@ -25,10 +27,12 @@ mod listed;
 mod local;
 mod lookup;
 mod moving;
+mod offsets;
 mod overdue;
 mod producer_limit;
 mod read;
 mod recent;
+mod removal;
 mod replace;
 mod reservation;
 mod reserve;
@@ -37,6 +41,7 @@ mod roll;
 mod rollback;
 mod segments;
 mod start_file;
+mod stored_offsets;
 mod tiered;
 mod truncate;
 mod types;
@@ -62,19 +67,24 @@ use crate::producers::{ProducerState, Producers};
 use crate::segment::{End, Segment};
 use crate::tiering::Tiering;
 
+use compaction_lock::CompactionLock;
 pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
+use due_work::DueWork;
 pub(crate) use flush::{EpochFile, FlushJob, Scope};
 use journaled::JournalState;
 pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;
+use offsets::Offsets;
 use recent::Recent;
 pub(crate) use recent::period_at;
+use removal::Removal;
 use reservation::Reservation;
 pub use retain::{Dropped, Outlook, Retained};
 use roll::Prepared;
 pub(crate) use roll::SealedFiles;
 use segments::Segments;
+use stored_offsets::StoredOffsets;
 pub use types::{Append, Appended, Buffering, Slice, TimestampOffset};
 
 /// The log of one partition. All methods may be called from any thread.
@@ -91,60 +101,26 @@ pub struct Log {
     segments: ArcSwap<Segments>,
     /// The segments before those whose files are not removed yet, oldest first. Changed under the flush lock.
     pending_removal: ArcSwapOption<Vec<Arc<Segment>>>,
-    start: AtomicI64,
-    /// At least `start`. The records between the two are only in tiered storage.
-    local_start: AtomicI64,
-    end: AtomicI64,
-    high_watermark: AtomicI64,
-    /// The records below it were loaded from the disk, with the high watermark of an earlier checkpoint.
-    loaded_end: AtomicI64,
+    pub(crate) offsets: Offsets,
+    pub(crate) stored: StoredOffsets,
     recent: Recent,
-    /// `i64::MAX` while there is none.
-    first_unstable: AtomicI64,
     /// Some transaction has ended whose marker is not below the high watermark.
     has_unreplicated: AtomicBool,
-    /// Everything below is on the disk: data, snapshots, epochs and names. The recovery point.
-    flushed: AtomicI64,
     journal: JournalState,
     writer: Mutex<Writer>,
     /// Appends in a leader epoch below this one are rejected.
     fence: AtomicI32,
     /// Held while syncing, never together with waiting for an append.
     flush_lock: Mutex<()>,
-    /// [`Log::tend`] has something to do.
-    untended: AtomicBool,
-    /// The stored segment list is missing or incomplete.
-    is_list_due: AtomicBool,
-    /// Which time indexes are complete was stored since startup.
-    has_stored_times: AtomicBool,
+    compaction: CompactionLock,
+    pub(crate) due: DueWork,
+    /// The time of the next retention check if the log does not change; `i64::MAX` for never.
+    pub(crate) retention_check_ms: AtomicI64,
     /// The base offset in the name of the start marker, if that file exists.
     marked_base: AtomicI64,
-    /// The local start offset when the log was loaded, or a lower one at which it has started over. A crash may have brought
-    /// back older states of the segments below it.
-    loaded_start: AtomicI64,
-    /// The log start offset in the directory's checkpoint on the disk; 0 if unknown.
-    pub(crate) checkpointed_start: AtomicI64,
-    /// The log start offset at the last [`Log::sync_log_start`].
-    synced_start: AtomicI64,
-    /// Retention has been told that something happened here, and has not looked yet.
-    pub(crate) stirred: AtomicBool,
-    /// When retention will look in any case; `i64::MAX` for never.
-    pub(crate) look_at_ms: AtomicI64,
-    /// Not below what the file of recovery points says of this log; -1 if it says nothing.
-    pub(crate) checkpointed: AtomicI64,
-    /// The high watermark in the last checkpoint since the log was opened, or -1.
-    pub(crate) checkpointed_high_watermark: AtomicI64,
-    /// Neither the recovery point nor the high watermark on the disk is below it; -1 if unknown.
-    pub(crate) checkpointed_floor: AtomicI64,
-    deleted: AtomicBool,
-    /// Another log, in another directory, has taken its place: it can be read for a while, and takes nothing more.
-    moved: AtomicBool,
-    /// Held by a compaction from its beginning to its end, and by whoever must not meet one.
-    cleaning: Mutex<()>,
-    /// How many wait for the compaction to give up.
-    cleaning_unwanted: AtomicU32,
-    /// How often the end of the log was cut off.
-    cuts: AtomicU32,
+    removal: Removal,
+    /// The number of truncations since the log was opened.
+    truncations: AtomicU32,
     /// Boxed, as is all that few logs have: most partitions are sound and idle.
     damage: Option<Box<Damage>>,
 }
@@ -242,12 +218,11 @@ pub(crate) struct LogParts {
 
 impl Log {
     pub(crate) fn new(parts: LogParts) -> Log {
+        let end = parts.writer.end.offset;
+        let offsets = Offsets::new(parts.start, parts.local_start, parts.high_watermark, end, parts.flushed);
         let mut writer = parts.writer;
-        let end = writer.end.offset;
-        let start = parts.start.min(end);
-        let local_start = parts.local_start.clamp(start, end);
-        let high_watermark = parts.high_watermark.clamp(local_start, end);
-        writer.producers.on_high_watermark(high_watermark);
+        writer.producers.on_high_watermark(offsets.high_watermark());
+        offsets.publish_first_unstable(writer.producers.first_unstable_offset());
         let is_synced = writer.closed_at == Some(end) && !writer.has_more_than_records();
         let is_known = !parts.topic_id.is_nil();
         Log {
@@ -259,38 +234,22 @@ impl Log {
             shared: parts.shared,
             config: ArcSwap::new(parts.config),
             tiering: ArcSwapOption::empty(),
-            checkpointed_start: AtomicI64::new(0),
-            synced_start: AtomicI64::new(0),
             marked_base: AtomicI64::new(parts.segments[0].base()),
             segments: ArcSwap::from_pointee(parts.segments.into()),
             pending_removal: ArcSwapOption::empty(),
-            start: AtomicI64::new(start),
-            local_start: AtomicI64::new(local_start),
-            end: AtomicI64::new(end),
-            high_watermark: AtomicI64::new(high_watermark),
-            loaded_start: AtomicI64::new(local_start),
-            loaded_end: AtomicI64::new(end),
+            offsets,
+            stored: StoredOffsets::unknown(),
             recent: Recent::new(),
-            first_unstable: AtomicI64::new(writer.producers.first_unstable_offset().unwrap_or(i64::MAX)),
             has_unreplicated: AtomicBool::new(writer.producers.has_unreplicated()),
-            flushed: AtomicI64::new(parts.flushed),
             journal: JournalState::new(is_synced.then_some(&writer.active)),
             writer: Mutex::new(writer),
             fence: AtomicI32::new(i32::MIN),
             flush_lock: Mutex::new(()),
-            checkpointed: AtomicI64::new(-1),
-            checkpointed_high_watermark: AtomicI64::new(-1),
-            checkpointed_floor: AtomicI64::new(-1),
-            deleted: AtomicBool::new(false),
-            untended: AtomicBool::new(false),
-            is_list_due: AtomicBool::new(false),
-            has_stored_times: AtomicBool::new(false),
-            stirred: AtomicBool::new(false),
-            look_at_ms: AtomicI64::new(i64::MAX),
-            moved: AtomicBool::new(false),
-            cleaning: Mutex::new(()),
-            cleaning_unwanted: AtomicU32::new(0),
-            cuts: AtomicU32::new(0),
+            compaction: CompactionLock::default(),
+            due: DueWork::default(),
+            retention_check_ms: AtomicI64::new(i64::MAX),
+            removal: Removal::default(),
+            truncations: AtomicU32::new(0),
             damage: parts.damage.map(Box::new),
         }
     }
@@ -342,17 +301,17 @@ impl Log {
 
     /// The first offset that may be read, here or from tiered storage.
     pub fn log_start_offset(&self) -> i64 {
-        self.start.load(Ordering::Acquire)
+        self.offsets.start()
     }
 
     /// The offset that the next record gets.
     pub fn log_end_offset(&self) -> i64 {
-        self.end.load(Ordering::Acquire)
+        self.offsets.end()
     }
 
     /// Below it, records are on every replica that must have them.
     pub fn high_watermark(&self) -> i64 {
-        self.high_watermark.load(Ordering::Acquire)
+        self.offsets.high_watermark()
     }
 
     /// Raises the high watermark, never beyond the log end, never down; returns the value now in force.
@@ -368,13 +327,13 @@ impl Log {
     pub fn last_stable_offset(&self) -> i64 {
         // In this order: a transaction below the high watermark just read has been published before.
         let high_watermark = self.high_watermark();
-        let stable = high_watermark.min(self.first_unstable.load(Ordering::Acquire));
+        let stable = high_watermark.min(self.offsets.first_unstable());
         stable.max(self.log_start_offset())
     }
 
     /// Everything below it is on the disk, in the log's own files: the recovery point.
     pub fn flushed_offset(&self) -> i64 {
-        self.flushed.load(Ordering::Acquire)
+        self.offsets.recovery_point()
     }
 
     /// Everything below it outlasts a crash: it is synced in its segments, or in the journal.
@@ -437,7 +396,7 @@ impl Log {
         let config = config.into();
         let is_compacted = config.compact;
         self.config.store(config);
-        self.stir();
+        self.queue_for_retention();
         if is_compacted {
             self.queue_for_compaction();
             self.queue_for_roll();
@@ -445,13 +404,11 @@ impl Log {
     }
 
     /// Something may have brought records nearer to their end: retention has to look.
-    pub(crate) fn stir(&self) {
-        // SeqCst pairs with the store before that look: either it sees what happened, or this sees the store.
-        if !self.stirred.load(Ordering::SeqCst)
-            && !self.stirred.swap(true, Ordering::SeqCst)
+    pub(crate) fn queue_for_retention(&self) {
+        if self.due.request_retention_check()
             && let Some(shared) = self.shared.upgrade()
         {
-            shared.look_at(self);
+            shared.queue_for_retention(self);
         }
     }
 
@@ -528,10 +485,10 @@ impl Log {
     /// `Err` when this is no longer the partition's log, or it is damaged.
     fn check_here(&self) -> Result<(), StorageError> {
         // One that has moved is deleted soon afterwards, and the partition goes on elsewhere all the same.
-        if self.moved.load(Ordering::Acquire) {
+        if self.removal.is_moved() {
             return Err(self.moved_error());
         }
-        if self.deleted.load(Ordering::Acquire) {
+        if self.removal.is_deleted() {
             return Err(self.deleted_error());
         }
         if let Some(damage) = &self.damage {
@@ -555,18 +512,18 @@ impl Log {
         if let Err(error) = writer.active.release_buffer() {
             tracing::warn!(path = %self.path.display(), %error, "cannot write the last records of a log before its removal");
         }
-        self.deleted.store(true, Ordering::Release);
+        self.removal.mark_deleted();
         drop(writer);
         self.segments.load().iter().for_each(|s| s.retire());
     }
 
     /// Whether the log was deleted; its holders should let go.
     pub fn is_deleted(&self) -> bool {
-        self.deleted.load(Ordering::Acquire)
+        self.removal.is_deleted()
     }
 
     fn publish_stability(&self, producers: &Producers) {
-        self.first_unstable.store(producers.first_unstable_offset().unwrap_or(i64::MAX), Ordering::Release);
+        self.offsets.publish_first_unstable(producers.first_unstable_offset());
         self.has_unreplicated.store(producers.has_unreplicated(), Ordering::Release);
     }
 }

@@ -168,7 +168,7 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
         loader.warn_of_unlisted_gaps(&listing);
     }
     let loaded = loader.finish(topic_id, stored_epochs.as_ref(), remote)?;
-    loaded.log.checkpointed_start.store(checkpointed_start, Ordering::Release);
+    loaded.log.stored.set_start(checkpointed_start);
     if let Some(base) = listing.marked_base {
         loaded.log.adopt_start_marker(base);
     }

@@ -112,9 +112,9 @@ fn load_topic(
     });
     let mut logs = shared.logs.lock();
     let mut loaded = HashSet::with_capacity(topic.logs.len());
-    for mut log in chunks.into_iter().flatten() {
+    for log in chunks.into_iter().flatten() {
         loaded.insert(log.partition());
-        *log.checkpointed_start.get_mut() = log.log_start_offset();
+        log.stored.set_start(log.log_start_offset());
         if log.segment_count() > 1 {
             shared.queue_for_compaction(&log);
         }

@@ -40,7 +40,7 @@ pub struct FutureLog {
     log: Arc<Log>,
     to: Arc<Shared>,
     /// How often the source's end had been cut off when the copy began.
-    cuts: u32,
+    truncations: u32,
 }
 
 /// The moves into a directory that the last broker did not finish.
@@ -72,7 +72,7 @@ impl LogDir {
         to.settle_cleaned()?;
         let key = (Arc::clone(source.topic_arc()), source.partition());
         source.stop_cleaning();
-        let cuts = source.cuts();
+        let truncations = source.truncations();
         let begin = || {
             let base = source.first_base();
             let config = source.config();
@@ -81,7 +81,7 @@ impl LogDir {
             Ok(log)
         };
         match begin() {
-            Ok(log) => Ok(FutureLog { source: Arc::clone(source), from, log, to, cuts }),
+            Ok(log) => Ok(FutureLog { source: Arc::clone(source), from, log, to, truncations }),
             Err(error) => {
                 source.allow_cleaning();
                 Err(error)
@@ -137,7 +137,7 @@ impl FutureLog {
     /// Copies about `max_bytes` more, at least one batch; returns how many bytes that were, none once there is nothing
     /// more. Waits for both disks.
     pub fn copy(&self, max_bytes: usize) -> Result<usize, StorageError> {
-        if self.source.cuts() != self.cuts {
+        if self.source.truncations() != self.truncations {
             return Err(self.source.truncated_error());
         }
         let copied = self.log.copy_from(&self.source, max_bytes)?;
@@ -209,7 +209,7 @@ impl FutureLog {
             self.to.set_cleaned_offset(log, cleaned)?;
         }
         self.to.checkpoint()?;
-        self.source.hand_over(log, &*self.to, self.cuts, adopt)
+        self.source.hand_over(log, &*self.to, self.truncations, adopt)
     }
 
     /// Gives the move up, and removes what was copied.

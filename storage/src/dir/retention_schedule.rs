@@ -21,7 +21,7 @@ type Key = (Arc<str>, i32);
 #[derive(Default)]
 pub(crate) struct Agenda {
     /// Those that something happened to. Its lock is held for a push only.
-    stirred: Mutex<Vec<Key>>,
+    changed: Mutex<Vec<Key>>,
     plan: Mutex<Plan>,
 }
 
@@ -40,8 +40,8 @@ fn key_of(log: &Log) -> Key {
 
 impl Agenda {
     /// Something happened to the log; it says so once until it was looked at.
-    pub(crate) fn stir(&self, log: &Log) {
-        self.stirred.lock().push(key_of(log));
+    pub(crate) fn add_changed(&self, log: &Log) {
+        self.changed.lock().push(key_of(log));
     }
 }
 
@@ -50,9 +50,9 @@ impl Shared {
     pub(super) fn retention_candidates(&self, now_ms: i64) -> Vec<(Arc<Log>, Result<Outlook, StorageError>)> {
         let mut plan = self.agenda.plan.lock();
         let mut found = Vec::new();
-        for key in self.to_look_at(&mut plan, now_ms) {
+        for key in self.take_due(&mut plan, now_ms) {
             let Some(log) = self.logs.lock().get(&key).cloned() else { continue };
-            log.stirred.store(false, Ordering::SeqCst); // later changes are said again
+            log.due.begin_retention_check();
             if log.quarantine().is_some() || log.is_moved() {
                 continue; // nothing of it may change
             }
@@ -69,8 +69,8 @@ impl Shared {
         found
     }
 
-    fn to_look_at(&self, plan: &mut Plan, now_ms: i64) -> Vec<Key> {
-        let mut keys = std::mem::take(&mut *self.agenda.stirred.lock());
+    fn take_due(&self, plan: &mut Plan, now_ms: i64) -> Vec<Key> {
+        let mut keys = std::mem::take(&mut *self.agenda.changed.lock());
         if !std::mem::replace(&mut plan.begun, true) {
             return self.logs.lock().keys().cloned().collect();
         }
@@ -79,7 +79,7 @@ impl Shared {
             let Some(Reverse((at_ms, key))) = plan.by_time.pop() else { break };
             let log = self.logs.lock().get(&key).cloned();
             if log.is_some_and(|log| {
-                log.look_at_ms.compare_exchange(at_ms, i64::MAX, Ordering::AcqRel, Ordering::Relaxed).is_ok()
+                log.retention_check_ms.compare_exchange(at_ms, i64::MAX, Ordering::AcqRel, Ordering::Relaxed).is_ok()
             }) {
                 keys.push(key);
             }
@@ -93,7 +93,7 @@ impl Shared {
 impl Plan {
     /// Nothing is near before `at_ms`, unless something happens. A log that is to be looked at earlier stays so.
     fn schedule(&mut self, log: &Log, key: Key, at_ms: i64) {
-        if log.look_at_ms.fetch_min(at_ms, Ordering::AcqRel) > at_ms {
+        if log.retention_check_ms.fetch_min(at_ms, Ordering::AcqRel) > at_ms {
             self.by_time.push(Reverse((at_ms, key)));
         }
     }

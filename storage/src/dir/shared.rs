@@ -279,20 +279,14 @@ impl Shared {
             <(OffsetLines, OffsetLines, OffsetLines)>::default();
         let mut advanced = Vec::new();
         for ((topic, partition), log) in self.logs.lock().iter() {
-            let flushed = log.flushed_offset();
-            recovery_points.push(topic, *partition, flushed);
-            log.checkpointed.fetch_max(flushed, Ordering::AcqRel);
-            let high_watermark = log.high_watermark();
-            high_watermarks.push(topic, *partition, high_watermark);
-            log.checkpointed_high_watermark.store(high_watermark, Ordering::Release);
-            let start = log.log_start_offset();
-            if start > 0 {
-                starts.push(topic, *partition, start);
+            let entry = log.stored.begin_checkpoint(&log.offsets);
+            recovery_points.push(topic, *partition, entry.recovery_point);
+            high_watermarks.push(topic, *partition, entry.high_watermark);
+            if entry.start > 0 {
+                starts.push(topic, *partition, entry.start);
             }
-            let floor = flushed.min(high_watermark);
-            let has_higher_floor = log.checkpointed_floor.fetch_min(floor, Ordering::AcqRel) < floor;
-            if log.checkpointed_start.fetch_min(start, Ordering::AcqRel) < start || has_higher_floor {
-                advanced.push((Arc::clone(log), start, floor));
+            if entry.has_advanced {
+                advanced.push((Arc::clone(log), entry));
             }
         }
         let root = self.disk.root();
@@ -301,25 +295,22 @@ impl Shared {
             self.disk.replace_file(&root.join(name), &lines.finish())?;
         }
         self.disk.sync_dir(root)?;
-        for (log, start, floor) in advanced {
-            log.checkpointed_floor.store(floor, Ordering::Release);
-            log.checkpointed_start.store(start, Ordering::Release);
-        }
+        advanced.iter().for_each(|(log, entry)| log.stored.finish_checkpoint(entry));
         Ok(())
     }
 }
 
 /// Notes that the checkpoint files may speak of a log that is gone.
 fn forget(checkpointing: &mut HashSet<(Arc<str>, i32)>, log: &Log) {
-    if log.checkpointed.load(Ordering::Acquire) >= 0 {
+    if log.stored.recovery_point() >= 0 {
         checkpointing.insert((Arc::clone(log.topic_arc()), log.partition()));
     }
     log.checkpoint_is_due();
 }
 
 impl Directory for Shared {
-    fn look_at(&self, log: &Log) {
-        self.agenda.stir(log);
+    fn queue_for_retention(&self, log: &Log) {
+        self.agenda.add_changed(log);
     }
 
     fn queue_for_sketches(&self, log: &Log) {
@@ -388,18 +379,18 @@ impl Directory for Shared {
 
     fn lower_checkpoint(&self, log: &Log, offset: i64, start_moved: bool) -> Result<(), StorageError> {
         let checkpointing = self.checkpointing.lock(); // a write in progress counts when it is on the disk
-        let is_above = log.checkpointed.load(Ordering::Acquire) > offset;
+        let is_above = log.stored.recovery_point() > offset;
         drop(checkpointing);
         if is_above || start_moved {
             match self.checkpoint() {
                 // No flush runs during a truncation, so the file has this value.
-                Ok(()) => log.checkpointed.store(log.flushed_offset(), Ordering::Release),
+                Ok(()) => log.stored.set_recovery_point(log.flushed_offset()),
                 Err(error) if error.is_full_disk() && !start_moved => {
                     let _checkpointing = self.checkpointing.lock();
                     if !lower_in_place(&self.disk, RECOVERY_POINT, log, offset)? {
                         return Err(error);
                     }
-                    log.checkpointed.store(offset, Ordering::Release);
+                    log.stored.set_recovery_point(offset);
                 }
                 Err(error) => return Err(error),
             }
@@ -410,10 +401,9 @@ impl Directory for Shared {
     fn raise_checkpoint(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
         let checkpointing = self.checkpointing.lock(); // a write in progress counts when it is on the disk
         let is_written = !self.disk.checkpoint_due.load(Ordering::SeqCst);
-        let is_there = is_written && log.checkpointed.load(Ordering::Acquire) >= offset;
+        let is_there = is_written && log.stored.recovery_point() >= offset;
         // In a busy directory, a checkpoint is always due for some other log.
-        let is_covered = log.checkpointed_floor.load(Ordering::Acquire) > offset
-            && log.checkpointed_start.load(Ordering::Acquire) >= log.local_start_offset();
+        let is_covered = log.stored.covers(offset, &log.offsets);
         drop(checkpointing);
         if is_there || is_covered { Ok(()) } else { self.checkpoint() }
     }

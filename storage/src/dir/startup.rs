@@ -206,7 +206,7 @@ pub(super) fn load_all(
     let loaded = AtomicUsize::new(total - found.len());
     if found.is_empty() && known.is_complete() && checkpointed_count(disk) == Some(total) {
         // The checkpoint files say what the last stop left.
-        shared.logs.lock().values().for_each(|log| log.checkpointed.store(log.flushed_offset(), Ordering::Release));
+        shared.logs.lock().values().for_each(|log| log.stored.set_recovery_point(log.flushed_offset()));
         disk.checkpoint_due.store(false, Ordering::SeqCst);
         return Ok(strays);
     }

@@ -138,7 +138,7 @@ impl LogDir {
         };
         let log = self.load_returning(&renamed, config)?;
         // So that a truncation lowers the stored recovery point.
-        log.checkpointed.store(aside.flushed_offset(), Ordering::Release);
+        log.stored.set_recovery_point(aside.flushed_offset());
         self.has_quarantined.fetch_or(log.quarantine().is_some(), Ordering::Relaxed);
         self.shared.logs.lock().insert(log.key(), Arc::clone(&log));
         if let Some(paths) = self.strays.lock().get_mut(&(log.topic_id(), log.partition())) {

@@ -248,7 +248,7 @@ impl Log {
             base_offset: base,
             last_offset: last,
             log_append_time: if config.timestamp_type == TimestampType::LogAppendTime { timestamp } else { -1 },
-            log_start_offset: self.start.load(Ordering::Relaxed),
+            log_start_offset: self.offsets.start_under_lock(),
             duplicate,
         }
     }
@@ -346,12 +346,11 @@ impl Log {
         if !writer.scratch.aborted.is_empty() {
             writer.active.add_txns(&mut writer.scratch.aborted);
         }
-        if writer.producers.first_unstable_offset().is_some() || self.first_unstable.load(Ordering::Relaxed) != i64::MAX
-        {
+        if writer.producers.first_unstable_offset().is_some() || self.offsets.has_unstable_under_lock() {
             self.publish_stability(&writer.producers);
         }
-        self.recent.note_append(self.end.load(Ordering::Relaxed), period);
-        self.end.store(writer.end.offset, Ordering::Release);
+        self.recent.note_append(self.offsets.end_under_lock(), period);
+        self.offsets.publish_end(writer.end.offset);
         self.ask_for_next(writer, config);
         self.count_for_writeback(writer, bytes, is_buffered);
         writer.scratch.clear();

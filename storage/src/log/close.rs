@@ -1,7 +1,6 @@
 //! What a log leaves behind when its directory is closed in order.
 
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
 
 use super::{Log, Writer};
 use crate::checkpoint::encode_epochs;
@@ -66,7 +65,7 @@ impl Log {
             && !self.has_pending_removal()
             && writer.closed_at == Some(writer.end.offset)
             && self.flushed_offset() == writer.end.offset
-            && self.first_unstable.load(Ordering::Acquire) == i64::MAX
+            && self.offsets.first_unstable() == i64::MAX
             && !writer.producers.has_unreplicated()
             && sealed.len() <= SEALED_MAX
             && sealed.iter().all(|s| s.is_sealed())

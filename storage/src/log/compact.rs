@@ -4,29 +4,16 @@
 //! The round gives up if the end of the log is cut or the log is deleted meanwhile, but not if its front is dropped.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use jackdaw_protocol::records::{HEADER_LEN, Header};
-use parking_lot::MutexGuard;
 
 use super::Log;
+use super::compaction_lock::NotCleaning;
 use crate::compaction::Dirty;
 use crate::compaction::plan::{self, Bounds, Facts};
 use crate::error::StorageError;
 use crate::segment::Segment;
 use crate::times::newest_known;
-
-/// No compaction of the log runs while this exists.
-pub(crate) struct NotCleaning<'a> {
-    log: &'a Log,
-    _held: MutexGuard<'a, ()>,
-}
-
-impl Drop for NotCleaning<'_> {
-    fn drop(&mut self) {
-        self.log.cleaning_unwanted.fetch_sub(1, Ordering::AcqRel);
-    }
-}
 
 impl Log {
     /// What a compaction would find, whether or not it is time for one; `None` where the log is not to be compacted, has
@@ -179,19 +166,17 @@ impl Log {
 
     /// Makes a compaction give up, and keeps the next one from beginning for as long as what this returns exists.
     pub(crate) fn pause_cleaning(&self) -> NotCleaning<'_> {
-        self.cleaning_unwanted.fetch_add(1, Ordering::AcqRel);
-        NotCleaning { log: self, _held: self.cleaning.lock() }
+        self.compaction.pause()
     }
 
     /// Takes one [`Log::stop_cleaning`] back: the log stays after all.
     pub(crate) fn allow_cleaning(&self) {
-        self.cleaning_unwanted.fetch_sub(1, Ordering::AcqRel);
+        self.compaction.resume();
     }
 
     /// Makes a compaction give up for good: the log is about to go. Returns when it has.
     pub(crate) fn stop_cleaning(&self) {
-        self.cleaning_unwanted.fetch_add(1, Ordering::AcqRel);
-        drop(self.cleaning.lock());
+        self.compaction.stop();
     }
 }
 

@@ -3,7 +3,6 @@
 //! If the dirty range has more keys than the map holds, the pass covers as much as fits and the next pass continues.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use super::Log;
 use super::replace::Replaced;
@@ -94,7 +93,7 @@ impl Log {
         let may_remove = &|offset: i64, expired_ms: i64| {
             replica_may_remove.is_none_or(|agrees| offset < dirty.first_dirty_offset && agrees(offset, expired_ms))
         };
-        let Some(_cleaning) = self.cleaning.try_lock() else { return Err(CompactError::Interrupted) };
+        let Some(_cleaning) = self.compaction.try_begin_pass() else { return Err(CompactError::Interrupted) };
         self.check_cleaning_wanted()?;
         let dirty = self.still_dirty(dirty).ok_or(CompactError::Interrupted)?;
         // The leftovers of an earlier round would make a start undo this one.
@@ -151,7 +150,7 @@ impl Log {
 
     fn check_cleaning_wanted(&self) -> Result<(), CompactError> {
         let is_closing = self.disk.check_open().is_err();
-        let is_unwanted = self.cleaning_unwanted.load(Ordering::Acquire) > 0 || !self.config.load().compact;
+        let is_unwanted = self.compaction.must_abort() || !self.config.load().compact;
         if is_closing || self.is_deleted() || self.is_moved() || is_unwanted {
             return Err(CompactError::Interrupted);
         }

@@ -1,7 +1,6 @@
 //! Copy of a log: batches as they are, offsets included, segment by segment, while the source is appended to and read.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use jackdaw_protocol::records::{Batch, HEADER_LEN};
 
@@ -128,7 +127,7 @@ impl Log {
         if offset > writer.end.offset {
             writer.end.offset = offset;
             writer.active.publish(writer.end);
-            self.end.store(offset, Ordering::Release);
+            self.offsets.publish_end(offset);
         }
     }
 

@@ -10,7 +10,7 @@ use crate::synced_logs::SyncedLogs;
 pub(crate) trait Directory: Send + Sync {
     /// Something happened that may bring records nearer to their end: retention has to look. A log says so once until it was
     /// looked at.
-    fn look_at(&self, log: &Log);
+    fn queue_for_retention(&self, log: &Log);
     /// Sealed segments may lack the sketch of their keys.
     fn queue_for_sketches(&self, log: &Log);
     /// A log rolled, was loaded or cut, or its policy changed: a compaction may find something in it now.

@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use super::Log;
 use crate::discard::{Entry, Part, Permit, Reason, Records, Request, Store, discard, prepare};
@@ -33,7 +32,7 @@ impl Log {
             offsets: from.max(self.local_start_offset())..self.log_end_offset(),
             restart_offset,
             high_watermark: self.high_watermark(),
-            unconfirmed_end: self.loaded_end.load(Ordering::Relaxed),
+            unconfirmed_end: self.offsets.loaded().end,
         }
     }
 

@@ -34,7 +34,7 @@ impl Log {
     #[doc(hidden)]
     pub fn excerpt(&self, offsets: Range<i64>) -> Result<Excerpt, ReadError> {
         self.check_here()?;
-        let cuts = self.cuts();
+        let truncations = self.truncations();
         let excerpt = self.with_segments(|segments| {
             let mut excerpt = Excerpt { end_offset: offsets.end, ..Excerpt::default() };
             let first = segments.partition_point(|segment| segment.end().offset <= offsets.start);
@@ -61,7 +61,7 @@ impl Log {
         if offsets.start < local_start {
             return Err(self.not_readable(offsets.start, local_start, self.log_end_offset()));
         }
-        if self.cuts() != cuts {
+        if self.truncations() != truncations {
             return Err(self.truncated_error().into());
         }
         Ok(excerpt)

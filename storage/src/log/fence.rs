@@ -50,11 +50,10 @@ impl Log {
     /// whether it rose.
     #[doc(hidden)]
     pub fn raise_high_watermark(&self, offset: i64) -> bool {
-        let wanted = offset.min(self.log_end_offset());
-        let is_raised = wanted > self.high_watermark.fetch_max(wanted, Ordering::SeqCst);
+        let is_raised = self.offsets.raise_high_watermark(offset);
         if is_raised {
             self.checkpoint_is_due();
-            self.stir();
+            self.queue_for_retention();
         }
         is_raised
     }

@@ -5,7 +5,6 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use parking_lot::MutexGuard;
 
@@ -146,7 +145,7 @@ impl Log {
         let sync = || {
             job.write_sealed()?;
             if !self.has_snapshot(first)? {
-                let loaded_start = self.loaded_start.load(Ordering::Relaxed);
+                let loaded_start = self.offsets.loaded().start;
                 let deleted = gone.partition_point(|segment| segment.end().offset <= loaded_start);
                 let producers = load_producers(&self.disk, &self.path, &gone[deleted..], first)?;
                 unless_full(self.disk.write_file(&self.snapshot_path(first), &encode_snapshot(&producers)))?;
@@ -325,11 +324,11 @@ impl<'a> FlushJob<'a> {
     fn finish_holding(self, epochs: EpochFile) -> (i64, MutexGuard<'a, ()>) {
         let log = self.log;
         if !self.sealed.is_empty() {
-            log.is_list_due.store(true, Ordering::Release);
+            log.due.request_segment_list();
         }
         let unwritten: Vec<_> = self.sealed.into_iter().filter(|sealed| !sealed.is_written()).collect();
         let is_complete = epochs == EpochFile::Current && unwritten.is_empty();
-        if is_complete && log.flushed.swap(self.end, Ordering::SeqCst) != self.end {
+        if is_complete && log.offsets.set_recovery_point(self.end) {
             log.checkpoint_is_due();
         }
         let mut writer = log.writer.lock();

@@ -142,8 +142,8 @@ impl Log {
     }
 
     /// How often the end of the log was cut off since it was opened.
-    pub(crate) fn cuts(&self) -> u32 {
-        self.cuts.load(Ordering::Acquire)
+    pub(crate) fn truncations(&self) -> u32 {
+        self.truncations.load(Ordering::Acquire)
     }
 
     pub(crate) fn truncated_error(&self) -> StorageError {

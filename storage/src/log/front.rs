@@ -4,7 +4,6 @@
 //! removal is then pending, and precedes that of any later segment: startup would take the gap for compaction, and fetches would skip it.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use parking_lot::MutexGuard;
 
@@ -28,7 +27,9 @@ impl Log {
         let gone = Arc::new(gone);
         self.pending_removal.store(Some(Arc::clone(&gone)));
         let flushed = self.flush_before_removal(writer, flushing, &gone);
-        flushed.and_then(|flushing| self.remove_pending_files().map(|()| flushing)).inspect_err(|_| self.stir())
+        flushed
+            .and_then(|flushing| self.remove_pending_files().map(|()| flushing))
+            .inspect_err(|_| self.queue_for_retention())
     }
 
     /// Whether a removal has failed, or is in progress. Retention retries it.
@@ -69,10 +70,11 @@ impl Log {
             return Vec::new();
         }
         // Before the segments are removed: a reader of what they held must find itself out of range, not further on.
-        if !self.has_remote_part() {
-            self.start.fetch_max(kept[0].base(), Ordering::SeqCst);
+        if self.has_remote_part() {
+            self.offsets.raise_local_start(kept[0].base());
+        } else {
+            self.offsets.raise_start(kept[0].base());
         }
-        self.local_start.fetch_max(kept[0].base(), Ordering::SeqCst);
         self.checkpoint_is_due();
         if writer.epochs.truncate_start(self.log_start_offset()) {
             writer.epochs_dirty = true;

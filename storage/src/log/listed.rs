@@ -25,7 +25,7 @@ impl Log {
 
     /// Adds what the stored list lacks, if anything. After a failure that list is still valid, and the next call retries.
     pub(super) fn extend_segment_list(&self) {
-        if self.is_list_due.load(Ordering::Acquire) {
+        if self.due.needs_segment_list() {
             self.write_segment_list();
         }
     }
@@ -38,7 +38,7 @@ impl Log {
 
     /// Removes the list until the next [`Log::extend_segment_list`], before segments are shortened or replaced.
     pub(super) fn remove_segment_list(&self) -> Result<(), StorageError> {
-        self.is_list_due.store(true, Ordering::Release);
+        self.due.request_segment_list();
         self.disk.remove_file(&self.path.join(SEGMENT_LIST))
     }
 
@@ -75,17 +75,17 @@ impl Log {
 
     /// Stores which time indexes are complete, once after each startup. Without the file, a crash only causes more reads.
     fn store_complete_times(&self) {
-        if !self.has_stored_times.load(Ordering::Relaxed)
+        if self.due.needs_complete_times()
             && let Some(offset) = self.times_known_from()
         {
             let written = self.disk.write_expendable(&self.path.join(COMPLETE_TIMES), &encode_log_start(offset));
-            self.has_stored_times.store(written.is_ok(), Ordering::Relaxed);
+            self.due.note_complete_times(written.is_ok());
         }
     }
 
     /// Returns whether a list was written.
     fn write_segment_list(&self) -> bool {
-        self.is_list_due.swap(false, Ordering::AcqRel);
+        self.due.begin_segment_list();
         let segments = self.listed_segments();
         if segments.is_empty() || self.is_deleted() {
             return false;
@@ -96,7 +96,7 @@ impl Log {
             .and_then(|()| self.disk.write_expendable(&next, &encode_segment_list(&segments)));
         written.and_then(|()| self.disk.set_name(&next, &path)).inspect(|_| self.store_complete_times()).unwrap_or_else(|error| {
             tracing::debug!(path = %path.display(), %error, "cannot write the segment list; the next flush retries");
-            self.is_list_due.store(true, Ordering::Release);
+            self.due.request_segment_list();
             false
         })
     }

@@ -4,7 +4,6 @@
 //! two meet again. Every change holds the flush lock.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use super::{Log, Writer};
 use crate::discard::Reason;
@@ -20,7 +19,7 @@ use crate::segment::snapshots::load_producers;
 impl Log {
     /// The first offset that [`Log::read`] serves. It is above the log start offset only in a tiered log.
     pub fn local_start_offset(&self) -> i64 {
-        self.local_start.load(Ordering::Acquire)
+        self.offsets.local_start()
     }
 
     /// Whether some records are only in tiered storage.
@@ -49,7 +48,7 @@ impl Log {
             }
         }
         let writer = self.writer.lock();
-        self.local_start.fetch_max(base, Ordering::SeqCst);
+        self.offsets.raise_local_start(base);
         let _flushing = self.remove_front(writer, flushing, count)?;
         Ok(self.local_start_offset())
     }

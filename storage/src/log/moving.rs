@@ -27,7 +27,7 @@ impl Log {
 
     /// Whether another log has taken its place.
     pub(crate) fn is_moved(&self) -> bool {
-        self.moved.load(Ordering::Acquire)
+        self.removal.is_moved()
     }
 
     /// Keeps syncs of this log waiting: the offset that it has promised to be on the disk stays the same. Appends go
@@ -73,8 +73,7 @@ impl Log {
 
     /// Takes over both start offsets of `source`.
     pub(crate) fn adopt_start(&self, source: &Log) {
-        self.start.store(source.log_start_offset().min(self.log_end_offset()), Ordering::Release);
-        self.local_start.store(source.local_start_offset().min(self.log_end_offset()), Ordering::Release);
+        self.offsets.adopt_starts(&source.offsets);
     }
 
     /// Copies what is left, less than a segment, and closes this log for appends; runs `taken` before anybody can find
@@ -83,14 +82,14 @@ impl Log {
         &self,
         to: &Arc<Log>,
         directory: &dyn Directory,
-        cuts: u32,
+        truncations: u32,
         taken: impl FnOnce(),
     ) -> Result<(), StorageError> {
         if let Some(offset) = self.stored_removal_offset() {
             directory.store_removal_offset(to, offset)?;
         }
         let writer = self.writer.lock();
-        if self.cuts() != cuts {
+        if self.truncations() != truncations {
             return Err(self.truncated_error());
         }
         // Its directory may be offline: as long as it can be read, a log can be saved from there.
@@ -98,7 +97,7 @@ impl Log {
         self.check_here()?;
         while to.copy_from(self, LAST_CHUNK)? > 0 {}
         let active = to.segments.load().last().map_or(0, |segment| segment.base());
-        if to.checkpointed.load(Ordering::Acquire) < active {
+        if to.stored.recovery_point() < active {
             // A segment has begun since, hardly ever: appends wait for the disk.
             to.flush()?;
             directory.checkpoint()?;
@@ -118,11 +117,11 @@ impl Log {
             to.adopt_start(self);
             // A thread that has raised it here may be waiting to tell the producers.
             let high_watermark = self.high_watermark();
-            to.high_watermark.store(high_watermark, Ordering::Release);
+            to.offsets.adopt_high_watermark(high_watermark);
             new.producers.on_high_watermark(high_watermark);
             to.publish_stability(&new.producers);
         }
-        to.stir();
+        to.queue_for_retention();
         to.config.store(self.config.load_full());
         to.set_tiering(self.tiering());
         to.queue_for_compaction();
@@ -132,7 +131,7 @@ impl Log {
         to.set_high_watermark(self.high_watermark());
         // The files of its directory lack the high watermark that it has taken over.
         to.checkpoint_is_due();
-        self.moved.store(true, Ordering::Release);
+        self.removal.mark_moved();
         Ok(())
     }
 }

@@ -203,6 +203,6 @@ impl Log {
     #[doc(hidden)]
     /// First unstable offset, for tests and metrics of hanging transactions.
     pub fn first_unstable_offset(&self) -> Option<i64> {
-        Some(self.first_unstable.load(Ordering::Acquire)).filter(|&offset| offset != i64::MAX)
+        Some(self.offsets.first_unstable()).filter(|&offset| offset != i64::MAX)
     }
 }

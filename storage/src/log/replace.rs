@@ -95,7 +95,7 @@ impl Log {
         self.segments.store(Arc::new(list.into()));
         writer.sealed.retain(|sealed| !old.iter().any(|segment| Arc::ptr_eq(segment, &sealed.segment)));
         writer.names_dirty = true;
-        self.stir();
+        self.queue_for_retention();
         Ok(())
     }
 

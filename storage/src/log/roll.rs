@@ -8,7 +8,6 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use jackdaw_protocol::records::{HEADER_LEN, Header};
 
@@ -98,7 +97,7 @@ impl SealedFiles {
 impl Log {
     /// Whether [`Log::tend`] has something to do. Free to ask after every append; `true` once for each reason.
     pub fn needs_tending(&self) -> bool {
-        self.untended.load(Ordering::Relaxed) && self.untended.swap(false, Ordering::AcqRel)
+        self.due.take_tending()
     }
 
     /// Does in the background what appends would otherwise have to wait for: see the head of this file. Blocks for the
@@ -140,7 +139,7 @@ impl Log {
             || (writer.active.index_bytes() / 8 + 1) * 12 > config.segment_index_bytes as usize / 4 * 3;
         if is_near {
             writer.next_asked = true;
-            self.untended.store(true, Ordering::Release);
+            self.due.request_tending();
         }
     }
 
@@ -210,7 +209,7 @@ impl Log {
         let mut segments = Vec::clone(&self.segments.load());
         segments.push(Arc::clone(&next));
         self.segments.store(Arc::new(segments.into()));
-        self.is_list_due.store(true, Ordering::Release);
+        self.due.request_segment_list();
         self.journal.note_roll(&next);
         writer.active = next;
         writer.end = End { offset: base, size: 0 };
@@ -219,7 +218,7 @@ impl Log {
         writer.first_timestamp = None;
         (writer.first_append_ms, writer.has_earlier_appends) = (None, false);
         writer.next_asked = false;
-        self.untended.store(true, Ordering::Release);
+        self.due.request_tending();
         self.queue_for_flush(writer);
         self.queue_for_sketches();
         self.queue_for_upload();

@@ -1,7 +1,6 @@
 //! Keeps the [file of the log start offset](crate::log_start) up to date, and tracks which start is durable.
 
 use std::io::IoSlice;
-use std::sync::atomic::Ordering;
 
 use super::Log;
 use crate::disk::unless_full;
@@ -13,8 +12,7 @@ impl Log {
     /// or [`Log::sync_log_start`]. Internal.
     #[doc(hidden)]
     pub fn durable_log_start(&self) -> i64 {
-        let stored = self.checkpointed_start.load(Ordering::Acquire).max(self.synced_start.load(Ordering::Acquire));
-        stored.min(self.log_start_offset())
+        self.stored.durable_start().min(self.log_start_offset())
     }
 
     /// Makes the result of [`Log::delete_records_before`] survive a power failure. Internal.
@@ -35,7 +33,7 @@ impl Log {
         }
         self.disk.sync_path(&self.path.join(LOG_START_FILE))?;
         self.disk.sync_dir(&self.path)?;
-        self.synced_start.store(start, Ordering::Release);
+        self.stored.set_synced_start(start);
         Ok(())
     }
 
@@ -69,7 +67,7 @@ impl Log {
 
     /// Precedes a restart of the log, which may lower its start.
     pub(super) fn remove_start_file(&self) -> Result<(), StorageError> {
-        self.synced_start.store(0, Ordering::Release);
+        self.stored.set_synced_start(0);
         self.disk.remove_file(&self.path.join(LOG_START_FILE))
     }
 }

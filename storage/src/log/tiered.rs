@@ -36,7 +36,7 @@ impl Log {
     pub fn set_tiering(&self, tiering: Option<Tiering>) {
         if self.tiering() != tiering {
             self.tiering.store(tiering.map(Arc::new));
-            self.stir();
+            self.queue_for_retention();
             self.queue_for_upload();
         }
     }
@@ -129,7 +129,7 @@ impl Log {
                 && unless_full(self.roll(&mut writer, &config))?
             {
                 drop(writer);
-                self.stir(); // another leader may have uploaded it already
+                self.queue_for_retention(); // another leader may have uploaded it already
                 unless_full(self.tend())?;
             }
         }

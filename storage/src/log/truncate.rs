@@ -88,10 +88,9 @@ impl Log {
         if self.has_remote_part() && wanted >= self.local_start_offset() {
             self.remove_local_start()?;
         }
-        self.start.store(wanted, Ordering::SeqCst);
-        self.local_start.fetch_max(wanted, Ordering::SeqCst);
+        self.offsets.delete_before(wanted);
         self.checkpoint_is_due();
-        self.stir();
+        self.queue_for_retention();
         if writer.epochs.truncate_start(wanted) {
             writer.epochs_dirty = true;
         }
@@ -196,16 +195,10 @@ impl Log {
             Remains::Nothing(_) => offset,
         };
         self.lower_checkpoints(offset, start_over)?;
-        self.cuts.fetch_add(1, Ordering::AcqRel);
-        // A transaction whose marker goes is open again: until it is known which are, nothing is stable.
-        self.first_unstable.store(self.log_start_offset(), Ordering::SeqCst);
-        self.high_watermark.fetch_min(offset, Ordering::SeqCst);
-        if start_over.is_some() {
-            self.high_watermark.store(offset, Ordering::SeqCst);
-        }
-        self.loaded_end.fetch_min(offset, Ordering::Relaxed);
+        self.truncations.fetch_add(1, Ordering::AcqRel);
+        self.offsets.prepare_truncation(offset, start_over.is_some());
         self.checkpoint_is_due();
-        self.end.store(offset, Ordering::Release);
+        self.offsets.publish_end(offset);
         let replaced = self.remove_segment_list().and_then(|()| match remains {
             Remains::Nothing(empty) => {
                 self.remove_start_marker()?;
@@ -259,7 +252,7 @@ impl Log {
         writer.names_dirty = true;
         writer.active = active;
         writer.closed_at = None;
-        self.stir();
+        self.queue_for_retention();
         self.queue_for_compaction();
         self.queue_for_roll();
         Ok(())
@@ -287,9 +280,9 @@ impl Log {
     fn lower_checkpoints(&self, offset: i64, start_over: Option<i64>) -> Result<(), StorageError> {
         let (start, local_start) = (self.log_start_offset(), self.local_start_offset());
         if let Some(start) = start_over {
-            self.set_starts(start, start.max(offset));
+            self.offsets.set_starts(start, start.max(offset));
         }
-        self.flushed.fetch_min(offset, Ordering::AcqRel);
+        self.offsets.lower_recovery_point(offset);
         self.journal.note_truncation(offset);
         let Some(shared) = self.shared.upgrade() else { return Ok(()) };
         let stored = if self.log_end_offset() == 0 && start_over == Some(offset) {
@@ -305,14 +298,7 @@ impl Log {
                 Some(cleaned) if cleaned > offset => shared.set_cleaned_offset(self, offset),
                 _ => Ok(()),
             })
-            .inspect_err(|_| self.set_starts(start, local_start))
-    }
-
-    /// Sets both start offsets in an order that shows readers no remote part where there is none.
-    fn set_starts(&self, start: i64, local_start: i64) {
-        self.local_start.fetch_min(local_start, Ordering::SeqCst);
-        self.start.store(start, Ordering::SeqCst);
-        self.local_start.store(local_start, Ordering::SeqCst);
+            .inspect_err(|_| self.offsets.set_starts(start, local_start))
     }
 
     /// Makes the file of a segment that begins at `offset`, under a name that a start does not look at.
@@ -329,7 +315,7 @@ impl Log {
         for segment in self.segments.load().iter().rev() {
             permit.remove_segment(segment, self.config.load().file_delete_delay_ms)?;
         }
-        self.loaded_start.fetch_min(offset, Ordering::Relaxed);
+        self.offsets.note_restart(offset);
         remove_snapshots_above(&self.disk, &self.path, -1)?;
         if !self.has_remote_part() {
             self.remove_local_start()?;

@@ -1,8 +1,6 @@
 //! What an append changes in memory before its write, kept until the write is through: one that fails (a full disk, a
 //! file that cannot be opened) leaves the log exactly as it was.
 
-use std::sync::atomic::Ordering;
-
 use super::producer_limit::count_added_producer;
 use super::reservation::Blocks;
 use super::{Log, Writer};
@@ -65,7 +63,7 @@ impl Log {
         if let Err(error) = self.cut_to_published(writer) {
             self.disk.take_offline(&error);
         }
-        debug_assert_eq!(writer.end.offset, self.end.load(Ordering::Relaxed), "the end was never published");
+        debug_assert_eq!(writer.end.offset, self.offsets.end_under_lock(), "the end was never published");
     }
 
     fn cut_to_published(&self, writer: &Writer) -> Result<(), StorageError> {

@@ -29,7 +29,7 @@ impl Log {
     /// `from` is below the local start offset, the log is corrupt or was truncated meanwhile, or the disk failed.
     pub fn next_upload(&self, from: i64) -> Result<Option<Upload>, ReadError> {
         self.check_here()?;
-        let cuts = self.cuts();
+        let truncations = self.truncations();
         let stable = self.last_stable_offset();
         let upload = self.with_segments(|segments| {
             let has_batches = |segment: &&Arc<Segment>| segment.end().offset > from && segment.end().size > 0;
@@ -45,7 +45,7 @@ impl Log {
         if from < local_start {
             return Err(self.not_readable(from, local_start, self.log_end_offset()));
         }
-        if self.cuts() != cuts {
+        if self.truncations() != truncations {
             return Err(self.truncated_error().into());
         }
         Ok(upload)

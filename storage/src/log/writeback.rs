@@ -1,6 +1,5 @@
 //! A log's part in the work of the checkpointer: it reports its changes and its appended bytes, and takes recovery snapshots.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use super::{Log, Writer};
@@ -54,8 +53,7 @@ impl PendingSnapshots {
 
     /// Writes the snapshot that a checkpoint has covered, if there is one.
     pub(crate) fn store(&mut self, log: &Log) {
-        let high_watermark = log.checkpointed_high_watermark.load(Ordering::Acquire);
-        let checkpointed = log.checkpointed.load(Ordering::Acquire).min(high_watermark);
+        let checkpointed = log.stored.snapshot_limit();
         let Some(snapshot) = self.committed.take_if(|it| it.captured.end.offset <= checkpointed) else { return };
         // Without it recovery only takes longer, and a failed disk reports itself.
         if let Err(error) = log.store_snapshot(&snapshot) {

@@ -1,0 +1,51 @@
+//! Keeps a compaction apart from truncations, moves and removals of its log.
+
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use parking_lot::{Mutex, MutexGuard};
+
+/// A compaction holds the lock for its whole pass, and aborts when another thread requests it.
+#[derive(Default)]
+pub(super) struct CompactionLock {
+    held: Mutex<()>,
+    /// The number of pauses, including those that still wait for the lock.
+    pauses: AtomicU32,
+}
+
+/// No compaction of the log runs while this exists.
+pub(crate) struct NotCleaning<'a> {
+    lock: &'a CompactionLock,
+    _held: MutexGuard<'a, ()>,
+}
+
+impl Drop for NotCleaning<'_> {
+    fn drop(&mut self) {
+        self.lock.resume();
+    }
+}
+
+impl CompactionLock {
+    pub(super) fn try_begin_pass(&self) -> Option<MutexGuard<'_, ()>> {
+        self.held.try_lock()
+    }
+
+    pub(super) fn must_abort(&self) -> bool {
+        self.pauses.load(Ordering::Acquire) > 0
+    }
+
+    pub(super) fn pause(&self) -> NotCleaning<'_> {
+        self.pauses.fetch_add(1, Ordering::AcqRel);
+        NotCleaning { lock: self, _held: self.held.lock() }
+    }
+
+    /// A pause that lasts until [`CompactionLock::resume`], and does not keep the lock.
+    pub(super) fn stop(&self) {
+        self.pauses.fetch_add(1, Ordering::AcqRel);
+        drop(self.held.lock());
+    }
+
+    pub(super) fn resume(&self) {
+        let pauses = self.pauses.fetch_sub(1, Ordering::AcqRel);
+        debug_assert!(pauses > 0, "compaction was resumed more often than it was paused");
+    }
+}

@@ -1,0 +1,31 @@
+//! Whether a log is still the log of its partition.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Neither flag is ever cleared. A moved log is deleted soon afterwards, and then has both.
+#[derive(Default)]
+pub(super) struct Removal {
+    is_deleted: AtomicBool,
+    /// A log in another directory has replaced it. It can be read for a while, and rejects all changes.
+    is_moved: AtomicBool,
+}
+
+impl Removal {
+    #[inline]
+    pub(super) fn is_deleted(&self) -> bool {
+        self.is_deleted.load(Ordering::Acquire)
+    }
+
+    #[inline]
+    pub(super) fn is_moved(&self) -> bool {
+        self.is_moved.load(Ordering::Acquire)
+    }
+
+    pub(super) fn mark_deleted(&self) {
+        self.is_deleted.store(true, Ordering::Release);
+    }
+
+    pub(super) fn mark_moved(&self) {
+        self.is_moved.store(true, Ordering::Release);
+    }
+}
