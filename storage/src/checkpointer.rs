@@ -1,9 +1,9 @@
-//! The checkpointer of a log directory makes all of its background flushes. This is its state: `queue` selects the logs, and
+//! The checkpointer runs all background flushes of a log directory. This is its state: `queue` selects the logs, and
 //! `dir/checkpointer` does the IO.
 //!
 //! | a log is due | why |
 //! |---|---|
-//! | 20 s after its first change | Linux writes pages that are 30 s old, all in one burst. Its buffer and its descriptor are freed. |
+//! | 20 s after its first change | Linux would write its pages in one burst after 30 s. Frees its buffer and descriptor. |
 //! | with 4 MiB of new bytes; the oldest, if all have 64 MiB | A larger sync would delay commits, and recovery would read more. |
 //! | when the journal fills up, if it changed before a file was closed | That file can then be reused. |
 //! | when descriptors are short, if it holds one | Only a flush lets it be closed. |
@@ -26,7 +26,7 @@ pub(crate) use queue::{GROUP_LOGS, Group};
 #[derive(Default)]
 pub(crate) struct Checkpointer {
     pub(crate) queue: Mutex<Queue>,
-    /// Held while it runs.
+    /// Held while the checkpointer runs.
     pub(crate) progress: Mutex<Progress>,
     pub(crate) waker: OnceLock<Box<dyn Fn() + Send + Sync>>,
 }

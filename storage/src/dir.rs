@@ -77,9 +77,9 @@ pub struct LogDir {
     shared: Arc<Shared>,
     meta: Meta,
     is_fresh: bool,
-    /// Of the broker that stopped cleanly before, -1 if none did.
+    /// The broker epoch at the last clean shutdown, or -1.
     previous_epoch: AtomicI64,
-    /// Of the broker that has it open.
+    /// The current broker epoch.
     broker_epoch: AtomicI64,
     threads: usize,
     closed: AtomicBool,
@@ -94,8 +94,8 @@ pub struct LogDir {
 }
 
 impl LogDir {
-    /// Opens a directory, creating and naming it if it is fresh, and loads every partition in it. After an unclean stop
-    /// the batches above the recovery point are checked, on `recovery_threads` threads.
+    /// Opens a directory, initializes it if it is new, and loads every partition in it. After an unclean shutdown, the batches
+    /// above the recovery point are checked on `recovery_threads` threads.
     pub fn open(
         path: &Path,
         options: LogDirOptions,
@@ -120,7 +120,7 @@ impl LogDir {
         let synced_logs = SyncedLogs::default();
         replay(&disk, clean, &suspects, &synced_logs)?;
         if clean {
-            // Before anything is loaded: a crash from here on must not look like a clean stop (KAFKA-10471).
+            // Before anything is loaded, so that a later crash is not mistaken for a clean shutdown (KAFKA-10471).
             if previous_epoch < 0 || !unless_full(disk.rename(&clean_marker, &kept_marker))? {
                 disk.remove_file(&kept_marker)?;
                 disk.remove_file(&clean_marker)?;
@@ -155,9 +155,9 @@ impl LogDir {
         shared.read_cleaned()?;
         shared.believe_known_times(&known_times);
         shared.report_damage()?;
-        // A start on a full disk serves what is there; the checkpoints of before are as right as they were.
+        // Startup continues on a full disk: the previous checkpoints are still valid.
         if !unless_full(shared.checkpoint_if_due())? {
-            // They may speak of logs that are gone, and a new one may get such a name.
+            // They may list deleted logs, whose names a new log may reuse.
             shared.checkpointing.lock().extend(startup::checkpointed_logs(&shared.disk)?);
         }
         let has_quarantined = shared.logs.lock().values().any(|log| log.quarantine().is_some());
@@ -183,9 +183,9 @@ impl LogDir {
         Ok(dir)
     }
 
-    /// Syncs what a start after a crash has found above the recovery points, with one sync of the file system, so that the
-    /// next crash need not look there again. May take as long as the disk needs for all that the crashed broker had not
-    /// synced; appends and reads go on, and whoever has to wait for the disk waits for this too.
+    /// Syncs the data that recovery found above the recovery points, with one sync of the file system, so that the next recovery
+    /// need not check it again. May have to write all that the crashed broker had not synced. Appends and reads continue, but
+    /// other syncs wait.
     pub fn finish_recovery(&self) -> Result<(), StorageError> {
         let dirty: Vec<_> =
             self.logs().into_iter().filter(|log| log.quarantine().is_none() && log.needs_flush()).collect();
@@ -229,7 +229,7 @@ impl LogDir {
         self.shared.disk.period.store(period_at(now), Ordering::Relaxed);
     }
 
-    /// Whether the start has found damage in a log that takes no records since.
+    /// Whether startup has quarantined a corrupt log.
     pub fn has_quarantined_logs(&self) -> bool {
         self.has_quarantined.load(Ordering::Relaxed)
     }
@@ -253,7 +253,7 @@ impl LogDir {
         Ok(exists)
     }
 
-    /// Forgets all suspect and lost logs, once the cluster counts on none of them. Internal to Jackdaw.
+    /// Clears all suspect and lost logs, once the cluster depends on none of them. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn clear_suspects(&self) -> Result<(), StorageError> {
         self.lost_logs.clear(&self.shared.disk)?;
@@ -262,7 +262,7 @@ impl LogDir {
         self.shared.synced_logs.rewrite(&self.shared.disk, synced)
     }
 
-    /// What [`LogDir::set_missing_disks`] has stored; `unknown` stands for ids that it could not store. Internal to Jackdaw.
+    /// What [`LogDir::set_missing_disks`] has stored; `unknown` replaces ids that it could not store. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn missing_disks(&self) -> Vec<String> {
         match self.shared.disk.read_file(&self.path().join(MISSING_DISK)) {
@@ -322,7 +322,7 @@ impl LogDir {
         self.shared.disk.sync_dir(self.path())
     }
 
-    /// What is known to be damaged: what the start found, and what reads have met since.
+    /// The corrupt ranges that startup and later reads have found.
     pub fn damaged_ranges(&self) -> Vec<DamagedRange> {
         self.shared.damaged_ranges()
     }
@@ -343,8 +343,7 @@ impl LogDir {
         self.shared.logs.lock().values().cloned().collect()
     }
 
-    /// The logs that a compaction may find something in: their `cleanup.policy` names compact, and they have segments
-    /// beside the active one that were not all compacted. A log to which nothing happens costs nothing.
+    /// The compacted logs that have a dirty segment other than the active one. An idle log costs nothing.
     pub fn logs_to_compact(&self) -> Vec<Arc<Log>> {
         self.shared.logs_to_compact()
     }
@@ -360,8 +359,8 @@ impl LogDir {
         self.shared.create(topic, topic_id, partition, config.into())
     }
 
-    /// Deletes a log. Its directory is renamed, so that the name is free at once, and goes with [`LogDir::purge`].
-    /// Slices already read stay readable; everything else asked of the log is answered with [`StorageError::Deleted`].
+    /// Deletes a log. Its directory is renamed, which frees the name at once, and is removed by [`LogDir::purge`]. Existing
+    /// slices stay readable; other calls on the log return [`StorageError::Deleted`].
     pub fn delete(&self, log: &Arc<Log>) -> Result<(), StorageError> {
         self.detach(std::slice::from_ref(log))
     }
@@ -371,21 +370,20 @@ impl LogDir {
         self.shared.detach(logs, Reason::Deleted)
     }
 
-    /// The logs in which something is due by their retention or has come 80 % of the way, each with what is known of it,
-    /// and those of which it cannot be told. [`Log::retain`] is left to the caller. A log that nothing happened to, and
-    /// whose time has not come, costs nothing.
+    /// The logs with records that have reached 80 % of a retention limit, each with its outlook or the error of the check. The
+    /// caller runs [`Log::retain`]. An unchanged log costs nothing until it is due.
     pub fn retention_candidates(&self, now_ms: i64) -> Vec<(Arc<Log>, Result<Outlook, StorageError>)> {
         self.shared.retention_candidates(now_ms)
     }
 
-    /// Gives back to the file system what was deleted at least its `file.delete.delay.ms` ago, counted from the first
-    /// call that saw it: to be called every second or so. Files that cannot be removed are removed at the next start.
-    /// Answers for how many segments and partitions it did so. Costs nothing where nothing was deleted.
+    /// Removes the files that were deleted at least `file.delete.delay.ms` ago, counted from the first call that saw them. To be
+    /// called about once a second. The next startup removes the files for which this fails. Returns the number of removed
+    /// segments and partitions. Costs nothing if nothing was deleted.
     pub fn purge(&self, now_ms: i64) -> usize {
         self.shared.disk.empty_trash(Some(now_ms))
     }
 
-    /// Whether [`LogDir::purge`] has something to look after.
+    /// Whether deleted files wait for [`LogDir::purge`].
     pub fn has_deleted(&self) -> bool {
         !self.shared.disk.trash.is_empty()
     }
@@ -395,40 +393,39 @@ impl LogDir {
         self.shared.disk.empty_trash(None)
     }
 
-    /// Takes a log out of service and renames its directory to one that no start loads again; answers the new path. Its
-    /// files stay on the disk for a person to look at.
+    /// Takes a log out of service, renames its directory so that startup does not load it, and returns the new path. Its files
+    /// stay on the disk for an operator.
     pub fn set_aside(&self, log: &Arc<Log>) -> Result<PathBuf, StorageError> {
         self.shared.set_aside(log).inspect(|path| self.note_stray(path.clone()))
     }
 
-    /// Flushes several logs: one by one, or, if many are dirty, with one sync of the file system. Answers, for each
-    /// index into `logs`, the offset below which that log is on the disk; in no particular order.
+    /// Flushes several logs: one by one, or with one sync of the file system if many are dirty. Returns the durable offset for
+    /// each index into `logs`, in any order.
     pub fn flush_many(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
         flush_many(&self.shared.disk, logs)
     }
 
-    /// Whether more files are open than may be, because what was written through them is not synced: a checkpoint mends it.
+    /// Whether unsynced files exceed the descriptor budget. A checkpoint fixes that.
     pub fn holds_too_many_files(&self) -> bool {
         self.shared.disk.files.is_over()
     }
 
-    /// Writes the recovery points, the high watermarks and the log start offsets, each file replaced atomically.
-    /// To be called now and then. Where too many descriptors are open because what was written through them is not
-    /// synced, it syncs.
+    /// Writes the recovery points, the high watermarks and the log start offsets, and replaces each file atomically. To be called
+    /// periodically. Also flushes logs if their unsynced files exceed the descriptor budget.
     pub fn checkpoint(&self) -> Result<(), StorageError> {
         self.close_excess_files();
         self.shared.checkpoint_if_due()
     }
 
-    /// Flushes everything, leaves what makes the next start quick, and then the mark of a clean shutdown. From its
-    /// beginning on, appends and cuts are refused; reads go on. Where the disk is too full for what the next start
-    /// would like to find, everything is synced all the same, and the error says that the next start has to look.
+    /// Flushes all logs, writes the files that speed up the next startup, and then the clean shutdown marker. Appends and
+    /// truncations are rejected from its beginning; reads continue. If those files do not fit on the disk, the records are still
+    /// synced, an error is returned, and the next startup runs recovery.
     pub fn close(&self) -> Result<(), StorageError> {
         if self.closed.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
         self.shared.disk.check_online()?;
-        self.shared.disk.empty_trash(None); // the next start would do it, and take longer
+        self.shared.disk.empty_trash(None); // otherwise it delays the next startup
         self.shared.disk.begin_close();
         let logs: Vec<_> =
             self.logs().into_iter().filter(|log| log.quarantine().is_none() && !log.is_moved()).collect();
@@ -448,20 +445,20 @@ impl LogDir {
         let disk = &self.shared.disk;
         self.shared.journal.close(disk, &|logs| self.shared.flush_named(logs))?;
         if dirty.iter().any(|log| log.needs_flush()) {
-            // The records are on the disk, and something that did not fit is left for a later sync. Until then, the recovery
-            // point lies below the log end: after a clean stop, a start takes what is between for damage.
+            // The records are synced, but a file did not fit, so the recovery point is below the log end. After a clean shutdown,
+            // startup would treat that difference as corruption.
             let full = std::io::ErrorKind::StorageFull.into();
             no_space.get_or_insert_with(|| StorageError::io("write all of", disk.root(), full));
         }
         if disk.syncs_together(dirty.len(), SYNC_TOGETHER_MIN) {
-            // The file system was synced, and these with it.
+            // The sync of the file system has covered these.
         } else if disk.syncs_together(unsynced.len(), SYNC_TOGETHER_MIN) {
             self.shared.disk.sync_file_system()?;
         } else {
             unsynced.iter().try_for_each(|path| self.shared.disk.sync_path(path))?;
         }
         if self.logs().iter().any(|log| log.stored.recovery_point() < 0) {
-            disk.checkpoint_due.store(true, Ordering::SeqCst); // the next start counts the logs that the files speak of
+            disk.checkpoint_due.store(true, Ordering::SeqCst); // the next startup counts the logs in the checkpoint
         }
         self.shared.checkpoint_if_due()?;
         if let Some(error) = no_space {
@@ -469,10 +466,10 @@ impl LogDir {
         }
         let unknown_damage = |log: &Arc<Log>| log.quarantine().cloned().filter(|_| !is_quarantine_kept(log));
         if let Some(error) = self.logs().iter().find_map(unknown_damage) {
-            return Err(error); // the mark of a clean stop would hide it
+            return Err(error); // the clean shutdown marker would hide it
         }
         let root = self.shared.disk.root();
-        // A start that the cluster refused ends the life before as cleanly as that had ended itself.
+        // If the cluster refused this startup, the marker keeps the previous broker epoch.
         let epoch = Some(self.broker_epoch.load(Ordering::Relaxed)).filter(|epoch| *epoch >= 0);
         let mark = encode_clean_shutdown(epoch.unwrap_or(self.previous_broker_epoch()));
         self.shared.disk.replace_file(&root.join(CLEAN_SHUTDOWN), &mark)?;
@@ -482,8 +479,8 @@ impl LogDir {
         self.shared.disk.sync_dir(root)
     }
 
-    /// A log that has sealed segments without the sketch of their keys, for [`Log::make_sketches`]; `None` when nothing
-    /// waits. It is not given out again before there is news of it.
+    /// A log with sealed segments that may lack their key sketch, for [`Log::make_sketches`]. It is not returned again until it
+    /// changes.
     pub fn take_unsketched(&self) -> Option<Arc<Log>> {
         loop {
             let key = self.shared.unsketched.lock().pop_first()?;
@@ -503,13 +500,14 @@ impl LogDir {
         self.meta.directory_id
     }
 
-    /// The epoch of the broker that stopped cleanly here before; -1 if none did, or it had none.
+    /// The broker epoch at the last clean shutdown; -1 if there was none, or the broker had no epoch.
     pub fn previous_broker_epoch(&self) -> i64 {
         self.previous_epoch.load(Ordering::Relaxed)
     }
 
-    /// Stores the id with which this process is about to register. If the `registered` one is that of an earlier startup here, which
-    /// ended before it knew its broker epoch, that counts as a crash, and not as an old copy of the directory. Internal to Jackdaw.
+    /// Stores the id with which this process is about to register. If the `registered` one is that of an earlier startup here,
+    /// which ended before it knew its broker epoch, that counts as a crash, and not as an old copy of the directory. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn set_incarnation(&self, incarnation: Uuid, registered: Option<Uuid>) -> Result<(), StorageError> {
         let (disk, path, epoch) = (&self.shared.disk, self.path().join(PREVIOUS_EPOCH), self.previous_broker_epoch());
@@ -525,7 +523,7 @@ impl LogDir {
         disk.sync_dir(self.path())
     }
 
-    /// What a clean stop leaves for the next start as the broker's epoch. The first call waits for the disk: from then on,
+    /// Sets the broker epoch that a clean shutdown stores for the next startup. The first call waits for the disk: from then on,
     /// a crash leaves no [previous epoch](LogDir::previous_broker_epoch).
     pub fn set_broker_epoch(&self, epoch: i64) {
         let (disk, is_first) = (&self.shared.disk, self.broker_epoch.swap(epoch, Ordering::Relaxed) < 0);
@@ -538,29 +536,29 @@ impl LogDir {
         }
     }
 
-    /// Whether it was empty when it was opened, and has become a log directory then.
+    /// Whether this open has initialized an empty directory.
     pub fn is_fresh(&self) -> bool {
         self.is_fresh
     }
 
-    /// Where it is.
+    /// The path of the directory.
     pub fn path(&self) -> &Path {
         self.shared.disk.root()
     }
 
-    /// Size of the file system it is on, and what of that may still be written.
+    /// The total and the usable bytes of its file system.
     pub fn total_and_usable_bytes(&self) -> Result<(u64, u64), StorageError> {
         self.shared.disk.total_and_usable()
     }
 
-    /// Whether the disk is full: appends of clients are refused, reads go on.
+    /// Whether the disk is full: appends of clients are rejected, and reads continue.
     pub fn is_full(&self) -> bool {
         self.shared.disk.is_full()
     }
 
-    /// Finds out whether a full disk has room again, and lets appends go on if so; whether there is room. To be called
-    /// about once a second. Costs nothing unless the directory is full; then it first frees the preallocated blocks of all logs,
-    /// and if that is not enough, the discarded records.
+    /// Resumes appends if a full disk has space again, and returns whether it has. To be called about once a second. Costs
+    /// nothing unless the directory is full; then it first frees the preallocated blocks of all logs, and if that is not enough,
+    /// the discarded records.
     pub fn probe_space(&self) -> bool {
         if self.is_full() {
             self.release_blocks(Log::release_blocks);
@@ -568,17 +566,17 @@ impl LogDir {
         self.shared.disk.probe_space() || self.shared.discarded.release(&self.shared.disk)
     }
 
-    /// Takes the directory offline if somebody has removed or replaced it. To be called about once a second.
+    /// Takes the directory offline if it was removed or replaced. To be called about once a second.
     pub fn check_place(&self) {
         self.shared.disk.check_place();
     }
 
-    /// Whether it still takes writes. A full directory is online.
+    /// Whether no IO error has taken it offline. A full directory is online.
     pub fn is_online(&self) -> bool {
         self.shared.disk.failure().is_none()
     }
 
-    /// Whether nothing is appended or cut any more, because the directory is being closed.
+    /// Whether the directory is closing, and rejects appends and truncations.
     #[must_use]
     pub fn is_closing(&self) -> bool {
         self.shared.disk.check_open().is_err()

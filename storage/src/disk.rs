@@ -1,10 +1,12 @@
-//! The only door to the file system: every file operation of this crate is a method here.
+//! The only interface to the file system: every file operation of this crate is a method here.
 //!
-//! Three rules live in this one place. Everything goes through the [`FileSystem`] trait, so that a test can be the
-//! broken disk. The first write, sync, cut or rename that fails takes the whole directory offline: the latch keeps that
-//! error, and everything asked afterwards is answered with it. Nothing is retried, because Linux marks the pages of a
-//! failed sync clean, and a second sync would "succeed" without them. And want of space is no such failure, unless a
-//! sync meets it: it marks the directory full (`space`), and whoever met it must leave things as they were.
+//! - Everything goes through the [`FileSystem`] trait, so that a test can inject failures.
+//! - The first failed write, sync, truncation or rename takes the whole directory offline: a latch keeps that error, and all
+//!   later changes return it. Nothing is retried, because Linux marks the pages of a failed sync clean, and a second sync
+//!   would succeed without them.
+//! - A full disk is no such failure, except in a sync. It marks the directory full (`space`), and the caller must undo its
+//!   change: for an append, the file, the producers and the epochs.
+//! - Only NotFound means that a file is missing. Any other error of `stat` is returned.
 
 mod budget;
 mod file;
@@ -52,7 +54,7 @@ use syncfs::SyncQueue;
 use trash::Trash;
 pub(crate) use trash::What;
 
-/// A file operation that changes or syncs something, as [`FileSystem::before`] is told it.
+/// A file operation that changes or syncs something, as passed to [`FileSystem::before`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Operation {
     /// A file or directory is created or opened for writing.
@@ -67,7 +69,7 @@ pub enum Operation {
     Rename,
     /// A file or directory is removed.
     Remove,
-    /// A file is cut.
+    /// A file is truncated.
     Truncate,
 }
 
@@ -84,8 +86,8 @@ impl Operation {
         }
     }
 
-    /// Whether a failure leaves the directory in a state that nobody can vouch for. Too few descriptors, want of
-    /// space, a missing permission to remove, or a refused preallocation harm no data.
+    /// Whether a failure leaves the directory in an unknown state. Too few descriptors, a full disk, a missing permission to
+    /// remove, or a rejected preallocation harm no data.
     fn is_fatal(self, error: &io::Error) -> bool {
         if is_want_of_descriptors(error) {
             return false; // nothing was opened, so nothing was done
@@ -121,12 +123,12 @@ pub fn is_directory(path: &Path) -> Result<bool, StorageError> {
     }
 }
 
-/// The path without links, dots or, where there is nothing of that name yet, at least absolute.
+/// The canonical path, or the absolute one if it does not exist yet.
 pub(crate) fn real_path(path: &Path) -> PathBuf {
     std::fs::canonicalize(path).or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.to_owned())
 }
 
-/// What a directory listing tells of one entry.
+/// One entry of a directory listing.
 pub(crate) struct Entry {
     pub(crate) name: String,
     pub(crate) is_dir: bool,
@@ -153,15 +155,14 @@ pub(crate) struct Disk {
     failure: OnceLock<StorageError>,
     /// A read has failed, which may have been after the first failure.
     is_unreadable: AtomicBool,
-    /// The directory is being closed in order: records appended now would be missing from the files that the close
-    /// leaves.
+    /// The directory is closing: records appended now would be missing from the files that the shutdown writes.
     closing: AtomicBool,
-    /// One sync of the file system may stand for those of many files.
+    /// One sync of the file system can replace those of many files.
     syncs_together: bool,
     syncs: SyncQueue,
-    /// Reads, changes and syncs of one file.
+    /// The reads, changes and syncs of single files that are in flight.
     pub(crate) operations: Arc<InFlight>,
-    /// Those of a whole directory or file system.
+    /// The operations on a whole directory or file system that are in flight.
     pub(crate) bulk_operations: InFlight,
     /// The file system guarantees preallocated blocks, and has not rejected `fallocate` as unsupported.
     can_allocate: AtomicBool,
@@ -174,11 +175,11 @@ pub(crate) struct Disk {
     /// The caller's clock, in the periods of `log::recent`.
     pub(crate) period: AtomicU32,
     pub(crate) files: Budget<DataFile>,
-    /// Some log has another recovery point, high watermark or start than the checkpoint files say.
+    /// Some log's recovery point, high watermark or start offset differs from the checkpoint files.
     pub(crate) checkpoint_due: AtomicBool,
     /// The same since the last write time was stored.
     pub(crate) write_time_due: AtomicBool,
-    /// What was deleted and waits for its time.
+    /// The deleted files that wait for `file.delete.delay.ms`.
     pub(crate) trash: Trash,
 }
 
@@ -235,7 +236,7 @@ impl Disk {
         }
     }
 
-    /// Refuses appends and cuts from now on; syncs go on.
+    /// Rejects appends and truncations from now on; syncs continue.
     pub(crate) fn begin_close(&self) {
         self.closing.store(true, Ordering::SeqCst);
     }
@@ -272,7 +273,7 @@ impl Disk {
         let _running = in_flight.begin();
         self.system.before(operation, path).and_then(|()| action()).map_err(|source| {
             let is_fatal = operation.is_fatal(&source);
-            // A refused reservation says nothing yet: the write may fit.
+            // After a rejected preallocation, the write may still fit.
             let is_full = !is_fatal && operation != Operation::Allocate && is_want_of_space(&source);
             let error = StorageError::io(operation.verb(), path, source);
             if is_fatal {
@@ -284,7 +285,7 @@ impl Disk {
         })
     }
 
-    /// Lets `error` be the answer to every change asked for from now on. The first one stays.
+    /// Fails every later change with `error`, unless the directory is already offline.
     pub(crate) fn take_offline(&self, error: &StorageError) {
         if self.failure.set(error.clone()).is_ok() {
             tracing::error!(dir = %self.root.display(), %error, "taking the log directory offline");
@@ -320,8 +321,8 @@ impl Disk {
         }
     }
 
-    /// Writes a file that can be rebuilt, so that a crash may leave any part of it. It is a new file even where one of
-    /// that name exists, because the old one may be mapped. Where it fails, there is none.
+    /// Writes a file that can be rebuilt; a crash may leave any part of it. An existing file is unlinked, not overwritten,
+    /// because it may be mapped. After a failure, the file is missing.
     pub(crate) fn write_file(&self, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
         let written = self.change(Operation::Write, path, || {
             self.remove_if_there(path)?;
@@ -331,8 +332,7 @@ impl Disk {
         self.undo_unless_ok(written, path)
     }
 
-    /// Writes a file that nobody misses, such as [`Disk::write_file`] does; a failure is the caller's and takes nothing
-    /// offline.
+    /// [`Disk::write_file`] for an optional file: a failure does not take the directory offline.
     pub(crate) fn write_expendable(&self, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
         self.check_online()?;
         let _running = self.operations.begin();
@@ -343,7 +343,7 @@ impl Disk {
             write_all(&*self.system, &file, path, &mut [IoSlice::new(bytes)], 0)
         };
         write().map_err(|source| {
-            // Half a file says nothing, and takes space that is needed.
+            // A partial file is useless, and takes disk space.
             let _ = self.system.remove_file(path);
             StorageError::io("write", path, source)
         })
@@ -375,7 +375,7 @@ impl Disk {
     /// Removes the part of a file that a failed write left: a full disk needs every block.
     fn undo_unless_ok(&self, result: Result<(), StorageError>, path: &Path) -> Result<(), StorageError> {
         if result.is_err() && self.check_online().is_ok() {
-            // A file that stays is in nobody's way: the next try replaces it, or the next start removes it.
+            // A leftover is harmless: a retry replaces it, or the next startup removes it.
             let _ = self.remove_file(path);
         }
         result
@@ -392,7 +392,7 @@ impl Disk {
         self.change(Operation::Rename, from, || self.system.rename(from, to))
     }
 
-    /// Gives a file that was made beforehand its name; `false` if it is not there any more.
+    /// Renames a prepared file; `false` if it is missing.
     pub(crate) fn set_name(&self, from: &Path, to: &Path) -> Result<bool, StorageError> {
         self.change(Operation::Create, to, || match self.system.rename(from, to) {
             Ok(()) => Ok(true),
@@ -401,8 +401,8 @@ impl Disk {
         })
     }
 
-    /// Renames a file to the name under which it waits for its removal; one that is not there is fine. A full disk may
-    /// have no room for another name: then it goes at once.
+    /// Renames a file, if it exists, to the name under which it waits for its removal. If a full disk has no space for that name,
+    /// the file is removed at once.
     pub(crate) fn set_deleted(&self, from: &Path, to: &Path) -> Result<(), StorageError> {
         self.change(Operation::Remove, from, || match self.system.rename(from, to) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -427,7 +427,7 @@ impl Disk {
         Ok(self.modified_ms(path)?.min(created_ms.unwrap_or(i64::MAX)))
     }
 
-    /// Removes a file; one that is not there is fine.
+    /// Removes a file if it exists.
     pub(crate) fn remove_file(&self, path: &Path) -> Result<(), StorageError> {
         self.change(Operation::Remove, path, || self.remove_if_there(path))
     }
@@ -460,13 +460,12 @@ impl Disk {
         }
     }
 
-    /// Whether one sync of the file system does for `count` files, and is cheaper than theirs.
+    /// Whether one sync of the file system can replace those of `count` files, and is cheaper.
     pub(crate) fn syncs_together(&self, count: usize, min: usize) -> bool {
         self.syncs_together && count > min
     }
 
-    /// Everything in a directory, in no order; names that are not UTF-8 are nobody's of ours and left out. So is what
-    /// somebody removes meanwhile: deleted files go at any time.
+    /// The entries of a directory, in any order. Omits names that are not UTF-8, and files that are removed concurrently.
     pub(crate) fn list(&self, path: &Path) -> Result<Vec<Entry>, StorageError> {
         let wrap = |e| StorageError::io("list", path, e);
         let mut entries = Vec::new();

@@ -1,11 +1,11 @@
-//! Reading the files of a data directory for people and tools: what is there, and whether it is whole. Apache Kafka's
-//! files have the same form, and are read as well.
+//! Parses the files of a data directory for tools, and reports whether they are intact. It reads Apache Kafka's files too.
 //!
-//! Nothing here opens, locks, repairs or changes anything: the caller gives bytes, or a [`ReadAt`] for files too large to
-//! hold. Where the broker's own recovery believes or rebuilds, this tells.
+//! Nothing here opens, locks, repairs or changes anything: the caller passes bytes, or a [`ReadAt`] for large files. It also
+//! checks what recovery trusts or rebuilds.
 //!
-//! - `name`: what a file is, by its name. - `batches`: a segment, batch by batch, past damage. - `legacy`: message
-//!   formats 0 and 1. - `entries`: the three indexes. - `small`: snapshots, checkpoints, and the other small files.
+//! - `name`: the kind of a file, by its name.
+//! - `batches`: a segment, batch by batch, past corruption. `legacy`: message formats 0 and 1.
+//! - `entries`: the three indexes. `small`: snapshots, checkpoints, and the other small files.
 //! - `journal`: the entries of a journal file, and whether its frames are intact.
 
 mod batches;
@@ -38,7 +38,7 @@ pub use small::{
     snapshot_for_kafka, snapshot_producers, topic_id_of,
 };
 
-/// A file that can be read at any place; never moved, locked or changed by it.
+/// A file that supports positional reads.
 pub trait ReadAt {
     /// Reads up to `buffer.len()` bytes from `position`; fewer only at the end of the file.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;

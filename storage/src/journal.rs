@@ -1,8 +1,9 @@
 //! The journal of a log directory: one sync makes small appends to many logs durable.
 //!
 //! A frame has the new bytes of all waiting logs, each with its segment and position. Its sync overwrites existing blocks of one
-//! file. Two files alternate: one takes frames, while the [checkpointer](crate::checkpointer) flushes the logs of the other, which
-//! is then reused. After a crash, startup writes the bytes to their segments (`replay`), which are then as if each had been synced.
+//! file. Two files alternate: one takes frames, while the [checkpointer](crate::checkpointer) flushes the logs of the other,
+//! which is then reused. After a crash, startup writes the bytes to their segments (`replay`), which are then as if each had been
+//! synced.
 //!
 //! That is correct only while the segment of that name is the one that they belong to. So a log *leaves* the journal before it is
 //! truncated or compacted, and before another log takes its name: it is flushed, and a `Forget` entry voids its earlier ones.
@@ -13,8 +14,10 @@
 //! # Invariants
 //!
 //! - One frame is in flight at a time, so a crash can tear only the last one.
-//! - Frames go to the open file with the lower sequence number, and files are reused or removed in that order. So a `Forget` entry
-//!   outlasts the entries that it voids.
+//! - Frames go to the open file with the lower sequence number, and files are reused or removed in that order. So a `Forget`
+//!   entry outlasts the entries that it voids.
+//! - The journal has no valid entry of a segment file once another file has its name.
+//! - Replay never deletes a file with a corrupt frame (`scan`).
 
 mod file;
 mod frame;
@@ -51,7 +54,7 @@ pub(crate) use scan::{FrameId, Scanned, scan};
 /// The names of the files.
 #[doc(hidden)]
 pub const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
-/// An empty file of such a name exists while that journal file may hold frames, so that startup can tell a deleted journal
+/// An empty file of such a name exists while that journal file may hold frames, so that startup can distinguish a deleted journal
 /// from one that was never created.
 pub(crate) const JOURNAL_MARKS: [&str; 2] = [".has-journal-a", ".has-journal-b"];
 /// The names under which replay keeps a file with a corrupt frame.
@@ -109,7 +112,7 @@ impl Half {
         self.first_period.is_some()
     }
 
-    /// Whether a startup might find a file.
+    /// Whether startup might find this file.
     fn has_traces(&self) -> bool {
         self.file.is_some() || self.has_frames()
     }
@@ -244,8 +247,8 @@ impl Journal {
         }
     }
 
-    /// Flushes those of `logs` that have entries of a segment which begins below the offset, and voids all of their entries. A name
-    /// that gets another frame meanwhile keeps them: it belongs to a new log, for which this was done before its creation.
+    /// Flushes those of `logs` that have entries of a segment which begins below the offset, and voids all of their entries. A
+    /// name that gets another frame meanwhile keeps them: it belongs to a new log, for which this was done before its creation.
     pub(crate) fn forget(
         &self,
         disk: &Disk,

@@ -1,8 +1,7 @@
-//! A log: the segments of one partition, and the only public door to them.
+//! A log: the segments of one partition, and the only public interface to them.
 //!
-//! One short mutex guards appends and everything that changes with them. Reads take no lock: the list of segments is
-//! swapped whole, and what may be read is published by atomics after it was written, in this order: the bytes, the
-//! index entries, the segment's end, the log end offset.
+//! One mutex guards appends and everything that changes with them. Reads take no lock: the list of segments is swapped whole, and
+//! atomics publish what was written, in this order: the bytes, the index entries, the segment's end, the log end offset.
 
 mod append;
 mod buffering;
@@ -99,7 +98,7 @@ pub struct Log {
     config: ArcSwap<LogConfig>,
     tiering: ArcSwapOption<Tiering>,
     segments: ArcSwap<Segments>,
-    /// The segments before those whose files are not removed yet, oldest first. Changed under the flush lock.
+    /// The segments that have left the log and still have their files, oldest first. Changed under the flush lock.
     pending_removal: ArcSwapOption<Vec<Arc<Segment>>>,
     pub(crate) offsets: Offsets,
     pub(crate) stored: StoredOffsets,
@@ -110,7 +109,7 @@ pub struct Log {
     writer: Mutex<Writer>,
     /// Appends in a leader epoch below this one are rejected.
     fence: AtomicI32,
-    /// Held while syncing, never together with waiting for an append.
+    /// Held during a flush. Appends do not take it while they hold the append lock.
     flush_lock: Mutex<()>,
     compaction: CompactionLock,
     pub(crate) due: DueWork,
@@ -121,7 +120,7 @@ pub struct Log {
     removal: Removal,
     /// The number of truncations since the log was opened.
     truncations: AtomicU32,
-    /// Boxed, as is all that few logs have: most partitions are sound and idle.
+    /// Boxed, because few logs are corrupt.
     damage: Option<Box<Damage>>,
 }
 
@@ -129,13 +128,13 @@ pub struct Log {
 #[doc(hidden)]
 pub struct PausedLog<'a>(MutexGuard<'a, Writer>);
 
-/// What only appends (and flushes and cuts, briefly) touch.
+/// The state under the append lock. Flushes and truncations use it too.
 pub(crate) struct Writer {
     pub(crate) producers: Producers,
     pub(crate) epochs: Epochs,
-    /// Nobody has synced the directory's own name and topic id yet.
+    /// The directory's own name and its topic id are not synced yet.
     pub(crate) fresh: bool,
-    /// The index files and a snapshot are right for a log that ends here.
+    /// The index files and a snapshot are valid for a log that ends here.
     pub(crate) closed_at: Option<i64>,
     /// Entries were added that the epoch file lacks.
     pub(crate) epochs_dirty: bool,
@@ -153,12 +152,12 @@ pub(crate) struct Writer {
     first_append_ms: Option<i64>,
     /// The active segment had records at opening, which `first_append_ms` does not cover yet.
     has_earlier_appends: bool,
-    /// Ended since the last flush, with the files to write and to sync.
+    /// The segments that have rolled since the last flush, with the files to write and to sync.
     pub(crate) sealed: Vec<Arc<SealedFiles>>,
-    /// The next segment's file, made beforehand.
+    /// The next segment's file, created in advance.
     prepared: Option<Box<Prepared>>,
-    /// It was asked for.
-    next_asked: bool,
+    /// The next segment's file was requested.
+    is_next_requested: bool,
     /// The log's fence when the current append began: one value for all of its batches.
     fence: i32,
     scratch: append::Scratch,
@@ -188,7 +187,7 @@ impl Writer {
             has_earlier_appends: end.size > 0,
             sealed: Vec::new(),
             prepared: None,
-            next_asked: false,
+            is_next_requested: false,
             fence: i32::MIN,
             scratch: append::Scratch::default(),
             is_queued: false,
@@ -198,7 +197,7 @@ impl Writer {
     }
 }
 
-/// Everything a log is made of when it is created or loaded.
+/// The initial state of a log that is created or loaded.
 pub(crate) struct LogParts {
     pub(crate) topic: Arc<str>,
     pub(crate) partition: i32,
@@ -263,12 +262,12 @@ impl Log {
         &self.topic
     }
 
-    /// Id of the topic; nil while it is unknown: a broker from before topic ids left the partition, or a crash took the file.
+    /// The id of the topic; nil if it is unknown, because the partition predates topic ids or a crash lost the file.
     pub fn topic_id(&self) -> Uuid {
         self.topic_id.get().copied().unwrap_or_default()
     }
 
-    /// Tells a log of an unknown topic which one it is, and writes that down; false if it knew.
+    /// Sets and stores the topic id if it is unknown. Returns whether it was set.
     pub fn learn_topic_id(&self, id: Uuid) -> bool {
         if id.is_nil() || self.topic_id.set(id).is_err() {
             return false;
@@ -314,7 +313,7 @@ impl Log {
         self.offsets.high_watermark()
     }
 
-    /// Raises the high watermark, never beyond the log end, never down; returns the value now in force.
+    /// Raises the high watermark, at most to the log end offset, and returns its new value.
     pub fn set_high_watermark(&self, offset: i64) -> i64 {
         if self.raise_high_watermark(offset) && self.has_unreplicated_marker() {
             self.advance_stable_offset(std::time::Duration::MAX);
@@ -370,8 +369,8 @@ impl Log {
         self.writer.lock().producers.expire(now_ms, expiration_ms);
     }
 
-    /// The same for a log that was just opened, if nothing was written to it for so long. Of any other, a producer may be about
-    /// to send again what it had in flight, and its records may say that they are old.
+    /// The same for a log that was just opened, if it has been idle for that long. In any other log, a producer may be about to
+    /// retry its batches in flight, whose timestamps may be old.
     pub fn expire_producers_at_start(&self, now_ms: i64) -> Result<(), StorageError> {
         let written_ms = {
             let writer = self.writer.lock();
@@ -386,7 +385,7 @@ impl Log {
         Ok(())
     }
 
-    /// The policy in force.
+    /// The current policy.
     pub fn config(&self) -> Arc<LogConfig> {
         self.config.load_full()
     }
@@ -403,7 +402,7 @@ impl Log {
         }
     }
 
-    /// Something may have brought records nearer to their end: retention has to look.
+    /// Notifies retention of a change that may bring records closer to deletion.
     pub(crate) fn queue_for_retention(&self) {
         if self.due.request_retention_check()
             && let Some(shared) = self.shared.upgrade()
@@ -412,8 +411,8 @@ impl Log {
         }
     }
 
-    /// Notes that a leader epoch begins at the log end offset, though nothing may ever be appended in it (KIP-101).
-    /// An epoch that is not newer than the latest is no news.
+    /// Notes that a leader epoch begins at the log end offset, though nothing may ever be appended in it (KIP-101). An epoch that
+    /// is not newer than the latest is ignored.
     pub fn begin_epoch(&self, epoch: i32) {
         let mut writer = self.writer.lock();
         let end = writer.end.offset;
@@ -432,8 +431,8 @@ impl Log {
         self.writer.lock().epochs.latest()
     }
 
-    /// The largest epoch that is not above the one asked for, and the offset where it ends; `None` if the epoch is
-    /// newer than all known, or nothing is known.
+    /// The largest epoch that is not above the requested one, and its end offset; `None` if the epoch is newer than all known
+    /// ones, or none is known.
     pub fn epoch_end_offset(&self, requested_epoch: i32) -> Option<(i32, i64)> {
         let writer = self.writer.lock();
         writer.epochs.end_offset(requested_epoch, writer.end.offset)
@@ -444,7 +443,7 @@ impl Log {
         self.writer.lock().epochs.at(offset)
     }
 
-    /// Why the log takes no appends and cannot be read to its end, if it is so: damage below its recovery point.
+    /// The corruption below the recovery point for which the log rejects appends and some reads, if there is any.
     pub fn quarantine(&self) -> Option<&StorageError> {
         self.damage.as_deref().map(Damage::error)
     }
@@ -453,7 +452,7 @@ impl Log {
         self.damage.as_deref().map_or(&[], Damage::holes)
     }
 
-    /// The first offset that cannot be read because of damage that the start found.
+    /// The first offset that is unreadable because of corruption that startup found.
     pub fn first_damaged_offset(&self) -> Option<i64> {
         self.holes().first().map(|hole| hole.from)
     }
@@ -482,9 +481,9 @@ impl Log {
         self.disk.check_online()
     }
 
-    /// `Err` when this is no longer the partition's log, or it is damaged.
+    /// `Err` when this is no longer the partition's log, or it is corrupt.
     fn check_here(&self) -> Result<(), StorageError> {
-        // One that has moved is deleted soon afterwards, and the partition goes on elsewhere all the same.
+        // Checked first: a moved log is deleted soon afterwards, but its partition continues in another directory.
         if self.removal.is_moved() {
             return Err(self.moved_error());
         }
@@ -517,7 +516,7 @@ impl Log {
         self.segments.load().iter().for_each(|s| s.retire());
     }
 
-    /// Whether the log was deleted; its holders should let go.
+    /// Whether the log was deleted; its holders should drop it.
     pub fn is_deleted(&self) -> bool {
         self.removal.is_deleted()
     }

@@ -1,11 +1,14 @@
-//! Untrusted directory -> log. The only place that repairs.
+//! Validates and repairs a partition directory, and loads its log.
 //!
-//! A broker has synced, to the end, all data below the recovery point: it is believed, but for its structure where that
-//! is walked anyway. Data above is checked batch by batch (structure, CRC, rising offsets); the first batch that fails
-//! ends the log, and the rest is cut. A failure *below* the recovery point is no torn tail but damage: nothing is cut,
-//! and the log is quarantined. Indexes, snapshots and epochs are rebuilt where they are missing, short or doubtful.
+//! Data below the recovery point is synced, and is trusted, except for the structure of what is scanned anyway. Data above it is
+//! read from the disk, not the page cache, and checked batch by batch (structure, CRC, rising offsets); the log is truncated at
+//! the first batch that fails. A failure *below* the recovery point is corruption, and synced data is never truncated for being
+//! unreadable. The log is quarantined: reads of the hole fail, reads around it succeed, and appends are rejected. It gets a file
+//! `quarantined`, and the next startup checks it as after a crash. Indexes, snapshots and epochs are rebuilt if they are missing,
+//! short or doubtful.
 //!
-//! A lost segment quarantines the log too (`lost`). Truncating more than a torn write makes it suspect (`torn`).
+//! A lost segment quarantines the log too (`lost`), and its start offset, which followers would adopt, does not rise. A log
+//! becomes suspect before more than a torn write is truncated (`torn`).
 
 mod closed;
 mod discard;
@@ -66,14 +69,14 @@ pub(crate) struct LoadRequest<'a> {
     pub(crate) topic: Arc<str>,
     pub(crate) partition: i32,
     pub(crate) config: Arc<LogConfig>,
-    /// `None` if the file that should tell is lost; a log that it lacks has never been synced.
+    /// `None` if the checkpoint file is lost; a log that it lacks has never been synced.
     pub(crate) recovery_point: Option<i64>,
     /// Below it, the log has been compacted.
     pub(crate) cleaned: i64,
     /// The log start offset of the checkpoint; during the load, the local start offset.
     pub(crate) log_start: Option<i64>,
     pub(crate) high_watermark: i64,
-    /// The last broker closed the directory in order.
+    /// The last shutdown was clean.
     pub(crate) clean: bool,
     /// Segments below the checkpointed log start offset can only have been restored by hand.
     pub(crate) detects_restore: bool,
@@ -82,7 +85,7 @@ pub(crate) struct LoadRequest<'a> {
     pub(crate) watch: &'a Watch<'a>,
 }
 
-/// A loaded log, and what that took.
+/// A loaded log, and the bytes that were checked and truncated.
 pub(crate) struct Loaded {
     pub(crate) log: Log,
     pub(crate) checked_bytes: u64,
@@ -130,8 +133,8 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     }
     let mut epochs = stored_epochs.clone();
     if let Some(epochs) = &mut epochs {
-        // The file may be older than a truncation: the batches say better what it says of offsets above.
-        // Nothing else has the epochs of a remote part.
+        // The file may be older than a truncation, so the epochs of the checked batches are rebuilt from them. Only this file has
+        // the epochs of a remote part.
         let remote_end = listing.logs.keys().next().copied().filter(|_| remote.is_some());
         epochs.truncate_end(checked_from.max(remote_end.unwrap_or(0)));
     }
@@ -193,7 +196,7 @@ struct Loader<'a> {
     pub(super) damage: Option<Damage>,
     pub(super) is_as_closed: bool,
     pub(super) was_quarantined: bool,
-    /// Sealed, and never synced for sure.
+    /// The sealed segments that may not be synced.
     pub(super) unsynced: Vec<Arc<SealedFiles>>,
     /// The end of the last segment whose transaction index was rebuilt, and the producers at that offset.
     pub(super) rebuilt_until: Option<(i64, Producers)>,
@@ -205,9 +208,9 @@ impl Loader<'_> {
         let Some(last) = bases.len().checked_sub(1) else {
             return Ok(self.start_at(self.request.log_start.unwrap_or(0))?);
         };
-        // One that ends at the recovery point itself may have been sealed after that flush: its batches are on the disk,
-        // its index files perhaps not. One that ends at the log start was deleted, and a crash brought its name back:
-        // nothing may follow from its content.
+        // One that ends at the recovery point itself may have been sealed after that flush: its batches are on the disk, its
+        // index files perhaps not. One that ends at the log start was deleted, and a crash brought its name back: its content is
+        // ignored.
         let start = self.request.log_start.unwrap_or(0);
         let is_trusted =
             |i: usize| i < last && (self.request.clean || bases[i + 1] < self.checked_from || bases[i + 1] <= start);
@@ -239,8 +242,8 @@ impl Loader<'_> {
         &self.segments[self.segments.partition_point(|s| s.end().offset <= start)..]
     }
 
-    /// How many of the segments that follow are empty and lie within this one: rolls that were given up left them, and a
-    /// crash brought their names back.
+    /// The number of following segments that are empty and begin within this one. Aborted rolls left them, and a crash brought
+    /// their names back.
     fn in_the_way(&self, base: i64, rest: &[i64], listing: &Listing) -> Result<usize, OpenError> {
         let empty = rest.iter().take_while(|base| listing.logs[base] == 0).count();
         if empty == 0 {
@@ -255,8 +258,7 @@ impl Loader<'_> {
         Ok(within)
     }
 
-    /// Removes what follows the end of the log. For good: with what is appended next, a name that came back would lie in
-    /// the middle of the log.
+    /// Durably removes the segments after the end of the log. After later appends, one that came back would be in its middle.
     fn cut_segments(&mut self, bases: &[i64], listing: &Listing) -> Result<(), OpenError> {
         if bases.is_empty() || self.damage.is_some() {
             return Ok(());
@@ -296,7 +298,7 @@ impl Loader<'_> {
         self.damage.get_or_insert_default().add(hole);
     }
 
-    /// What a person has to know of a quarantined partition.
+    /// Logs what an operator needs to know about a quarantined partition.
     fn report(&self, start: i64, end: i64) {
         let Some(damage) = &self.damage else { return };
         for hole in damage.holes() {
@@ -349,7 +351,8 @@ impl Loader<'_> {
                 kept.map(|it| whole_part(&self.request.path, it.base(), u64::from(it.end().size))).collect();
             self.replay.producers = Producers::default();
             remove_snapshots_above(self.request.disk, &self.request.path, -1)?;
-            // The new segment comes first if there is space: without any, a crash would lose the start of a log that is not tiered.
+            // The new segment comes first if there is space: without any, a crash would lose the start of a log that is not
+            // tiered.
             if parts.is_empty() && unless_full(self.start_at(start))? {
                 self.request.disk.sync_dir(&self.request.path)?;
             }
@@ -378,7 +381,7 @@ impl Loader<'_> {
             if stored_epochs != Some(&epochs) {
                 // Rebuildable like the indexes, and synced with them before the recovery point moves.
                 let path = self.request.path.join(LEADER_EPOCHS);
-                // A full disk leaves no such file, which is right: they are in the batches.
+                // On a full disk the file stays missing, and the epochs can be rebuilt from the batches.
                 unless_full(self.request.disk.write_file(&path, &encode_epochs(&epochs)))?;
             }
             remove_snapshots_above(self.request.disk, &self.request.path, end)?;
@@ -391,7 +394,7 @@ impl Loader<'_> {
         writer.names_dirty = !self.request.clean || stored_epochs != Some(&writer.epochs);
         writer.epochs_dirty = stored_epochs != Some(&writer.epochs);
         writer.sealed = if self.damage.is_none() { self.unsynced } else { Vec::new() };
-        // Nothing of it was ever synced: then maybe not its name either.
+        // If it was never synced, its directory's name may not be durable either.
         writer.fresh = !self.request.clean && self.request.recovery_point.unwrap_or(0) == 0;
         writer.closed_at = self.is_as_closed.then_some(end);
         let recovery_point = self.request.recovery_point.unwrap_or(0);

@@ -2,6 +2,10 @@
 //!
 //! A segment's end is one atomic word (relative end offset and size), stored after the bytes below it were written:
 //! a thread that loads it may read everything below, without the append lock: through the map, or from the tail buffer.
+//!
+//! Nothing is written through a map, and nothing is read through it that is unpublished or only in the buffer. Only
+//! [`Segment::remove`] and its variant for compaction remove segment files: they are renamed to `.deleted` at once, and unlinked
+//! `file.delete.delay.ms` later.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -79,7 +83,7 @@ pub(crate) struct Segment {
     base: i64,
     dir: Arc<Path>,
     disk: Arc<Disk>,
-    /// Length of the map made while the segment is active: appends never go beyond it.
+    /// The length of the map while the segment is active. Appends never go beyond it.
     capacity: AtomicU32,
     end: Published,
     readers: Readers,
@@ -89,25 +93,25 @@ pub(crate) struct Segment {
     buffer: OnceLock<Arc<TailBuffer>>,
     /// While the segment is active. Sealed segments have theirs in the file.
     index: ArcSwapOption<OffsetIndex>,
-    /// Loaded when asked for, where the segment is sealed.
+    /// Loaded on demand if the segment is sealed.
     times: Mutex<Option<TimeIndex>>,
     /// The time index lacks no batch.
     knows_times: AtomicBool,
-    /// Held while that is found out.
+    /// Held while the time index is checked for completeness.
     finding_times: Mutex<()>,
-    /// It lacked some before, and has them in memory only. Changes under the lock of the index.
+    /// The time index was completed in memory, and its file is still incomplete. Changes under the lock of the index.
     completed_in_memory: AtomicBool,
     /// The aborted transactions whose marker is in this segment.
     txns: Mutex<Txns>,
     sealed: AtomicBool,
-    /// The index files were written, or looked at, since the start.
+    /// The index files were written or checked since startup.
     indexes_checked: AtomicBool,
     age: Mutex<Age>,
     /// Its files were replaced or removed: nothing may be opened by their names any more.
     gone: AtomicBool,
-    /// Held while it becomes `gone`, and while index files are made again under its names.
+    /// Held while it becomes `gone`, and while its index files are rebuilt.
     names: Mutex<()>,
-    /// The sketch of its keys lies beside it.
+    /// Its key sketch file exists.
     sketched: AtomicBool,
 }
 
@@ -190,7 +194,7 @@ impl Segment {
         self.capacity.load(Ordering::Acquire)
     }
 
-    /// Takes a changed `segment.bytes` while the segment is empty: nobody has mapped it yet.
+    /// Applies a changed `segment.bytes` while the segment is empty, and so not mapped yet.
     pub(crate) fn set_capacity(&self, capacity: u32) {
         if self.end().size == 0 {
             self.capacity.store(capacity.max(1), Ordering::Release);
@@ -261,15 +265,15 @@ impl Segment {
 
     fn open_file(&self) -> Result<DataFile, StorageError> {
         let file = self.disk.open_read(&self.path("log"))?;
-        // Opened before the names changed hands if this is still false: the order that `retire` keeps.
+        // If this is still false, the file was opened before its name was reused, because `retire` comes first.
         if self.gone.load(Ordering::SeqCst) {
             return Err(self.gone_error());
         }
         Ok(file)
     }
 
-    /// Declares that the files of this segment's names are about to become another segment's, or nothing. Bytes
-    /// already handed out stay readable: their map outlives the name. Waits for [`Segment::while_named`].
+    /// Must precede the replacement or removal of this segment's files. Existing slices stay readable, because their map outlives
+    /// the name. Waits for [`Segment::while_named`].
     pub(crate) fn retire(&self) {
         let names = self.names.lock();
         self.gone.store(true, Ordering::SeqCst);
@@ -294,8 +298,7 @@ impl Segment {
         self.gone.load(Ordering::SeqCst)
     }
 
-    /// Runs `write`, which writes files by this segment's names: these stay its own meanwhile. `None` if they are not by
-    /// now. To be short: appends may wait for it.
+    /// Runs `write` while this segment owns its file names; `None` if it is retired. Must be short: appends may wait for it.
     fn while_named<T>(&self, write: impl FnOnce() -> T) -> Option<T> {
         let _names = self.names.lock();
         (!self.is_gone()).then(write)
@@ -350,7 +353,7 @@ impl Segment {
             let header = match header {
                 Ok(header) => header,
                 Err(error) => {
-                    // Behind damage, the batch that holds the offset may be the first that is sound again.
+                    // After corruption, the batch with the offset may be the next intact one.
                     start = self.place_behind(&mapped, start, target, end).ok_or(error)?;
                     continue;
                 }
@@ -382,7 +385,7 @@ impl Segment {
         Ok(Some(Found { bytes, first_offset, position: start, is_mapped: true }))
     }
 
-    /// End of the last whole batch that ends at or below `limit` and lies below `upper_bound`.
+    /// End of the last whole batch that ends at or below `limit` and is below `upper_bound`.
     fn stop_of_range(
         &self,
         headers: &mut Headers,
@@ -404,7 +407,7 @@ impl Segment {
         }
         stop = stop.max(start);
         while stop < limit {
-            // Damage ends the range: a read that begins there tells of it. The first batch has been looked at.
+            // Corruption ends the range, and a read that begins there reports it. The first batch is already checked.
             let Ok(header) = self.header_at(headers, mapped, stop, end) else { break };
             let next = u64::from(stop) + header.size_in_bytes() as u64;
             if next > u64::from(limit) || header.last_offset() >= upper_bound {
@@ -462,7 +465,7 @@ impl Segment {
         Some((index.as_ref()?.encode(), times.as_ref()?.encode()))
     }
 
-    /// Writes the index files and gives back the blocks reserved beyond the end. Not synced yet.
+    /// Writes the index files and frees the blocks beyond the end, without a sync.
     pub(crate) fn write_indexes(&self) -> Result<(), StorageError> {
         self.write_index_files()?;
         self.data_file()?.set_len(&self.disk, u64::from(self.end().size))
@@ -520,14 +523,14 @@ impl Segment {
         self.disk.sync_path(&self.path("txnindex"))
     }
 
-    /// Removes its files because another segment takes their place: the data first, without which a start does not look
-    /// at the others. They wait as those of [`Segment::remove`].
+    /// Removes its files because another segment replaces it. The data file is first, because startup ignores the others without
+    /// it. They are unlinked later, as after [`Segment::remove`].
     pub(crate) fn remove_replaced(&self, keep_snapshot: bool, delay_ms: i64) -> Result<(), StorageError> {
         self.retire();
         for suffix in SEGMENT_FILES.into_iter().filter(|suffix| *suffix != "snapshot" || !keep_snapshot) {
             let path = self.path(suffix);
             let waiting = self.disk.set_deleted(&path, &deleted_path(&self.dir, self.base, suffix));
-            // It has to go in any case.
+            // Without the delay if the rename failed.
             waiting.or_else(|_| self.disk.remove_file(&path))?;
         }
         self.disk.remove_file(&self.path("keys"))?;
@@ -536,19 +539,19 @@ impl Segment {
         Ok(())
     }
 
-    /// Bytes of one of its files; 0 if it is not there.
+    /// The size of one of its files; 0 if it is missing.
     pub(crate) fn file_len(&self, suffix: &str) -> u64 {
         self.disk.open_read(&self.path(suffix)).and_then(|file| file.len()).unwrap_or(0)
     }
 
-    /// Removes all its files: they get names that no start reads, and go after `delay_ms` with [`crate::LogDir::purge`].
+    /// Renames its files to `.deleted`; [`crate::LogDir::purge`] unlinks them after `delay_ms`.
     pub(crate) fn remove(&self, delay_ms: i64) -> Result<(), StorageError> {
         self.retire();
-        // The data first: without it, the others are nothing to a start.
+        // The data file first, because startup ignores the others without it.
         for suffix in SEGMENT_FILES {
             self.disk.set_deleted(&self.path(suffix), &deleted_path(&self.dir, self.base, suffix))?;
         }
-        // Files that can be made again need not wait.
+        // Files that can be rebuilt need no delay.
         self.disk.remove_file(&self.path("keys"))?;
         self.disk.remove_file(&self.path(ABORT_FLAG))?;
         self.disk.trash.add(What::Segment { dir: Arc::clone(&self.dir), base: self.base }, delay_ms);

@@ -1,8 +1,8 @@
 //! The list of the logs that a directory has synced, by which startup distinguishes a lost log from an interrupted creation.
 //!
-//! A log's first flush appends its name, after its files are durable. Before that, the journal has all of its durable records, and
-//! replay can recreate it. Extra names are safe, and so is a missing list: then every log may have been synced, and a new one is
-//! flushed before any of its records counts as durable.
+//! A log's first flush appends its name, after its files are durable. Before that, the journal has all of its durable records,
+//! and replay can recreate it. Extra names are safe, and so is a missing list: then every log may have been synced, and a new one
+//! is flushed before any of its records counts as durable.
 
 use std::collections::HashSet;
 use std::io::IoSlice;
@@ -85,7 +85,7 @@ impl SyncedLogs {
         Ok(())
     }
 
-    /// Creates or shortens the list, once after each startup, when nothing counts on the lost logs any more.
+    /// Creates or shortens the list, once after each startup, when nothing depends on the lost logs any more.
     pub(crate) fn rewrite(&self, disk: &Disk, logs: impl FnOnce() -> Vec<Key>) -> Result<(), StorageError> {
         let mut state = self.0.lock();
         if !matches!(*state, State::Rewritten(_)) {

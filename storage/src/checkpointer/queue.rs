@@ -32,7 +32,7 @@ pub(crate) struct Group {
 }
 
 struct Unflushed {
-    /// The number of its first report.
+    /// The sequence number of the log's first report.
     order: u64,
     bytes: u64,
 }

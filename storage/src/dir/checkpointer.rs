@@ -1,7 +1,7 @@
 //! Runs the [checkpointer](crate::checkpointer): flushes its groups, and reuses the journal's files after them.
 //!
-//! The checkpoint files follow by the bytes flushed, and then the recovery snapshots of the active segments. So the work of a
-//! recovery does not depend on how much was written.
+//! The checkpoint files are written after a number of flushed bytes, and then the recovery snapshots of the active segments. So
+//! the work of a recovery does not depend on how much was written.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,7 +15,7 @@ use crate::log::{Log, Scope};
 
 /// The checkpoint is written after this many flushed bytes.
 const CHECKPOINT_BYTES: u64 = 128 << 20;
-/// And no earlier than after this many for each log, because it has a line for each.
+/// It also waits for this many bytes per log, because it has a line for each.
 const CHECKPOINT_BYTES_PER_LOG: u64 = 16 << 10;
 /// A file of the journal takes frames for this many periods of 2 s, so that it grows only with the rate of writes.
 const JOURNAL_PERIODS: u32 = 15;
@@ -50,8 +50,8 @@ impl LogDir {
         tended.map(|()| is_waiting || shared.journal.used_and_total_bytes().0 > 0)
     }
 
-    /// Closes a file of the journal for its age, and reuses a closed one once the queue has passed its logs. That flushes the logs
-    /// which the queue has missed, so no record depends on the queue.
+    /// Closes a file of the journal for its age, and reuses a closed one once the queue has passed its logs. That flushes the
+    /// logs which the queue has missed, so no record depends on the queue.
     fn reuse_journal(&self, progress: &mut Progress, period: u32) -> Result<(), StorageError> {
         let (journal, queue) = (&self.shared.journal, &self.shared.checkpointer.queue);
         let is_idle = queue.lock().numbers().is_empty();

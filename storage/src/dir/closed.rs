@@ -1,4 +1,4 @@
-//! The index that a clean stop leaves, and the logs that a start takes from it.
+//! Writes the index of a clean shutdown, and loads logs from it at startup.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -20,7 +20,7 @@ type Stamps = Option<(Stamp, Stamp)>;
 /// How many logs a thread takes at once.
 const CHUNK: usize = 256;
 
-/// Writes the index. It goes with the mark that is there now: to be called last.
+/// Writes the index. It is valid only with the current clean shutdown marker, so this must be the last step.
 pub(super) fn write_closed_index(shared: &Shared, logs: &[Arc<Log>], threads: usize) -> Result<(), StorageError> {
     let disk = &shared.disk;
     let Some(mark) = disk.stamp(&disk.root().join(CLEAN_SHUTDOWN)) else { return Ok(()) };
@@ -40,8 +40,8 @@ fn stamps_of(disk: &Disk, dir: &Path, data: &Path) -> Stamps {
     Some((disk.stamp(dir)?, disk.stamp(data)?))
 }
 
-/// Reads the index and takes it out of the directory: it is good for one start. Bytes that turn out to be of another
-/// stop, or damaged, are nothing.
+/// Reads the index and removes its file, because it is valid for one startup. An index that is corrupt or from another shutdown
+/// is ignored.
 pub(super) fn take_closed_index(disk: &Disk, clean: bool) -> Result<Option<(Stamp, Vec<u8>)>, StorageError> {
     let path = disk.root().join(CLOSED_INDEX);
     let mark = disk.stamp(&disk.root().join(CLEAN_SHUTDOWN)).filter(|_| clean);
@@ -52,14 +52,14 @@ pub(super) fn take_closed_index(disk: &Disk, clean: bool) -> Result<Option<(Stam
     Ok(mark.zip(bytes))
 }
 
-/// Partitions by topic, and whether they are all that the index names.
+/// The loaded partitions by topic, and whether they are all that the index lists.
 #[derive(Default)]
-pub(super) struct Believed {
+pub(super) struct LoadedPartitions {
     by_topic: HashMap<String, HashSet<i32>>,
     complete: bool,
 }
 
-impl Believed {
+impl LoadedPartitions {
     pub(super) fn contains(&self, topic: &str, partition: i32) -> bool {
         self.by_topic.get(topic).is_some_and(|partitions| partitions.contains(&partition))
     }
@@ -69,22 +69,22 @@ impl Believed {
     }
 }
 
-/// Takes in the logs that are as the index says.
+/// Loads the logs whose files match the index.
 pub(super) fn load_closed(
     shared: &Arc<Shared>,
     index: Option<(Stamp, Vec<u8>)>,
     threads: usize,
     config_for: &(dyn Fn(&str) -> LogConfig + Sync),
-) -> Believed {
-    let Some((mark, bytes)) = index else { return Believed::default() };
+) -> LoadedPartitions {
+    let Some((mark, bytes)) = index else { return LoadedPartitions::default() };
     let Some((_, topics)) = decode_closed(&bytes).filter(|(of, _)| *of == mark) else {
         tracing::info!(
             dir = %shared.disk.root().display(),
             "cannot use the index of the last clean shutdown; opening every log"
         );
-        return Believed::default();
+        return LoadedPartitions::default();
     };
-    let mut believed = Believed { by_topic: HashMap::new(), complete: true };
+    let mut believed = LoadedPartitions { by_topic: HashMap::new(), complete: true };
     for topic in &topics {
         let loaded = load_topic(shared, topic, threads, config_for);
         believed.complete &= loaded.len() == topic.logs.len();

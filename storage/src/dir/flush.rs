@@ -60,7 +60,7 @@ pub(super) fn flush_group(logs: &[Arc<Log>], scope: Scope, pause: &dyn Fn()) -> 
     results
 }
 
-/// With one sync of the file system if there are many.
+/// Flushes the logs, with one sync of the file system if there are many.
 pub(super) fn flush_many(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     if logs.len() <= SYNC_TOGETHER_MIN {
         return logs.iter().map(|log| log.flush()).enumerate().collect();
@@ -68,7 +68,7 @@ pub(super) fn flush_many(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     flush_together(disk, logs)
 }
 
-/// With one sync of the file system, if that reports errors.
+/// Flushes the logs with one sync of the file system, unless such a sync does not report errors.
 pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     if !disk.syncs_together(logs.len(), 0) {
         return flush_in_groups(logs);

@@ -1,16 +1,15 @@
 //! Moving a log to another directory: its copy grows in a `-future` directory, as Kafka names it, until it takes over.
 //!
-//! What a crash leaves, by its moment:
+//! What a crash leaves:
 //!
 //! - while copying: the log, and a `-future` directory that the next startup discards;
-//! - while taking over: both under the same name. The old one holds everything until the new one does; from then on only
-//!   the new one grows. So the one that reaches further is the log, and if both reach as far, both hold the same.
+//! - while taking over: both under the same name. The old one has all records until the new one does; from then on only
+//!   the new one grows. So the longer one is the log, and if both end at the same offset, they are equal.
 //!
-//! The checkpoint files of the new directory speak of the copy before it takes over, so that a start finds all of it.
+//! The checkpoint files of the new directory list the copy before it takes over, so that recovery keeps all of it.
 //!
-//! Nothing that was promised to be on the disk is only in one that might lose: the new one is synced, up to all that was
-//! promised, before it has the name; syncs of the old one wait from then on; and the first sync of the new one, which
-//! comes before its first promise, makes the name durable too.
+//! No durable record is only in the log that startup might drop. The copy is synced up to the source's durable offset before it
+//! is renamed, and syncs of the source wait from then on. The copy's first sync also makes its name durable.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -29,21 +28,21 @@ use crate::suspects::read_copy_id;
 use super::shared::Shared;
 
 const FUTURE: &str = "-future";
-/// Copied at once while syncs wait.
+/// The bytes per step of the copy while syncs wait.
 const CHUNK: usize = 1 << 20;
 
-/// The copy of a log that is to take its place. Dropped without [`FutureLog::take_over`] or [`FutureLog::cancel`], what
-/// is on the disk goes at the next start.
+/// The copy that will replace a log. If it is dropped without [`FutureLog::take_over`] or [`FutureLog::cancel`], the next startup
+/// removes its files.
 pub struct FutureLog {
     source: Arc<Log>,
     from: Arc<dyn Directory>,
     log: Arc<Log>,
     to: Arc<Shared>,
-    /// How often the source's end had been cut off when the copy began.
+    /// The source's number of truncations when the copy began.
     truncations: u32,
 }
 
-/// The moves into a directory that the last broker did not finish.
+/// The moves into a directory that a shutdown or a crash has interrupted.
 #[derive(Default)]
 pub(super) struct InterruptedMoves {
     partitions: Vec<(String, i32)>,
@@ -51,11 +50,11 @@ pub(super) struct InterruptedMoves {
 }
 
 impl LogDir {
-    /// Begins a copy of `source`, a log of another directory, that shall take its place. It is not compacted meanwhile.
+    /// Begins to copy `source`, a log of another directory, in order to replace it. The source is not compacted meanwhile.
     ///
     /// # Errors
-    /// The source is damaged or gone, this directory has a log of that name or cannot be written, or the name is too long
-    /// to have the suffix of a copy.
+    /// The source is corrupt or deleted, this directory has a log of that name or cannot be written, or the name is too long for
+    /// the suffix of a copy.
     pub fn begin_move(&self, source: &Arc<Log>) -> Result<FutureLog, StorageError> {
         if let Some(error) = source.quarantine() {
             return Err(error.clone());
@@ -89,8 +88,7 @@ impl LogDir {
         }
     }
 
-    /// Moves into this directory that the last broker did not finish, as topic and partition: what was copied is
-    /// discarded.
+    /// The topic and partition of each interrupted move into this directory. Startup has discarded their copies.
     pub fn interrupted_moves(&self) -> &[(String, i32)] {
         &self.interrupted.partitions
     }
@@ -134,8 +132,8 @@ impl FutureLog {
         self.log.is_close_to(&self.source, bytes)
     }
 
-    /// Copies about `max_bytes` more, at least one batch; returns how many bytes that were, none once there is nothing
-    /// more. Waits for both disks.
+    /// Copies about `max_bytes` more, at least one batch. Returns the number of bytes, which is 0 once it has caught up. Waits
+    /// for both disks.
     pub fn copy(&self, max_bytes: usize) -> Result<usize, StorageError> {
         if self.source.truncations() != self.truncations {
             return Err(self.source.truncated_error());
@@ -145,28 +143,28 @@ impl FutureLog {
         Ok(copied)
     }
 
-    /// Brings to the disk what is copied: then little is left to be synced by [`FutureLog::take_over`].
+    /// Syncs the copy, so that [`FutureLog::take_over`] has little left to sync.
     pub fn sync(&self) -> Result<(), StorageError> {
         self.log.flush().map(drop)
     }
 
-    /// Puts the copy in the source's place, with all that has been appended meanwhile: `adopt` is given the new log while
-    /// nobody can append to the old one, and before anybody can find out that nothing can be appended there any more.
-    /// The old one can be read until it is deleted ([`LogDir::detach`]), which is left to the caller.
+    /// Replaces the source with the copy, including all that was appended meanwhile. `adopt` gets the new log while appends to
+    /// the old one are blocked, and before any of them is rejected. The old one can be read until the caller deletes it
+    /// ([`LogDir::detach`]).
     ///
     /// To be called when [`FutureLog::lag`] is small: syncs of the source wait meanwhile, appends only for the last of it.
     ///
     /// # Errors
-    /// One of the disks failed, or the source was truncated since the copy began. The source goes on as if nothing had happened.
+    /// One of the disks failed, or the source was truncated since the copy began. The source then stays in service.
     pub fn take_over(&self, adopt: impl FnOnce(&Arc<Log>)) -> Result<Arc<Log>, StorageError> {
         let source = &self.source;
-        // A start would write the records of a former log of this name into the new one.
+        // Replay would write the records of a former log of this name into the new one.
         self.to.leave_journal(&[source.key()], i64::MAX)?;
         let syncs_wait = source.hold_flushes();
         catch_up(&self.log, source)?;
         self.log.flush()?;
         self.log.copy_local_start(source)?;
-        // Once it is renamed, a crash can make it the log, which lacks what the source deleted before it was copied.
+        // After the rename, a crash can leave the copy as the log, so it needs the source's start offset.
         self.log.adopt_start(source);
         self.log.sync_log_start()?;
         check_free(&self.to, source)?;
@@ -178,13 +176,13 @@ impl FutureLog {
         let path: Arc<Path> = Arc::from(self.to.disk.root().join(format!("{}-{}", source.topic(), source.partition())));
         self.to.disk.rename(self.log.path(), &path)?;
         let log = self.named(&path).inspect_err(|_| {
-            // Not a log of this directory. If even that fails, the next start finds that it does not reach as far.
+            // It is not a log of this directory. If its removal fails too, the next startup finds that it is the shorter one.
             let _ = self.log.discard_all(Reason::Moved, |permit| permit.remove_directory(&path, 0));
         })?;
         let taken = self.put_in_place(&log, || adopt(&log));
         drop(syncs_wait);
         if let Err(error) = taken {
-            // The same, but the checkpoint files may speak of it.
+            // The same, but the checkpoint files may list it.
             let _ = self.to.detach(std::slice::from_ref(&log), Reason::Moved);
             return Err(error);
         }
@@ -196,10 +194,10 @@ impl FutureLog {
         Ok(Arc::new(self.log.renamed(path)?))
     }
 
-    /// The checkpoint files speak of the copy before it promises anything: above the recovery point, a start would take the
-    /// gap that compaction or retention has left between two segments for a lost tail, and cut what follows.
+    /// Checkpoints the copy before it takes over. Above the recovery point, recovery would mistake a gap that compaction or
+    /// retention has left between two segments for a lost tail, and truncate there.
     fn put_in_place(&self, log: &Arc<Log>, adopt: impl FnOnce()) -> Result<(), StorageError> {
-        // First, so that whatever fails from here on, `detach` finds it, and takes its folder out of the way.
+        // First, so that after any failure `detach` finds it and removes its directory.
         self.to.logs.lock().insert((Arc::clone(log.topic_arc()), log.partition()), Arc::clone(log));
         catch_up(log, &self.source)?;
         log.flush()?;
@@ -212,7 +210,7 @@ impl FutureLog {
         self.source.hand_over(log, &*self.to, self.truncations, adopt)
     }
 
-    /// Gives the move up, and removes what was copied.
+    /// Cancels the move, and removes the copy.
     pub fn cancel(&self) -> Result<(), StorageError> {
         self.log.mark_deleted();
         self.log.discard_all(Reason::Moved, |permit| permit.erase_directory(self.log.path()))
@@ -225,14 +223,14 @@ impl Drop for FutureLog {
     }
 }
 
-/// Copies what the source has by now. More may be appended meanwhile than is copied.
+/// Copies up to the source's current end. Concurrent appends may outpace it.
 fn catch_up(log: &Log, source: &Log) -> Result<(), StorageError> {
     let end = source.log_end_offset();
     while log.log_end_offset() < end && log.copy_from(source, CHUNK)? > 0 {}
     Ok(())
 }
 
-/// Nothing is there under the name of `source`.
+/// Fails if `to` has a log or a file with the name of `source`.
 fn check_free(to: &Shared, source: &Log) -> Result<(), StorageError> {
     let path = to.disk.root().join(format!("{}-{}", source.topic(), source.partition()));
     let key = (Arc::clone(source.topic_arc()), source.partition());
@@ -242,8 +240,7 @@ fn check_free(to: &Shared, source: &Log) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Discards the copies that the last broker did not finish. The logs they are copies of are whole: a copy has another
-/// name before it takes over.
+/// Discards the copies of interrupted moves. Their sources are complete, because a copy is renamed before it takes over.
 pub(super) fn remove_unfinished(shared: &Shared) -> Result<InterruptedMoves, OpenError> {
     let (disk, mut moves) = (&shared.disk, InterruptedMoves::default());
     for entry in disk.list(disk.root())?.into_iter().filter(|entry| entry.is_dir) {

@@ -28,7 +28,7 @@ impl LogDir {
         let Shared { journal, disk, checkpointer, .. } = &*self.shared;
         let (mut journaled, mut tails) = (Journaled::default(), Vec::new());
         let was_untended = journal.is_untended();
-        // Only if it is needed, because it has the files created.
+        // Lazy, because it requests the creation of the files.
         let capacity = LazyCell::new(|| journal.frame_capacity());
         let period = disk.period.load(Ordering::Relaxed);
         let is_busy = journal.load.is_busy(period);
@@ -106,7 +106,8 @@ impl LogDir {
         self.shared.journal.used_and_total_bytes()
     }
 
-    /// Lets appends use [`Buffering`](crate::Buffering) within `budget`. Must precede the first append or read. Internal to Jackdaw.
+    /// Lets appends use [`Buffering`](crate::Buffering) within `budget`. Must precede the first append or read. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn set_buffer_budget(&self, budget: Arc<BufferBudget>) {
         self.shared.disk.buffer_budget.get_or_init(|| budget);

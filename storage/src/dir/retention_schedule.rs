@@ -17,10 +17,10 @@ use crate::log::{Log, Outlook};
 
 type Key = (Arc<str>, i32);
 
-/// What is known of the logs of one directory.
+/// The retention schedule of one directory.
 #[derive(Default)]
 pub(crate) struct Agenda {
-    /// Those that something happened to. Its lock is held for a push only.
+    /// The logs that have changed since their last check. Its lock is held only briefly.
     changed: Mutex<Vec<Key>>,
     plan: Mutex<Plan>,
 }
@@ -28,9 +28,9 @@ pub(crate) struct Agenda {
 #[derive(Default)]
 struct Plan {
     begun: bool,
-    /// When to look at a log in which nothing is near. Of a log's entries only the one counts that the log knows of.
+    /// When to check each log that has nothing close to expiry. Only the entry that matches `Log::retention_check_ms` counts.
     by_time: BinaryHeap<Reverse<(i64, Key)>>,
-    /// Those to be looked at in the next round in any case.
+    /// The logs that the next pass checks in any case.
     next: Vec<Key>,
 }
 
@@ -39,14 +39,14 @@ fn key_of(log: &Log) -> Key {
 }
 
 impl Agenda {
-    /// Something happened to the log; it says so once until it was looked at.
+    /// A log calls this at most once between two checks.
     pub(crate) fn add_changed(&self, log: &Log) {
         self.changed.lock().push(key_of(log));
     }
 }
 
 impl Shared {
-    /// The logs in which something is due or near, and those that cannot tell.
+    /// The logs with data that is expired or close to expiry, and those whose check failed.
     pub(super) fn retention_candidates(&self, now_ms: i64) -> Vec<(Arc<Log>, Result<Outlook, StorageError>)> {
         let mut plan = self.agenda.plan.lock();
         let mut found = Vec::new();
@@ -91,7 +91,7 @@ impl Shared {
 }
 
 impl Plan {
-    /// Nothing is near before `at_ms`, unless something happens. A log that is to be looked at earlier stays so.
+    /// Schedules a check at `at_ms`, unless the log has an earlier one.
     fn schedule(&mut self, log: &Log, key: Key, at_ms: i64) {
         if log.retention_check_ms.fetch_min(at_ms, Ordering::AcqRel) > at_ms {
             self.by_time.push(Reverse((at_ms, key)));

@@ -40,11 +40,11 @@ pub(crate) struct Shared {
     pub(super) disk: Arc<Disk>,
     pub(super) logs: Mutex<Logs>,
     pub(super) journal: Journal,
-    /// Held while the checkpoint files are written. Names that they mention and that no log bears any more.
+    /// Held while the checkpoint files are written. The removed logs that those files still list.
     pub(super) checkpointing: Mutex<HashSet<(Arc<str>, i32)>>,
     /// Logs with sealed segments that may lack the sketch of their keys.
     pub(super) unsketched: Mutex<BTreeSet<(Arc<str>, i32)>>,
-    /// Logs that a compaction may find something in, and some in which it will not.
+    /// Logs that may have dirty segments.
     pub(super) to_compact: Mutex<BTreeSet<(Arc<str>, i32)>>,
     /// Logs with `max.compaction.lag.ms` whose active segment may have records.
     pub(super) to_roll: Mutex<BTreeSet<(Arc<str>, i32)>>,
@@ -66,10 +66,9 @@ impl Shared {
         self.suspects.store(&self.disk, || self.logs.lock().values().map(line).collect())
     }
 
-    /// The logs that a compaction may find something in. Of the others nobody hears before something happens to them, so
-    /// that they cost nothing.
+    /// The logs with dirty segments. The others leave the queue until they change, so they cost nothing.
     pub(super) fn logs_to_compact(&self) -> Vec<Arc<Log>> {
-        // Taken before they are looked at: a later change to one puts it there again.
+        // Taken before the check, so that a concurrent change queues the log again.
         let keys = std::mem::take(&mut *self.to_compact.lock());
         let (mut found, mut kept) = (Vec::new(), BTreeSet::new());
         for key in keys {
@@ -100,7 +99,7 @@ impl Shared {
         self.disk.check_open()?;
         self.disk.check_space()?;
         if self.checkpointing.lock().contains(&key) {
-            // The recovery point of a deleted log of that name would make the new one look damaged.
+            // With the recovery point of a deleted log of that name, the new one would seem corrupt.
             self.checkpoint()?;
         }
         // Replay would write the records of a deleted log of that name into the new one.
@@ -120,7 +119,7 @@ impl Shared {
         Ok(log)
     }
 
-    /// A log without records in a directory of its own, which is made; its first record will be that of `base`.
+    /// Creates the directory of an empty log that begins at `base`.
     pub(super) fn fresh_log(
         self: &Arc<Shared>,
         (topic, partition): &(Arc<str>, i32),
@@ -154,9 +153,8 @@ impl Shared {
         })))
     }
 
-    /// Nothing half-made stays in the way of the next try. To empty a directory takes a descriptor, and there may be
-    /// none; to rename it takes none. A directory that stays all the same is an empty partition of no topic at the next
-    /// start.
+    /// Removes a partly created log, so that a retry can succeed. Emptying a directory needs a descriptor; if there is none, it
+    /// is renamed instead. If that fails too, the next startup finds an empty partition of no topic.
     fn undo_creation(&self, path: &Path, topic: &str, partition: i32) {
         let Err(error) = self.disk.remove_dir_all(path) else { return };
         let aside = self.disk.root().join(set_aside_name(topic, partition, "delete"));
@@ -175,7 +173,7 @@ impl Shared {
         self.disk.write_file(&path.join(PARTITION_METADATA), &encode_partition_metadata(topic_id))?;
         let end = End { offset: base, size: 0 };
         let active = Segment::active(Arc::clone(&self.disk), Arc::clone(path), base, capacity, end, Default::default());
-        // Not kept open: most partitions wait long for their first record, and many may be made at once.
+        // Not kept open: most partitions wait long for their first record, and many may be created at once.
         self.disk.open_data(&active.path("log"), true)?;
         Ok(active)
     }
@@ -195,7 +193,7 @@ impl Shared {
         }
         // Before the directory's locks are taken: a truncation holds the log's locks, and waits for those.
         logs.iter().for_each(|log| log.mark_deleted());
-        // Whatever fails from here on: a new log of such a name is not to be taken for compacted.
+        // Before anything can fail, so that a new log of such a name does not inherit the cleaned offset.
         let forgotten = self.forget_cleaned(logs);
         let present = Vec::from_iter(logs.iter().filter(|log| self.has(log)));
         let prepared = if reason == Reason::SoftDeleted { self.prepare_together(&present)? } else { Vec::new() };
@@ -261,7 +259,7 @@ impl Shared {
         })
     }
 
-    /// Writes the checkpoint files if they would say something new.
+    /// Writes the checkpoint files if their content has changed.
     pub(super) fn checkpoint_if_due(&self) -> Result<(), StorageError> {
         let gone = self.checkpointing.lock(); // a write in progress counts when it is on the disk
         if self.disk.checkpoint_due.load(Ordering::SeqCst) { self.write_down(gone) } else { Ok(()) }
@@ -300,7 +298,7 @@ impl Shared {
     }
 }
 
-/// Notes that the checkpoint files may speak of a log that is gone.
+/// Notes that the checkpoint files may list a removed log.
 fn forget(checkpointing: &mut HashSet<(Arc<str>, i32)>, log: &Log) {
     if log.stored.recovery_point() >= 0 {
         checkpointing.insert((Arc::clone(log.topic_arc()), log.partition()));

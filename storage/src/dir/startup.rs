@@ -25,16 +25,16 @@ use crate::names::partition_of;
 use crate::recovery::{LoadRequest, Loaded, Watch, load, unchecked_bytes};
 use crate::segment_list::HAS_SEGMENT_LISTS;
 
-/// Told after each partition that was loaded, and now and then within one that takes long.
+/// Reported after each loaded partition, and periodically during a slow one.
 #[derive(Debug, Clone)]
 pub struct RecoveryProgress {
     /// How many partitions are loaded by now.
     pub loaded: usize,
-    /// Of how many.
+    /// The number of partitions to load.
     pub total: usize,
-    /// Bytes that were checked by now because the last stop was not clean.
+    /// The bytes that recovery has checked so far.
     pub bytes_done: u64,
-    /// Of about how many.
+    /// An estimate of the bytes to check.
     pub bytes_total: u64,
     /// The partition that was loaded just now.
     pub log: Option<LoadedLog>,
@@ -49,7 +49,7 @@ pub struct LoadedLog {
     pub partition: i32,
     /// Bytes of it that were checked.
     pub checked_bytes: u64,
-    /// Bytes cut off as torn.
+    /// The bytes of a torn tail that were truncated.
     pub cut_bytes: u64,
 }
 
@@ -74,23 +74,23 @@ pub(super) fn read_meta(disk: &Disk, options: &LogDirOptions) -> Result<Meta, Op
     if meta.directory_id.is_nil() { with_id(disk, &path, bytes, meta) } else { Ok(meta) }
 }
 
-/// A directory from before directories had ids gets one, and keeps it: under another one, the cluster would take it for
-/// another disk at every start.
+/// Stores an id for a directory that predates directory ids. With a new id at every startup, the cluster would take it for
+/// another disk.
 fn with_id(disk: &Disk, path: &Path, mut bytes: Vec<u8>, meta: Meta) -> Result<Meta, OpenError> {
     let meta = Meta { directory_id: Uuid::new_v4(), ..meta };
     if !bytes.ends_with(b"\n") {
         bytes.push(b'\n');
     }
     bytes.extend_from_slice(format!("directory.id={}\n", encode_uuid(meta.directory_id)).as_bytes());
-    // On a full disk, the file stays as it is, and the next start tries again.
+    // On a full disk, the file is unchanged, and the next startup retries.
     if unless_full(disk.replace_file(path, &bytes))? {
         disk.sync_dir(disk.root())?;
     }
     Ok(meta)
 }
 
-/// Offsets of a checkpoint file; `None` where there is none, or none that can be read. A start goes on without: logs
-/// whose recovery point is lost are checked in full, and where that finds damage, nothing is cut that others follow.
+/// The offsets of a checkpoint file; `None` if it is missing or corrupt. Startup continues without it: a log without a recovery
+/// point is checked in full, and corruption that other batches follow is not truncated.
 fn read_offsets(disk: &Disk, name: &str) -> Result<Option<Offsets>, OpenError> {
     let path: PathBuf = disk.root().join(name);
     let Some(bytes) = disk.read_file(&path)? else { return Ok(None) };
@@ -109,15 +109,15 @@ fn read_offsets(disk: &Disk, name: &str) -> Result<Option<Offsets>, OpenError> {
     }
 }
 
-/// How many logs the checkpoint files speak of. They may be more than there are: somebody has removed the folder of one, so
-/// that it is filled from another replica. A new log of its name must not be taken for it.
+/// The number of logs in the checkpoint files. It may include a log whose directory an operator has removed, to have it copied
+/// from another replica. A new log of that name must not inherit its entry.
 fn checkpointed_count(disk: &Disk) -> Option<usize> {
     let mut head = [0; 32];
     let read = disk.open_read(&disk.root().join(RECOVERY_POINT)).and_then(|file| file.read_at(&mut head, 0)).ok()?;
     announced_lines(&head[..read])
 }
 
-/// The logs that the checkpoint files speak of. There may have been room for some of the files only.
+/// The logs in any of the checkpoint files. A full disk may have let only some of them be written.
 pub(super) fn checkpointed_logs(disk: &Disk) -> Result<Vec<(Arc<str>, i32)>, OpenError> {
     let mut logs = Vec::new();
     for name in [RECOVERY_POINT, HIGH_WATERMARK, LOG_START] {
@@ -127,12 +127,12 @@ pub(super) fn checkpointed_logs(disk: &Disk) -> Result<Vec<(Arc<str>, i32)>, Ope
     Ok(logs)
 }
 
-/// Topic and partition of every log in the directory. Strays are added to `strays`; logs that were being deleted when the broker stopped go now.
+/// The topic and partition of every log in the directory. Adds strays to `strays`, and finishes interrupted deletions.
 fn stored_logs(disk: &Disk, strays: &mut Vec<PathBuf>) -> Result<Vec<(String, i32)>, OpenError> {
     let mut found = Vec::new();
     for name in disk.directories()? {
         if name.ends_with("-delete") {
-            // At the first purge, so that the start does not wait for it.
+            // At the first purge, so that startup does not wait for it.
             disk.trash.add(What::Directory(disk.root().join(&name)), 0);
         } else if name.ends_with("-stray") {
             strays.push(disk.root().join(&name));
@@ -143,7 +143,7 @@ fn stored_logs(disk: &Disk, strays: &mut Vec<PathBuf>) -> Result<Vec<(String, i3
     Ok(found)
 }
 
-/// What the checkpoint files say of every log.
+/// The content of the checkpoint files.
 struct Checkpoints {
     has_recovery_points: bool,
     recovery_points: Offsets,
@@ -170,7 +170,7 @@ impl Checkpoints {
     }
 }
 
-/// What the partitions of one topic share, made once for each topic.
+/// What the partitions of one topic share, created once for each topic.
 struct Policies<'a> {
     config_for: &'a (dyn Fn(&str) -> LogConfig + Sync),
     by_topic: Mutex<HashMap<String, Policy>>,
@@ -205,7 +205,7 @@ pub(super) fn load_all(
     found.retain(|(topic, partition)| !known.contains(topic, *partition));
     let loaded = AtomicUsize::new(total - found.len());
     if found.is_empty() && known.is_complete() && checkpointed_count(disk) == Some(total) {
-        // The checkpoint files say what the last stop left.
+        // The checkpoint files are unchanged since the last shutdown.
         shared.logs.lock().values().for_each(|log| log.stored.set_recovery_point(log.flushed_offset()));
         disk.checkpoint_due.store(false, Ordering::SeqCst);
         return Ok(strays);
@@ -259,7 +259,7 @@ pub(super) fn load_all(
     Ok(strays)
 }
 
-/// Lets the files that will be appended to be those of this broker before anybody maps them: see `disk/image.rs`.
+/// Copies the active files out of a container's image before they are mapped: see `disk/image.rs`.
 pub(super) fn copy_out_of_image(shared: &Shared, threads: usize) -> Result<(), StorageError> {
     if !shared.disk.copies_when_written() {
         return Ok(());
@@ -269,7 +269,7 @@ pub(super) fn copy_out_of_image(shared: &Shared, threads: usize) -> Result<(), S
     in_parallel(threads, logs.len(), 1, open).into_iter().collect()
 }
 
-/// What the loading of every log needs to know.
+/// The context for loading each log.
 struct Loading<'a> {
     shared: &'a Arc<Shared>,
     checkpoints: &'a Checkpoints,
@@ -311,8 +311,7 @@ impl Loading<'_> {
     }
 }
 
-/// Sorts logs so that the ones that take longest come first: the last thread to finish then has a small one. Answers
-/// how many bytes are to be checked in all.
+/// Sorts the slowest logs first, so that the threads finish at about the same time. Returns the total bytes to check.
 fn big_ones_first(
     disk: &Disk,
     threads: usize,

@@ -1,4 +1,4 @@
-//! A bound on things that cost the kernel something (maps, descriptors): the least recently used give way.
+//! A limit on kernel resources (maps, descriptors), which evicts the least recently used.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -7,11 +7,11 @@ use std::sync::{Arc, Weak};
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 
-/// A place for one such thing. A clone of the `Arc` inside keeps the thing alive after it gave way.
+/// Holds one resource. A clone of its `Arc` keeps the resource alive after its eviction.
 pub(crate) struct Slot<T> {
     value: ArcSwapOption<T>,
     used: AtomicBool,
-    /// May not give way: a file with bytes that are not synced must see the error of its sync.
+    /// It must not be evicted: a file with unsynced bytes must stay open to see the error of its sync.
     pinned: AtomicBool,
 }
 
@@ -20,7 +20,7 @@ impl<T> Slot<T> {
         Arc::new(Slot { value: ArcSwapOption::empty(), used: AtomicBool::new(false), pinned: AtomicBool::new(false) })
     }
 
-    /// What is in the place; counts as a use.
+    /// The resource; counts as a use.
     pub(crate) fn get(&self) -> Option<Arc<T>> {
         let value = self.value.load_full()?;
         if !self.used.load(Ordering::Relaxed) {
@@ -44,7 +44,7 @@ impl<T> Slot<T> {
     }
 }
 
-/// The bound: a ring of places, swept by the clock algorithm (a place used since the last sweep gets another round).
+/// A ring of slots with clock eviction: a slot that was used since the last sweep survives the next one.
 pub(crate) struct Budget<T> {
     limit: usize,
     ring: Mutex<VecDeque<Weak<Slot<T>>>>,
@@ -52,8 +52,8 @@ pub(crate) struct Budget<T> {
     len: AtomicUsize,
 }
 
-/// How many places one admission looks at. Bounds its cost when most are pinned; the budget is then exceeded until
-/// [`Budget::is_over`] makes somebody sync them.
+/// The most slots that one admission scans. If most are pinned, the budget is exceeded until a caller of [`Budget::is_over`]
+/// syncs them.
 const SWEEP_MAX: usize = 64;
 
 impl<T> Budget<T> {
@@ -61,7 +61,7 @@ impl<T> Budget<T> {
         Budget { limit: limit.max(1), ring: Mutex::new(VecDeque::new()), len: AtomicUsize::new(0) }
     }
 
-    /// Puts `value` in its place, unless another thread was faster; returns what is there now.
+    /// Puts `value` in the slot, unless another thread was faster. Returns the slot's value.
     pub(crate) fn admit(&self, slot: &Arc<Slot<T>>, value: Arc<T>) -> Arc<T> {
         let mut ring = self.ring.lock();
         if let Some(present) = slot.get() {
@@ -79,7 +79,7 @@ impl<T> Budget<T> {
         self.len.load(Ordering::Relaxed) > self.limit
     }
 
-    /// Makes room after places were unpinned.
+    /// Evicts down to the limit after slots were unpinned.
     pub(crate) fn shrink(&self) {
         let mut ring = self.ring.lock();
         let steps = ring.len() * 2;
@@ -113,7 +113,7 @@ impl<T> Budget<T> {
         self.len.store(ring.len(), Ordering::Relaxed);
     }
 
-    /// How many things are held now.
+    /// The number of resources held.
     #[cfg(test)]
     pub(crate) fn held(&self) -> usize {
         let holds = |w: &Weak<Slot<T>>| w.upgrade().is_some_and(|s| s.value.load().is_some());

@@ -1,4 +1,4 @@
-//! An open segment file: positional reads and writes, blocks reserved in steps, sync, cut.
+//! An open segment file: positional reads and writes, preallocation, sync and truncation.
 
 use std::fs::File;
 use std::io::{self, IoSlice};
@@ -25,7 +25,7 @@ pub(crate) struct DataFile {
     file: File,
     path: Arc<Path>,
     system: Arc<dyn FileSystem>,
-    /// Those of its directory, among which its reads count.
+    /// Its directory's operations in flight, which include its reads.
     operations: Arc<InFlight>,
     overlay: Option<Arc<dyn Overlay>>,
 }
@@ -84,7 +84,7 @@ impl DataFile {
                 disk.can_allocate.store(false, Ordering::Relaxed);
             }
             Err(e) if e.is_full_disk() => {
-                // Blocks reserved before it failed would be missing elsewhere.
+                // Frees the blocks that the failed call has allocated.
                 let _ = complete().and_then(|()| self.set_len(disk, position));
             }
             _ => {}
@@ -115,7 +115,7 @@ impl DataFile {
         Ok(filled)
     }
 
-    /// Whether the byte at `position` is in the page cache; `true` where the system cannot say.
+    /// Whether the byte at `position` is in the page cache; `true` if the kernel does not report it.
     pub(crate) fn is_cached(&self, position: u64) -> bool {
         let mut byte = [0u8; 1];
         let read = rustix::io::preadv2(
@@ -127,7 +127,7 @@ impl DataFile {
         !matches!(read, Err(Errno::AGAIN))
     }
 
-    /// Lets the kernel forget the pages of a range that is on the disk: nobody else is expected to read it soon.
+    /// Lets the kernel drop the cached pages of a synced range that is unlikely to be read soon.
     pub(crate) fn forget_pages(&self, position: u64, len: u64) {
         if let Some(len) = std::num::NonZeroU64::new(len) {
             // It is advice: whether the kernel takes it changes nothing.
@@ -144,7 +144,7 @@ impl DataFile {
         evicted.map_err(|e| StorageError::io("drop the cached pages of", &self.path, e))
     }
 
-    /// Takes over the modification time of `other`, by which tools tell the age of a segment without timestamps.
+    /// Copies the modification time of `other`, from which tools derive the age of a segment without timestamps.
     pub(crate) fn take_time_of(&self, other: &DataFile) {
         if let Ok(modified) = other.file.metadata().and_then(|meta| meta.modified()) {
             let _ = self.file.set_modified(modified);
@@ -162,7 +162,7 @@ impl DataFile {
         disk.change(Operation::Sync, &self.path, || self.system.sync(&self.file, &self.path))
     }
 
-    /// Takes the directory offline if somebody has removed the file while it is open: its content is gone when it is closed.
+    /// Takes the directory offline if the open file was removed, because its content is lost when it is closed.
     pub(crate) fn check_place(&self, disk: &Disk) -> Result<(), StorageError> {
         self.check_place_unless(disk, || false)
     }
@@ -177,7 +177,7 @@ impl DataFile {
         if !self.is_removed() || is_retired() {
             return Ok(());
         }
-        // If all of the directory is gone, that is what its owner has to hear.
+        // If the whole directory is missing, that is the error to report.
         disk.check_place();
         let gone = io::Error::new(io::ErrorKind::NotFound, "it was removed while it was in use");
         let error = StorageError::io("find", &self.path, gone);
@@ -192,7 +192,7 @@ impl DataFile {
             return false;
         }
         let Ok(opened) = rustix::fs::fstat(&self.file) else { return false };
-        // There are file systems that count no names.
+        // Some file systems report no link count.
         opened.st_nlink == 0
             && match rustix::fs::stat(&*self.path) {
                 Ok(there) => there.st_ino != opened.st_ino,
@@ -200,7 +200,7 @@ impl DataFile {
             }
     }
 
-    /// Gives back the blocks beyond the end of the file, if it has any.
+    /// Frees the blocks beyond the end of the file, if it has any.
     pub(crate) fn trim(&self, disk: &Disk) -> Result<(), StorageError> {
         const BLOCK: u64 = 4096;
         let metadata = self.file.metadata().map_err(|e| StorageError::io("measure", &self.path, e))?;
@@ -210,14 +210,14 @@ impl DataFile {
         self.set_len(disk, metadata.len())
     }
 
-    /// Cuts the file, or, with its own length, gives back the blocks reserved beyond. Must not cut below what a map
-    /// may still show: reading it would be a SIGBUS.
+    /// Truncates the file; with its own length, frees the blocks beyond it. Must not truncate bytes that a reader of a map may
+    /// hold: reading them raises SIGBUS.
     pub(crate) fn set_len(&self, disk: &Disk, len: u64) -> Result<(), StorageError> {
         disk.change(Operation::Truncate, &self.path, || self.system.set_len(&self.file, &self.path, len))
     }
 }
 
-/// A write may take less than it was given: the next one says why, or takes the rest.
+/// After a short write, the next one writes the rest or returns the error.
 pub(super) fn write_all(
     system: &dyn FileSystem,
     file: &File,
@@ -225,7 +225,7 @@ pub(super) fn write_all(
     mut parts: &mut [IoSlice<'_>],
     mut position: u64,
 ) -> io::Result<()> {
-    IoSlice::advance_slices(&mut parts, 0); // empty ones go
+    IoSlice::advance_slices(&mut parts, 0); // skips empty slices
     while !parts.is_empty() {
         match system.write_at(file, path, parts, position)? {
             0 => return Err(io::ErrorKind::WriteZero.into()),

@@ -1,12 +1,12 @@
-//! What the kernel and a file system can be relied on for: decided here, by what they say of themselves.
+//! What the kernel and a file system guarantee, by their version and type.
 
 use std::fs::File;
 
-/// File systems of which `syncfs` answers with the errors of writes that failed since it was last asked. Others pass them
-/// on to `fdatasync` only (overlayfs, under which the disk is another file system's), or do not sync their server (FUSE).
-const TELLING: [u64; 5] = [EXT4, XFS, BTRFS, F2FS, TMPFS];
-/// File systems that write preallocated blocks in place. Those that copy on write may accept `fallocate` and still reject the write,
-/// and btrfs does not return the unused part.
+/// File systems whose `syncfs` returns the write errors since its last call. Others report them only to `fdatasync` (overlayfs),
+/// or do not sync their server (FUSE).
+const REPORTING_ERRORS: [u64; 5] = [EXT4, XFS, BTRFS, F2FS, TMPFS];
+/// File systems that write preallocated blocks in place. Those that copy on write may accept `fallocate` and still reject the
+/// write, and btrfs does not return the unused part.
 const WRITING_IN_PLACE: [u64; 3] = [EXT4, XFS, TMPFS];
 
 /// Also ext2 and ext3.
@@ -19,14 +19,14 @@ const OVERLAYFS: u64 = 0x794c_7630;
 
 /// Each segment that is read has two maps: its data, and its index.
 const MAPS_A_SEGMENT: usize = 2;
-/// What Linux allows a process if nobody has changed it.
+/// Linux's default of `vm.max_map_count`.
 const USUAL_MAP_COUNT: usize = 65_530;
 
 /// Whether a sync of the file system that `root` is on reports what could not be written. Linux reports failed data
 /// writes since 5.8, but failures of the file system's own log only since 5.17.
 pub(super) fn sync_all_tells(root: &File) -> bool {
     let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-    tells(&release, magic_of(root))
+    reports_errors(&release, magic_of(root))
 }
 
 /// Whether a successful `fallocate` there guarantees the space for a later write.
@@ -34,7 +34,7 @@ pub(super) fn guarantees_reservations(root: &File) -> bool {
     WRITING_IN_PLACE.contains(&magic_of(root))
 }
 
-/// Whether what lies there may be part of a container's image: see `image`.
+/// Whether its files may be part of a container's image: see `image`.
 pub(super) fn is_overlay(root: &File) -> bool {
     magic_of(root) == OVERLAYFS
 }
@@ -43,10 +43,10 @@ fn magic_of(root: &File) -> u64 {
     rustix::fs::fstatfs(root).map_or(0, |stat| stat.f_type as u64 & 0xffff_ffff)
 }
 
-fn tells(release: &str, file_system: u64) -> bool {
+fn reports_errors(release: &str, file_system: u64) -> bool {
     let mut numbers = release.split(|c: char| !c.is_ascii_digit()).map_while(|number| number.parse::<u32>().ok());
     let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
-    version >= (5, 17) && TELLING.contains(&file_system)
+    version >= (5, 17) && REPORTING_ERRORS.contains(&file_system)
 }
 
 /// How many segments each of so many log directories may keep mapped: half of the maps that the system allows a process

@@ -1,6 +1,6 @@
 //! The only unsafe code of the crate: read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
-//! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] unmaps the free pages of the heap, and
-//! [`start_writeback`] writes the dirty ones of a file.
+//! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] unmaps the free pages of the heap,
+//! and [`start_writeback`] writes the dirty ones of a file.
 
 pub(super) mod faults;
 pub(super) mod list;
@@ -17,20 +17,20 @@ use super::kept_file::KeptFile;
 use super::{DataFile, Disk};
 use list::Listed;
 
-/// A read-only map. It may be longer than its file: bytes appended later by `pwrite` show up in it, so a segment is
-/// mapped once in its life. Only ranges below the published end of the segment may be touched: a page beyond the end
-/// of the file fails the map, as an unreadable one does.
+/// A read-only map. It may be longer than its file: bytes appended later by `pwrite` appear in it, so appends need no new map.
+/// Only ranges below the published end of the segment may be read: a page beyond the end of the file fails the map, as an
+/// unreadable one does.
 #[derive(Clone)]
 pub(crate) struct Map(Arc<Inner>);
 
 struct Inner {
-    /// Stands before the map, and so goes before it.
+    /// Declared before the map, so that it is dropped first.
     listed: Listed,
     mmap: Mmap,
 }
 
-/// Returns the free pages of the heap to the system. By itself, glibc's allocator keeps all that precede a live allocation. Locks one
-/// arena at a time. Does nothing with other C libraries. Internal to Jackdaw.
+/// Returns the free pages of the heap to the system. By itself, glibc's allocator keeps all that precede a live allocation. Locks
+/// one arena at a time. Does nothing with other C libraries. Internal to Jackdaw.
 pub fn trim_heap() {
     #[cfg(target_env = "gnu")]
     #[expect(unsafe_code, reason = "rustix does not wrap the allocator")]
@@ -59,8 +59,8 @@ impl Map {
         // SAFETY: a map is unsound if its bytes change or vanish while they are read. Ours do not: appends go after the
         // published end of a segment, a truncation shortens a file only above all live slices and after the reads in
         // flight (`segment/readers.rs`), unlinked files live on under their maps, and the log directory is locked against
-        // other brokers. Bytes above the published end do change, and no slice covers them. The one exception is a failed map, whose
-        // bytes become zeros: its readers index with bounds checks, and discard what they have read (`faults`).
+        // other brokers. Bytes above the published end do change, and no slice covers them. The one exception is a failed map,
+        // whose bytes become zeros: its readers index with bounds checks, and discard what they have read (`faults`).
         let map = unsafe { MmapOptions::new().len(len).map(file.as_file())? };
         let listed = Listed::new(&map, file.as_file(), file.path(), disk)?;
         Ok(Map(Arc::new(Inner { listed, mmap: map })))
@@ -95,7 +95,7 @@ impl Map {
         self.populate_by(position, len, |advice, start, len| self.0.mmap.advise_range(advice, start, len));
     }
 
-    /// The same, the kernel being `advise`: before Linux 5.14, it does not know how to populate.
+    /// The same, with `advise` for `madvise`. Linux before 5.14 lacks `MADV_POPULATE_READ`.
     fn populate_by(&self, position: usize, len: usize, advise: impl Fn(Advice, usize, usize) -> io::Result<()>) {
         let start = position / PAGE * PAGE;
         let len = position + len - start;
@@ -166,7 +166,7 @@ fn replace_with_zeros(map: Range<usize>) -> bool {
     replaced == start
 }
 
-/// At least: a larger page only rounds further down.
+/// The smallest page size. A larger page only rounds further down.
 const PAGE: usize = 4096;
 
 #[cfg(test)]

@@ -10,8 +10,8 @@
 //! An entry with the base offset -1 is a [`Entry::Forget`]. One with -2 is a [`Entry::Create`], whose bytes are the topic id.
 //! Format 2 has neither, and its head ends after the salt.
 //!
-//! The head and each frame begin a block, so that no write touches a block with acknowledged records. A file is reused with
-//! a new salt, which earlier frames lack, as do records that look like frames.
+//! The head and each frame begin a block, so that no write touches a block with acknowledged records. A file is reused with a new
+//! salt, which earlier frames lack, as do records that resemble frames.
 
 use jackdaw_protocol::crc::crc32c;
 use uuid::Uuid;

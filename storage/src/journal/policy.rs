@@ -10,8 +10,8 @@ const TAIL_MAX: u32 = 128 << 10;
 /// The bytes that take as long as one more file in a group of syncs. That file costs one or two more writes, and SSDs and cloud
 /// volumes transfer some tens of KiB in the time of one (125 MB/s at 3,000 IOPS: 42 KB).
 const SYNC_COST: u32 = 32 << 10;
-/// A directory is busy from this many durable bytes in one period of 2 s. Below that, any disk has bandwidth for two copies. A disk
-/// that is bound by seeks does not sustain this rate with a sync for each [`TAIL_MAX`], so it returns to the journal.
+/// A directory is busy from this many durable bytes in one period of 2 s. Below that, any disk has bandwidth for two copies. A
+/// disk that is bound by seeks does not sustain this rate with a sync for each [`TAIL_MAX`], so it returns to the journal.
 const BUSY_BYTES: u64 = 32 << 20;
 
 /// The bytes of a log that wait for a sync, and the moving average of that size.

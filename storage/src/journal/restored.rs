@@ -141,7 +141,8 @@ impl Target {
         self.position += bytes.len() as u64;
         let file = disk.open_data(&self.path, false)?;
         match file.write_all_at(disk, &mut [IoSlice::new(&bytes)], position) {
-            // Some file systems need new blocks for each write. No append is deferred there, so a killed broker has left all in location.
+            // Some file systems need new blocks for each write. No append is deferred there, so after a kill the segment has
+            // these bytes.
             Err(error) if error.is_full_disk() => {
                 let mut stored = vec![0; bytes.len()];
                 let read = file.read_at(&mut stored, position)?;

@@ -1,4 +1,7 @@
 //! Append: admit, assign offsets, write everything of a call with one `pwritev` or into the buffer, publish.
+//!
+//! An appended batch is never changed. Only its base offset and leader epoch (and, with LogAppendTime, the max timestamp, its
+//! type and the CRC) differ from what the producer sent.
 
 use std::io::IoSlice;
 use std::ops::{Deref, DerefMut};
@@ -16,7 +19,7 @@ use crate::producers::{Admission, Marker, Origin, Ticket, TxnCheck, is_producer_
 use crate::segment::tail_buffer::BufferedBatch;
 use crate::times::newest_of;
 
-/// More sealed segments than this that nobody has synced, and the appender syncs them itself, after the lock.
+/// With more unsynced sealed segments than this, the appender flushes the log after it has released the lock.
 const UNSYNCED_MAX: usize = 16;
 /// Parts of one `pwritev` kept on the stack; more go through an allocated list.
 const STACK_PARTS: usize = 32;
@@ -26,7 +29,7 @@ const PARTS_MAX: usize = 1024;
 /// See [`Log::append_gated`].
 type Gate<'a> = &'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync);
 
-/// The [`Buffers`] of a log, made when they are first written to: of many logs, most are idle.
+/// The [`Buffers`] of a log, allocated at the first append, because most logs are idle.
 #[derive(Default)]
 pub(crate) struct Scratch(Option<Box<Buffers>>);
 
@@ -65,7 +68,7 @@ impl Buffers {
 
 /// A batch that has its offset and waits for the write.
 pub(super) struct Staged {
-    /// Which of the call's batches.
+    /// Its index among the call's batches.
     pub(super) index: usize,
     /// The first `head_len` bytes as they go to the disk; the rest is the caller's.
     pub(super) head: [u8; HEADER_LEN],
@@ -98,19 +101,19 @@ impl Writer {
 }
 
 impl Log {
-    /// Appends batches in their order and adds one result for each to `out`. All are written under one lock with one
-    /// write call, as far as they fit one segment. A refused batch does not hold up the others.
+    /// Appends batches in order, and adds one result for each to `out`. All are written under one lock with one write call, as
+    /// far as they fit one segment. A rejected batch does not affect the others.
     ///
-    /// When it returns, the batches are in the page cache and readers see them; [`Log::flush`] brings them to the disk.
-    /// A batch answered with [`AppendError::Storage`] is not in the log, and no trace of it: on a full disk the log is
-    /// as it was before. While the directory is full, batches of clients are refused without asking the disk.
+    /// When it returns, the batches are in the page cache and readers see them; [`Log::flush`] syncs them. A batch that fails
+    /// with [`AppendError::Storage`] leaves the log unchanged. While the directory is full, batches of clients are rejected
+    /// without IO.
     pub fn append(&self, batches: &[Append<'_>], now_ms: i64, out: &mut Vec<Result<Appended, AppendError>>) {
         self.append_checked(batches, TxnCheck::None, now_ms, out);
     }
 
-    /// What a batch of a transaction needs to be appended with [`TxnCheck::Open`]: `None` if that is open here in its epoch;
-    /// else the ticket, `fresh` or that of a question which is under way, with which its coordinator has to be asked first.
-    /// `is_first_of_epoch` says that the producer's epoch rises with every transaction.
+    /// The ticket that a transactional batch needs for [`TxnCheck::Open`]; `None` if its transaction is open here in its epoch.
+    /// Otherwise the coordinator must verify the transaction first, with `fresh` or the ticket of a verification in flight.
+    /// `is_first_of_epoch` means that the producer's epoch rises with every transaction.
     pub fn ticket(&self, batch: &Batch, is_first_of_epoch: bool, fresh: Ticket) -> Option<Ticket> {
         self.writer.lock().producers.ticket(&batch.header(), is_first_of_epoch, fresh)
     }
@@ -120,7 +123,7 @@ impl Log {
         self.writer.lock().producers.knows(producer_id)
     }
 
-    /// [`Log::append`] of batches whose transactions are looked at too.
+    /// [`Log::append`] that also checks the batches' transactions.
     pub fn append_checked(
         &self,
         batches: &[Append<'_>],
@@ -150,17 +153,16 @@ impl Log {
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         if let Err((written, error)) = result {
-            // The disk is full or failed: batches that had not been written by then are not in the log, nor is anything
-            // after them.
+            // The disk is full or has failed: the first unwritten batch fails, and so do all after it.
             out.truncate(first + written);
             out.resize(first + batches.len(), Err(AppendError::Storage(error)));
         } else if unsynced {
-            // A failed sync reaches everybody through the latch.
+            // A failed sync takes the directory offline, which reports it.
             let _ = self.flush();
         }
     }
 
-    /// On failure: how many of the batches have been dealt with for good, and the error of all others.
+    /// On failure, returns the number of batches whose result is final, and the error of all others.
     pub(super) fn append_locked(
         &self,
         writer: &mut Writer,
@@ -172,7 +174,7 @@ impl Log {
     ) -> Result<(), (usize, StorageError)> {
         self.check_writable().map_err(|e| (0, e))?;
         if batches.iter().any(|append| append.origin != Origin::Coordinator) {
-            // Coordinators try: their records are small and may make room, such as a topic's deletion.
+            // Coordinators skip this check: their records are small and may free disk space, as a topic's deletion does.
             self.disk.check_space().map_err(|e| (0, e))?;
         }
         writer.producers.set_time(now_ms);
@@ -226,7 +228,7 @@ impl Log {
         match append.origin {
             Origin::Client => check_client_batch(&header, size, config, now_ms)?,
             Origin::Coordinator => {}
-            // The leader has admitted it, under the settings of its time.
+            // The leader has already validated it, with the settings of that time.
             Origin::Leader => return Ok((marker_of(append.batch), Admission::New)),
         }
         if append.leader_epoch < writer.fence {
@@ -253,7 +255,7 @@ impl Log {
         }
     }
 
-    /// Gives the batch its offsets and notes what follows from it; the write comes later.
+    /// Assigns the batch's offsets and updates the writer's state; the write comes later.
     fn stage(
         &self,
         writer: &mut Writer,
@@ -299,7 +301,7 @@ impl Log {
         self.appended(base_offset, last_offset, config, max_timestamp, false)
     }
 
-    /// Writes or buffers what is staged, then lets the indexes and the readers know of it.
+    /// Writes or buffers the staged batches, then indexes and publishes them.
     pub(super) fn write_staged(
         &self,
         writer: &mut Writer,
@@ -311,7 +313,7 @@ impl Log {
         if writer.scratch.staged.is_empty() {
             return Ok(());
         }
-        // The writer believes in batches that are nowhere.
+        // After an error, the writer's state includes batches that were not written.
         self.write_and_publish(writer, config, batches, buffering, now_ms).inspect_err(|_| self.undo_staged(writer))
     }
 
@@ -351,7 +353,7 @@ impl Log {
         }
         self.recent.note_append(self.offsets.end_under_lock(), period);
         self.offsets.publish_end(writer.end.offset);
-        self.ask_for_next(writer, config);
+        self.request_next(writer, config);
         self.count_for_writeback(writer, bytes, is_buffered);
         writer.scratch.clear();
         Ok(())
@@ -399,7 +401,7 @@ impl Log {
     }
 }
 
-/// The offset that a batch gets: a leader's batch has its own, beyond the end if compaction took what was between.
+/// The base offset that a batch gets. A leader's batch keeps its own, which is beyond the end after a compacted gap.
 pub(super) fn base_offset(append: &Append<'_>, end: i64) -> i64 {
     if append.origin == Origin::Leader { append.batch.header().base_offset() } else { end }
 }

@@ -2,6 +2,9 @@
 //!
 //! A buffer is written when it is full, before a larger or an unbuffered append, and before anything else uses the file: a flush,
 //! a roll, a truncation, a removal. The checkpointer bounds the time in between.
+//!
+//! It is also written before its file is renamed or loses its preallocated blocks. An append is deferred only into blocks that
+//! the file system guarantees, so a full disk fails neither that write nor a replay after a kill.
 
 use super::{Buffering, Log, Writer};
 use crate::error::StorageError;
@@ -10,7 +13,7 @@ use crate::error::StorageError;
 const SMALL_APPEND: u32 = 8 << 10;
 
 impl Log {
-    /// Makes space in the buffer for an append of `len` bytes. If it returns false, the buffer is empty.
+    /// Reserves space in the buffer for an append of `len` bytes. If it returns false, the buffer is empty.
     pub(super) fn prepare_buffer(&self, writer: &Writer, buffering: Buffering, len: u32) -> Result<bool, StorageError> {
         let active = &writer.active;
         let Some(budget) = self.disk.buffer_budget.get().filter(|_| buffering != Buffering::Off && len <= SMALL_APPEND)

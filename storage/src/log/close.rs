@@ -1,4 +1,4 @@
-//! What a log leaves behind when its directory is closed in order.
+//! The files that a log writes at a clean shutdown.
 
 use std::path::PathBuf;
 
@@ -11,13 +11,13 @@ use crate::names::file_name;
 use crate::producers::encode_snapshot;
 
 impl Log {
-    /// Writes what a clean start wants to find: indexes of the active segment and the producers. Returns the names of
-    /// the files that a flush does not sync; none if the log has not changed since it was opened, or is empty.
+    /// Writes the active segment's indexes and the producer snapshot for the next startup. Returns the files that a flush does
+    /// not sync; none if the log is empty or unchanged since it was opened.
     pub(crate) fn write_for_close(&self) -> Result<Vec<PathBuf>, StorageError> {
         if self.is_deleted() || self.is_moved() || self.quarantine().is_some() {
             return Ok(Vec::new());
         }
-        // Who drops segments, or tends the log, may be writing the same snapshot.
+        // A removal of segments or `tend` may be writing the same snapshot.
         let _no_other = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         writer.active.release_buffer()?;
@@ -30,7 +30,7 @@ impl Log {
             return Ok(Vec::new());
         }
         if end == 0 && writer.epochs.entries().is_empty() {
-            return Ok(Vec::new()); // nothing was ever written: there is nothing to find
+            return Ok(Vec::new()); // the log is empty
         }
         writer.active.write_indexes()?;
         let snapshot = self.path.join(file_name(end, "snapshot"));
@@ -38,7 +38,7 @@ impl Log {
         if let Some(before) = before.filter(|before| *before != end)
             && !self.segments.load().iter().any(|segment| segment.base() == before)
         {
-            // That of the stop before: a start that opens no partition leaves it there. It is in nobody's way.
+            // The snapshot of the previous shutdown. It is harmless if it stays.
             let _ = self.disk.remove_file(&self.path.join(file_name(before, "snapshot")));
         }
         writer.epochs_dirty = true;
@@ -51,9 +51,8 @@ impl Log {
         self.writer.lock().active.path("log")
     }
 
-    /// Adds the log to what the next start reads, if it was closed in order and is simple enough: a log that is left
-    /// out is loaded from its own files. To be called after everything was synced, with the stamps that its files have
-    /// now.
+    /// Adds the log to the index for the next startup, if it was closed cleanly and is simple enough; any other is loaded from
+    /// its own files. To be called after everything was synced, with the current stamps of its files.
     pub(crate) fn put_closed(&self, dir: Stamp, data: Stamp, to: &mut ClosedWriter) {
         let writer = self.writer.lock();
         let segments = self.segments.load();
@@ -97,7 +96,7 @@ impl Log {
     }
 }
 
-/// Epochs and producers as their files have them; `None` if they are too much.
+/// The encoded epochs and producers; `None` if they are too large.
 fn small_state(writer: &Writer) -> Option<(Vec<u8>, Vec<u8>)> {
     let epochs = match writer.epochs.entries() {
         [] => Vec::new(),

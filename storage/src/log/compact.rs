@@ -1,7 +1,7 @@
-//! Compaction of a log: what is dirty, and the round that cleans it. The work is in `compaction`; here are the locks.
+//! Finds the dirty range of a log, stores its compaction offsets, and pauses its compaction.
 //!
-//! A round holds `cleaning` from its beginning to its end, and no other lock but for moments: appends and reads go on.
-//! The round gives up if the end of the log is cut or the log is deleted meanwhile, but not if its front is dropped.
+//! A pass holds the compaction lock throughout, and other locks only briefly, so appends and reads continue. It aborts if the log
+//! is truncated or deleted, but not if segments are removed from its front.
 
 use std::sync::Arc;
 
@@ -16,14 +16,14 @@ use crate::segment::Segment;
 use crate::times::newest_known;
 
 impl Log {
-    /// What a compaction would find, whether or not it is time for one; `None` where the log is not to be compacted, has
-    /// moved, or has nothing but its active segment. Cheap but for `min.compaction.lag.ms` and
-    /// `max.compaction.lag.ms`, which look at the dirty segments.
+    /// The dirty range, whether or not a compaction is due; `None` if the log is not compacted, has moved, or has only its active
+    /// segment. Cheap, except that `min.compaction.lag.ms` and `max.compaction.lag.ms` read the dirty segments.
     pub fn compaction_candidate(&self, now_ms: i64) -> Result<Option<Dirty>, StorageError> {
         self.compaction_candidate_with_lag(now_ms, i64::MAX, 0)
     }
 
-    /// Internal. [`Log::compaction_candidate`] with a minimum compaction lag of at least `lag_ms` for the records from `offset` on.
+    /// Internal. [`Log::compaction_candidate`] with a minimum compaction lag of at least `lag_ms` for the records from `offset`
+    /// on.
     #[doc(hidden)]
     pub fn compaction_candidate_with_lag(
         &self,
@@ -63,8 +63,8 @@ impl Log {
         Ok(Some(found))
     }
 
-    /// What was found dirty, as it is now: the log may have been cut and written again since. `None` if it may not be
-    /// compacted up to there any more. To be asked by a compaction, during which nobody cuts the log.
+    /// Revalidates a dirty range, because the log may have been truncated and appended to since. `None` if its end is no longer
+    /// cleanable. The caller holds the compaction lock, which excludes truncations.
     pub(super) fn still_dirty(&self, found: &Dirty) -> Option<Dirty> {
         let (bounds, end) = (self.compaction_bounds(), found.first_uncleanable_offset);
         let first_dirty = bounds.first_dirty().0;
@@ -73,7 +73,7 @@ impl Log {
         may_go_on.then(|| Dirty { first_dirty_offset: first_dirty.min(found.first_dirty_offset), ..*found })
     }
 
-    /// Whether `cleanup.policy` names compact, and a segment beside the active one holds something that was not compacted.
+    /// Whether the log is compacted, and has a dirty segment other than the active one.
     pub(crate) fn has_dirty_segments(&self) -> bool {
         if !self.config.load().compact || self.segment_count() < 2 {
             return false;
@@ -86,14 +86,14 @@ impl Log {
         self.segments.load().last().map_or(0, |active| active.base())
     }
 
-    /// Something happened that may make [`Log::has_dirty_segments`] true: the cleaner has to look.
+    /// Notifies the cleaner that [`Log::has_dirty_segments`] may have become true.
     pub(crate) fn queue_for_compaction(&self) {
         if let Some(shared) = self.shared.upgrade() {
             shared.queue_for_compaction(self);
         }
     }
 
-    /// The share of the log that a compaction could clean, 0 to 1; `None` where there is nothing to say.
+    /// The share of the log that a compaction could clean, 0 to 1; `None` if it is no candidate, or the check failed.
     pub fn cleanable_ratio(&self, now_ms: i64) -> Option<f64> {
         self.compaction_candidate(now_ms).ok().flatten().map(|dirty| dirty.ratio())
     }
@@ -164,17 +164,17 @@ impl Log {
         }
     }
 
-    /// Makes a compaction give up, and keeps the next one from beginning for as long as what this returns exists.
+    /// Aborts a running compaction, and prevents new ones until the guard is dropped.
     pub(crate) fn pause_cleaning(&self) -> NotCleaning<'_> {
         self.compaction.pause()
     }
 
-    /// Takes one [`Log::stop_cleaning`] back: the log stays after all.
+    /// Undoes one [`Log::stop_cleaning`].
     pub(crate) fn allow_cleaning(&self) {
         self.compaction.resume();
     }
 
-    /// Makes a compaction give up for good: the log is about to go. Returns when it has.
+    /// Aborts a running compaction, waits for it, and prevents new ones. Precedes a removal or a move of the log.
     pub(crate) fn stop_cleaning(&self) {
         self.compaction.stop();
     }

@@ -24,18 +24,17 @@ use jackdaw_protocol::records::Header;
 
 /// The throttle counts bytes in steps of this.
 const PACE_BYTES: u64 = 128 << 10;
-/// Pages of a cold segment are given back after so many bytes.
+/// The cached pages of a cold segment are dropped in steps of this size.
 const FORGET_BYTES: u64 = 16 << 20;
 
 impl Log {
-    /// One round of compaction: it cleans the part that [`Log::compaction_candidate`] found, or as much of it as
-    /// `memory` has keys for. Blocks for as long as that takes; appends and reads go on, and see each segment change at
-    /// once, whole.
+    /// One compaction pass: cleans the range that [`Log::compaction_candidate`] found, or as much of it as `memory` can hold keys
+    /// for. Blocks. Appends and reads continue, and see each segment replaced atomically.
     ///
-    /// Nothing is replaced before all records that it was judged by are on the disk: a key's last durable record never
-    /// goes for one that is not. `clean_until` is remembered ([`Log::cleaned_offset`]) before anybody can cut the log.
+    /// No segment is replaced before the records that supersede its own are synced, so a key never loses its last durable record.
+    /// `clean_until` is stored ([`Log::cleaned_offset`]) before the log can be truncated.
     ///
-    /// A batch that cannot be read stays as it is, and what its keys had before stays too.
+    /// An unreadable batch is kept, and supersedes no earlier record.
     pub fn compact(
         &self,
         dirty: &Dirty,
@@ -61,7 +60,8 @@ impl Log {
     }
 
     /// [`Log::compact`], or with `may_remove` [`Log::compact_replica`], which leaves the write of the cleaned offset to
-    /// [`LogDir::end_compactions`](crate::LogDir::end_compactions). That must precede the next pass of this log. Internal to Jackdaw.
+    /// [`LogDir::end_compactions`](crate::LogDir::end_compactions). That must precede the next pass of this log. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn compact_in_batch(
         &self,
@@ -96,22 +96,22 @@ impl Log {
         let Some(_cleaning) = self.compaction.try_begin_pass() else { return Err(CompactError::Interrupted) };
         self.check_cleaning_wanted()?;
         let dirty = self.still_dirty(dirty).ok_or(CompactError::Interrupted)?;
-        // The leftovers of an earlier round would make a start undo this one.
+        // The leftovers of an earlier pass would cause startup to undo this one.
         remove_leftovers(&self.disk, &self.path)?;
         self.leave_journal_with_sealed()?;
-        // To the end: the marker of a transaction that was aborted may lie far above its records.
+        // To the end, because the marker of an aborted transaction may be far above its records.
         if self.needs_flush() {
             self.flush()?;
         }
         if self.flushed_offset() < dirty.first_uncleanable_offset {
-            // The disk was too full for the leader epochs: the recovery point waits for them, and this for it.
+            // The disk was too full for the leader epochs, so the recovery point has not advanced.
             return Err(CompactError::Interrupted);
         }
         let writer = self.writer.lock(); // under which the start moves and a checkpoint becomes due
         let start = self.local_start_offset();
         drop(writer);
         if let Some(shared) = self.shared.upgrade() {
-            // Above its recovery point, a start takes a gap for a lost tail, and cuts what follows.
+            // Above the recovery point, recovery mistakes a gap for a lost tail, and truncates there.
             shared.raise_checkpoint(self, dirty.first_uncleanable_offset)?;
         }
         memory.filter.reset();
@@ -139,11 +139,11 @@ impl Log {
         let done = round.done;
         memory.shrink();
         if result.is_err() && !self.is_deleted() {
-            // If that fails, the next round tries again, and does nothing before it succeeds.
+            // If this fails, the next pass retries it first.
             let _ = remove_leftovers(&self.disk, &self.path);
         }
         result?;
-        // Before `cleaning` is let go: a later cut of the log lowers it.
+        // Before the compaction lock is released, so that a later truncation lowers it.
         set_cleaned(done.clean_until)?;
         Ok(done)
     }
@@ -190,8 +190,8 @@ impl Round<'_> {
         let rewritten = self.segments.partition_point(|s| s.base() <= covers);
         let facts: Vec<Facts> = self.segments[..rewritten].iter().map(|s| facts_with_indexes(s)).collect();
         let next_base = self.next_base(rewritten);
-        // To the end of what is rewritten, though the map may cover less: the marker of an aborted transaction that is
-        // not known here would look like one that nobody needs.
+        // To the end of the rewritten range, though the map may cover less. Otherwise the marker of an aborted transaction could
+        // seem unnecessary.
         let mut transactions = Transactions::new(self.log.aborted_transactions(first, next_base)?);
         for group in plan::groups(&facts, next_base, self.config.segment_bytes, self.config.segment_index_bytes) {
             let (start, end) = (group.start, group.end);
@@ -201,7 +201,7 @@ impl Round<'_> {
         Ok(())
     }
 
-    /// Whether the segment was dropped from the front of the log meanwhile: nothing is left of it to be compacted.
+    /// Whether the segment was removed from the front of the log meanwhile.
     fn is_dropped(&self, segment: &Segment) -> bool {
         segment.base() < self.log.first_base()
     }
@@ -252,7 +252,7 @@ impl Round<'_> {
         Ok(to - 1)
     }
 
-    /// Rewrites what the log still has of the segments `start..end` into one, and puts it in their place.
+    /// Rewrites the remaining segments of `start..end` into one, which replaces them.
     fn rewrite(
         &mut self,
         start: usize,
@@ -271,7 +271,7 @@ impl Round<'_> {
             transactions.go_on_at(segment.base());
             let file = unless_dropped(segment, segment.open_read())?;
             if old.len() > 1 {
-                output.start(&file)?; // several become one: that is a change
+                output.start(&file)?; // merged segments are always rewritten
             }
             self.filter_into(&mut output, segment, &file, rules, transactions, &mut sketch)?;
             self.check_cleaned_offset()?;
@@ -309,8 +309,8 @@ impl Round<'_> {
         Ok(())
     }
 
-    /// A tombstone gets its delete horizon when the records that it deletes are removed. So one without it below the cleaned offset
-    /// shows that the offset is wrong, as after the restore of a backup. Its expiry would bring its key back.
+    /// A tombstone gets its delete horizon when the records that it deletes are removed. So one without it below the cleaned
+    /// offset shows that the offset is wrong, as after the restore of a backup. Its expiry would bring its key back.
     fn check_cleaned_offset(&self) -> Result<(), CompactError> {
         let first_dirty = self.dirty.first_dirty_offset;
         let start = self.log.local_start_offset();
@@ -419,7 +419,7 @@ impl Round<'_> {
         self.log.check_cleaning_wanted()
     }
 
-    /// Lets the throttle know of bytes read or written, and gives up when nobody wants the round any more.
+    /// Reports bytes read or written to the throttle, and fails if the pass must abort.
     fn pace(&mut self, bytes: u64) -> Result<(), CompactError> {
         self.unpaced += bytes;
         if self.unpaced < PACE_BYTES {
@@ -438,18 +438,18 @@ impl Round<'_> {
 }
 
 fn facts_with_indexes(segment: &Segment) -> Facts {
-    // Both files are rebuilt where they are missing: a missing file takes no room.
+    // A missing index counts as empty here; it is rebuilt later.
     let len = |suffix| u32::try_from(segment.file_len(suffix)).unwrap_or(u32::MAX);
     Facts { base: segment.base(), size: segment.end().size, index_sizes: (len("index"), len("timeindex")) }
 }
 
-/// What came of asking a segment for its files. One that is dropped at that very moment ends the round, as no failure.
+/// An error of a segment that was removed concurrently only interrupts the pass.
 fn unless_dropped<T>(segment: &Segment, asked: Result<T, StorageError>) -> Result<T, CompactError> {
     asked.map_err(|error| if segment.is_gone() { CompactError::Interrupted } else { error.into() })
 }
 
-/// No checksum covers a base offset. A batch that claims offsets of a later segment would share their bits: records of
-/// either could go for the other's keys.
+/// No checksum covers a base offset. A batch that claims offsets of a later segment would share their bits, so the keys of either
+/// could remove records of the other.
 fn check_within(segment: &Segment, step: &Step<'_>) -> Result<(), CompactError> {
     let (last, end) = (step.header.last_offset(), segment.end().offset);
     if last < end {

@@ -16,12 +16,11 @@ use crate::segment::{End, Segment};
 use crate::times::newest_of;
 
 impl Log {
-    /// Appends what `source` has beyond the end of this log: at most about `max_bytes`, or one batch, all of one segment.
-    /// Returns how many bytes that were; none only if there was nothing more. Segments begin where the source's do.
+    /// Appends what `source` has beyond the end of this log: at most about `max_bytes`, or one batch, all of one segment. Returns
+    /// the number of bytes, which is 0 only if it has caught up. Segments begin where the source's do.
     ///
     /// # Errors
-    /// The source cannot be read, or a batch of it is damaged: this log ends before it then. Or this log cannot be
-    /// written.
+    /// The source cannot be read, or has a corrupt batch, before which this log then ends. Or this log cannot be written.
     pub(crate) fn copy_from(&self, source: &Log, max_bytes: usize) -> Result<usize, StorageError> {
         let mut writer = self.writer.lock();
         self.check_writable()?;
@@ -50,7 +49,7 @@ impl Log {
                 }
                 // A gap that compaction left ends the segment.
                 Ok(None) => self.end_at(&mut writer, end.offset),
-                // Not in a directory that failed while they were replaced.
+                // Fails if the directory went offline while the segments were replaced.
                 Err(_) if source.is_deleted() || segment.is_gone() => source.await_new_segments()?,
                 // The next read uses no map, and may succeed.
                 Err(_) if was_online && source.disk.failure().is_some() => {}
@@ -59,8 +58,7 @@ impl Log {
         }
     }
 
-    /// Syncs the copy where many of its segments have ended since the last time: until then, each of them has its file
-    /// open and its indexes in memory.
+    /// Flushes the copy if it has many unsynced rolled segments, each of which holds a descriptor and its indexes in memory.
     pub(crate) fn sync_if_many_ended(&self) -> Result<(), StorageError> {
         let has_many = self.writer.lock().has_many_unsynced();
         if has_many { self.flush().map(drop) } else { Ok(()) }
@@ -122,7 +120,7 @@ impl Log {
         Ok(batches.iter().map(Batch::size_in_bytes).sum())
     }
 
-    /// Nothing is left of the offsets below `offset`.
+    /// Advances the log end to `offset`, over a gap without records.
     pub(super) fn end_at(&self, writer: &mut Writer, offset: i64) {
         if offset > writer.end.offset {
             writer.end.offset = offset;
@@ -131,7 +129,7 @@ impl Log {
         }
     }
 
-    /// Producers before the first batch is copied, where the source's first segment has a snapshot of them.
+    /// Loads the producers from the snapshot of the source's first segment, if it has one. Precedes the first batch.
     pub(crate) fn copy_first_snapshot(&self, source: &Log) -> Result<(), StorageError> {
         let mut writer = self.writer.lock();
         let base = writer.active.base();
@@ -145,14 +143,14 @@ impl Log {
     }
 }
 
-/// The policy for a copy of `segment`, which may be larger than `segment.bytes` says today.
+/// The policy for a copy of `segment`, which may be larger than the current `segment.bytes`.
 fn config_like(log: &Log, segment: &Arc<Segment>) -> LogConfig {
     let config = log.config();
     let segment_bytes = config.segment_bytes.max(segment.capacity()).max(segment.end().size);
     LogConfig { segment_bytes, ..LogConfig::clone(&config) }
 }
 
-/// The source's own account of its producers where a segment begins knows more than the batches that are left.
+/// The source's producer snapshot at `base`. It also has the producers whose batches were removed.
 fn snapshot_of(source: &Log, base: i64) -> Result<Option<Vec<u8>>, StorageError> {
     let bytes = source.disk.read_file(&source.path.join(file_name(base, "snapshot")))?;
     Ok(bytes.filter(|bytes| decode_snapshot(bytes).is_ok()))

@@ -1,4 +1,4 @@
-//! What a log asks and tells of the directory that it shares with others.
+//! The interface from a log to the directory that it shares with others.
 
 use super::Log;
 use crate::discard::Store;
@@ -8,12 +8,11 @@ use crate::synced_logs::SyncedLogs;
 
 /// The directory of a log, as the log sees it.
 pub(crate) trait Directory: Send + Sync {
-    /// Something happened that may bring records nearer to their end: retention has to look. A log says so once until it was
-    /// looked at.
+    /// A change may have brought records closer to deletion. A log calls this at most once between two retention checks.
     fn queue_for_retention(&self, log: &Log);
     /// Sealed segments may lack the sketch of their keys.
     fn queue_for_sketches(&self, log: &Log);
-    /// A log rolled, was loaded or cut, or its policy changed: a compaction may find something in it now.
+    /// A log rolled, was loaded or truncated, or its policy changed, so it may have dirty segments.
     fn queue_for_compaction(&self, log: &Log);
     /// Its active segment may have records that will outlive `max.compaction.lag.ms`.
     fn queue_for_roll(&self, log: &Log);
@@ -23,13 +22,13 @@ pub(crate) trait Directory: Send + Sync {
     fn synced_logs(&self) -> &SyncedLogs;
     /// The log has changed since the checkpointer last took it.
     fn queue_for_flush(&self, log: &Log);
-    /// So many more bytes were appended.
+    /// Counts newly appended bytes for the checkpointer.
     fn count_unflushed(&self, log: &Log, bytes: u32);
-    /// A read met damage at `offset`.
+    /// A read found corruption at `offset`.
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError);
     /// Below it, the log has been compacted; `None` if it never was.
     fn cleaned_offset(&self, log: &Log) -> Option<i64>;
-    /// Remembers it, on the disk too.
+    /// Stores the cleaned offset in memory and on the disk.
     fn set_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
     /// The same, but a higher offset reaches the disk only at the end of its batch of compactions.
     fn advance_cleaned_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
@@ -37,9 +36,9 @@ pub(crate) trait Directory: Send + Sync {
     fn stored_removal_offset(&self, log: &Log) -> Option<i64>;
     /// Stores it durably, unless a higher one is stored.
     fn store_removal_offset(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
-    /// Makes sure that the recovery point of `log` on the disk is not above `offset`, nor its start if that moved back.
+    /// Ensures that the stored recovery point of `log` is not above `offset`, nor its start if that moved back.
     fn lower_checkpoint(&self, log: &Log, offset: i64, start_moved: bool) -> Result<(), StorageError>;
-    /// Makes sure that the recovery point of `log` on the disk is not below `offset`, up to which it has been flushed.
+    /// Ensures that the stored recovery point of `log` is not below `offset`, up to which it has been flushed.
     fn raise_checkpoint(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
     /// Ensures that the journal has no segment that begins below `offset` of the logs with these names. May flush them.
     fn leave_journal(&self, logs: &[Key], offset: i64) -> Result<(), StorageError>;

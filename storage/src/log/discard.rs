@@ -1,4 +1,4 @@
-//! What a log hands to [`crate::discard`]: the offsets that it gives up, and their files.
+//! What a log passes to [`crate::discard`]: the offsets to remove, and their files.
 
 use std::ops::Range;
 use std::sync::Arc;

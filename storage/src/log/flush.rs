@@ -1,4 +1,4 @@
-//! Flushes a log without delaying its appends.
+//! Flushes a log. It syncs without the append lock, so it delays no append.
 //!
 //! The order is: the data, indexes and snapshots of sealed segments, the active segment, the epoch file, and the names in the
 //! directory. Only then does the recovery point move.
@@ -31,7 +31,7 @@ pub(crate) struct FlushJob<'a> {
     log: &'a Log,
     flushing: MutexGuard<'a, ()>,
     end: i64,
-    /// Of the active segment.
+    /// The size of the active segment.
     size: u32,
     active: Arc<Segment>,
     /// `None` if nothing was appended to the active segment since the last flush.
@@ -44,7 +44,7 @@ pub(crate) struct FlushJob<'a> {
 }
 
 impl Writer {
-    /// Whether something waits for a sync beside bytes of the active segment.
+    /// Whether anything other than the active segment's bytes needs a sync.
     pub(super) fn has_more_than_records(&self) -> bool {
         self.fresh || self.names_dirty || self.epochs_dirty || !self.sealed.is_empty()
     }
@@ -56,14 +56,14 @@ impl Writer {
 }
 
 impl Log {
-    /// Syncs what has been appended; returns the offset below which everything is on the disk. Blocks for the time the
-    /// disk takes, but holds up no append and no read. Concurrent calls share their syncs.
+    /// Syncs what has been appended, and returns the offset below which everything is on the disk. Blocks, but delays no append
+    /// and no read. Concurrent calls share their syncs.
     pub fn flush(&self) -> Result<i64, StorageError> {
         let target = self.log_end_offset();
         let flushing = self.flush_lock.lock();
         if self.flushed_offset() >= target && !self.needs_flush() {
             self.check_syncable()?;
-            return Ok(self.flushed_offset()); // somebody's flush covered it while this one waited
+            return Ok(self.flushed_offset()); // a concurrent flush has covered it
         }
         self.flush_job(flushing, Scope::All)?.sync()
     }
@@ -89,8 +89,8 @@ impl Log {
         self.log_end_offset() > 0 || self.writer.try_lock().is_none_or(|writer| !writer.fresh)
     }
 
-    /// Writes the buffer, and starts the writeback of the files that the next flush will sync, with a `pause` after each. Takes no
-    /// lock that another flush would wait for.
+    /// Writes the buffer, and starts the writeback of the files that the next flush will sync, with a `pause` after each. Takes
+    /// no lock that another flush would wait for.
     pub(crate) fn start_writeback(&self, pause: &dyn Fn()) -> Result<(), StorageError> {
         let writer = self.writer.lock();
         self.check_syncable()?;
@@ -121,10 +121,9 @@ impl Log {
         self.take_job(&mut writer, flushing, scope)
     }
 
-    /// To be called before the files of `gone`, just dropped from the front, go: until what follows them (records,
-    /// producers, names) is on the disk, they are all that a crash would leave of the log. They are synced too: a crash
-    /// may bring their names back, and to a start, a segment that never reached the disk is where the log ends. Then they
-    /// leave the segment list. Gives the flush lock back.
+    /// Must precede the removal of the files of `gone`, which were just dropped from the front. Until the later records,
+    /// producers and names are synced, these files are all that a crash would leave. They are synced too: a crash may bring their
+    /// names back, and recovery ends the log at an unsynced segment. Then they leave the segment list. Returns the flush lock.
     pub(super) fn flush_before_removal<'a>(
         &'a self,
         mut writer: MutexGuard<'_, Writer>,
@@ -185,7 +184,7 @@ impl Log {
         let is_dirty = end > self.flushed_offset() && end > writer.active.base();
         let file = if is_dirty { Some(writer.active.data_file()?) } else { None };
         let epochs = std::mem::take(&mut writer.epochs_dirty).then(|| encode_epochs(&writer.epochs));
-        // Also where a flush on a full disk has synced the names of before: the files that it left unwritten are new ones.
+        // Even if a flush on a full disk has synced the directory: the files that it left unwritten will be new.
         let makes_files = epochs.is_some() || !writer.sealed.is_empty();
         Ok(FlushJob {
             log: self,
@@ -270,15 +269,15 @@ impl<'a> FlushJob<'a> {
         shared.synced_logs().add(&first.disk, &Vec::from_iter(logs.map(Log::key)))
     }
 
-    /// Takes the directory offline if somebody has removed the file that holds the records: they are gone with the process.
+    /// Takes the directory offline if the active segment's file was removed: its records would not survive the process.
     pub(crate) fn check_place(&self) -> Result<(), StorageError> {
         self.file.as_ref().map_or(Ok(()), |file| file.check_place(&self.log.disk))
     }
 
-    /// What has to be written before it is synced: indexes and snapshots of segments that ended.
+    /// Writes the indexes and snapshots of the sealed segments.
     fn write_sealed(&self) -> Result<(), StorageError> {
         for sealed in &self.sealed {
-            // For want of space they are written later, and the recovery point waits for them: a start reads the segment.
+            // On a full disk they are written later. The recovery point waits for them, so recovery would scan the segment.
             unless_full(sealed.seal(&self.log.disk))?;
         }
         Ok(())
@@ -314,9 +313,9 @@ impl<'a> FlushJob<'a> {
         Ok(if written { EpochFile::Current } else { EpochFile::Behind })
     }
 
-    /// Everything is on the disk: moves the recovery point, and lets the descriptor go if nothing came meanwhile. If
-    /// the disk was too full for the epochs or the indexes, the records are on it all the same, and what those would say
-    /// is in them: then they count as durable, but the recovery point waits, so that a start would read it there.
+    /// Follows the syncs: moves the recovery point, and releases the descriptor if nothing was appended meanwhile. If the epochs
+    /// or indexes did not fit on the disk, the records are durable, but the recovery point stays, so that recovery rebuilds those
+    /// files.
     pub(crate) fn finish(self, epochs: EpochFile) -> i64 {
         self.finish_holding(epochs).0
     }
@@ -348,7 +347,7 @@ impl<'a> FlushJob<'a> {
         (self.end, self.flushing)
     }
 
-    /// Its work waits for the next flush. After a failed sync there is none.
+    /// Leaves its work to the next flush. After a failed sync, the directory is offline and has none.
     pub(crate) fn give_back(mut self, error: StorageError) -> StorageError {
         let mut writer = self.log.writer.lock();
         std::mem::swap(&mut self.sealed, &mut writer.sealed);
@@ -361,7 +360,7 @@ impl<'a> FlushJob<'a> {
     }
 }
 
-/// What a flush came to with the file of leader epochs.
+/// The state of the leader epoch file after a flush.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EpochFile {
     /// It holds all epochs.

@@ -16,30 +16,28 @@ const GAP_MAX: i64 = i32::MAX as i64 / 2;
 const FILLERS_MAX: usize = 64;
 
 impl Log {
-    /// From here on, who appends in an epoch of leadership below `epoch` is refused: on behalf of itself or of a leader.
-    /// An append that is under way when this is called has been made when it returns. A fence is never lowered, and not
-    /// remembered by the disk.
+    /// Rejects later appends, as leader or as follower, in a leader epoch below `epoch`. Waits for the append in flight. A fence
+    /// is never lowered, and is not stored on the disk.
     pub fn fence(&self, epoch: i32) {
         self.fence_and(epoch, || {});
     }
 
-    /// The same, and `tell` is called before anybody can append again: whoever learns of the epoch from it appends behind all
-    /// those who do not know it yet. Else epochs might fall in the log, and no follower takes that.
+    /// The same, and calls `tell` under the append lock, so that appends in the new epoch follow all in older ones. Otherwise
+    /// epochs might decrease within the log, which followers reject.
     pub fn fence_and(&self, epoch: i32, tell: impl FnOnce()) {
         let _no_append = self.writer.lock();
         self.raise_fence(epoch);
         tell();
     }
 
-    /// Appends batches that the leader of `epoch` has sent, in their order and all or none of what does not fit any more;
-    /// returns the log end offset. Their bytes stay as they are. An empty log takes a first batch that begins below its
-    /// end: the leader's log starts in the middle of it.
+    /// Appends batches from the leader of `epoch`, in order and unchanged, and returns the log end offset. An empty log accepts a
+    /// first batch that begins below its end, because the leader's log may start within a batch.
     ///
-    /// When it returns, they are in the page cache; [`Log::flush`] brings them to the disk.
+    /// When it returns, they are in the page cache; [`Log::flush`] syncs them.
     ///
     /// # Errors
-    /// The batches do not go on where this log ends, or in an epoch older than its last: nothing is appended of them and
-    /// what follows. `epoch` is below the fence. Or the disk failed.
+    /// A batch does not continue where this log ends, or has an older epoch than its last: neither it nor a later one is
+    /// appended. `epoch` is below the fence. Or the disk failed.
     pub fn append_as_follower(&self, epoch: i32, batches: &[Batch], now_ms: i64) -> Result<i64, AppendError> {
         self.append_fetched(epoch, batches, Buffering::Off, now_ms)
     }
@@ -64,8 +62,8 @@ impl Log {
         self.append_leaders(epoch, batches, buffering, now_ms)
     }
 
-    /// Lets an empty log go on at `offset`, and be read from `start` on, which lies above. The epoch is looked at under
-    /// the lock of the cut: a replica that leads by now keeps what it has appended.
+    /// Restarts an empty log at `offset`, with the higher log start offset `start`. The epoch is checked under the truncation's
+    /// lock, so a replica that has become leader keeps what it has appended.
     fn begin_below(&self, epoch: i32, offset: i64, start: i64) -> Result<(), AppendError> {
         let _not_cleaning = self.pause_cleaning();
         let _not_journaled = self.leave_journal()?;
@@ -106,7 +104,7 @@ impl Log {
         written.map_err(|(_, error)| AppendError::Storage(error))?;
         rejection.map_or(Ok(()), Err)?;
         if unsynced {
-            // A failed sync reaches everybody through the latch.
+            // A failed sync takes the directory offline, which reports it.
             let _ = self.flush();
         }
         Ok(self.log_end_offset())
@@ -126,8 +124,7 @@ impl Log {
         if epoch < current { Err(AppendError::Fenced { epoch, current }) } else { Ok(()) }
     }
 
-    /// Moves the log start to `offset`, which the leader's has reached, as far as the high watermark allows; returns the
-    /// start now in force.
+    /// Raises the log start offset to the leader's, at most to the high watermark, and returns the new one.
     pub fn follow_log_start(&self, offset: i64) -> Result<i64, StorageError> {
         let wanted = offset.min(self.high_watermark());
         if wanted <= self.log_start_offset() {
@@ -136,12 +133,12 @@ impl Log {
         match self.delete_records_before(wanted) {
             Ok(start) => Ok(start),
             Err(crate::DeleteRecordsError::Storage(error)) => Err(error),
-            // Cut meanwhile.
+            // The log was truncated meanwhile.
             Err(crate::DeleteRecordsError::OutOfRange { .. }) => Ok(self.log_start_offset()),
         }
     }
 
-    /// How often the end of the log was cut off since it was opened.
+    /// The number of truncations since the log was opened.
     pub(crate) fn truncations(&self) -> u32 {
         self.truncations.load(Ordering::Acquire)
     }
@@ -151,7 +148,7 @@ impl Log {
     }
 }
 
-/// Checks that the batches go on where the log ends. With some, wide gaps are bridged.
+/// Checks that the batches continue where the log ends. Returns them with fillers if they have a wide gap.
 fn fitting(writer: &Writer, batches: &[Batch]) -> Result<Option<Vec<Batch>>, AppendError> {
     let (mut end, mut latest) = (writer.end.offset, writer.epochs.latest().unwrap_or(-1));
     let mut is_wide = false;

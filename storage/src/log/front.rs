@@ -1,7 +1,8 @@
 //! Removes segments from the front of a log, for retention and DeleteRecords.
 //!
-//! A segment leaves the log before its files are removed, and the flush in between can fail, for example without a free file descriptor. Its
-//! removal is then pending, and precedes that of any later segment: startup would take the gap for compaction, and fetches would skip it.
+//! A segment leaves the log before its files are removed, and the flush in between can fail, for example without a free file
+//! descriptor. Its removal is then pending, and precedes that of any later segment: startup would take the gap for compaction,
+//! and fetches would skip it.
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
 //! A log's part in the journal of its directory: which of its bytes the next frame takes, and when it needs a flush instead.
 //!
 //! The journal never takes the append lock, so a blocked append delays no other log. A frame can replace the sync of whatever
-//! recovery rebuilds: a new leader epoch, one new segment, and the directory of a new log. It cannot replace that of a truncation.
+//! recovery rebuilds: a new leader epoch, one new segment, and the directory of a new log. It cannot replace that of a
+//! truncation.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,11 +18,13 @@ use crate::segment::{End, Segment};
 
 /// How far a log is durable without its recovery point.
 pub(super) struct JournalState {
-    /// Held while a frame with bytes of the log is in flight, and to keep the log out of the next one. Taken before the flush lock.
+    /// Held while a frame with bytes of the log is in flight, and to keep the log out of the next one. Taken before the flush
+    /// lock.
     in_flight: Mutex<()>,
-    /// `None` until a flush has synced what no frame can stand for. Never held during IO.
+    /// `None` until a flush has synced the changes that no frame can cover. Never held during IO.
     cursor: Mutex<Option<Cursor>>,
-    /// The records below it are on the disk: in the journal, or in segments whose indexes or epochs a full disk has left unwritten.
+    /// The records below it are on the disk: in the journal, or in segments whose indexes or epochs a full disk has left
+    /// unwritten.
     durable: AtomicI64,
 }
 

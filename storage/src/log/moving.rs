@@ -1,4 +1,4 @@
-//! A log that takes the place of another, in another directory: everything that was true of the old one is of the new.
+//! Hands a log's records and state over to its copy in another directory.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::error::StorageError;
 use crate::names::file_name;
 use crate::producers::encode_snapshot;
 
-/// Copied at once at the end.
+/// The bytes per step of the final copy.
 const LAST_CHUNK: usize = 16 << 20;
 
 impl Log {
@@ -30,13 +30,12 @@ impl Log {
         self.removal.is_moved()
     }
 
-    /// Keeps syncs of this log waiting: the offset that it has promised to be on the disk stays the same. Appends go
-    /// on.
+    /// Blocks the syncs of this log, so that its durable offset stays the same. Appends continue.
     pub(crate) fn hold_flushes(&self) -> [MutexGuard<'_, ()>; 2] {
         [self.journal.pause(), self.flush_lock.lock()]
     }
 
-    /// The same log, its directory having been renamed to `path`. Nobody but the caller may have used it so far.
+    /// The same log after its directory was renamed to `path`. Only the caller may have used it so far.
     pub(crate) fn renamed(&self, path: &Arc<Path>) -> Result<Log, StorageError> {
         let mut writer = self.writer.lock();
         let mut segments = Vec::new();
@@ -76,8 +75,8 @@ impl Log {
         self.offsets.adopt_starts(&source.offsets);
     }
 
-    /// Copies what is left, less than a segment, and closes this log for appends; runs `taken` before anybody can find
-    /// it closed. On an error nothing has changed for this log.
+    /// Copies the rest, less than a segment, and closes this log for appends. Runs `taken` before any append is rejected. After
+    /// an error, this log is unchanged.
     pub(crate) fn hand_over(
         &self,
         to: &Arc<Log>,
@@ -98,7 +97,7 @@ impl Log {
         while to.copy_from(self, LAST_CHUNK)? > 0 {}
         let active = to.segments.load().last().map_or(0, |segment| segment.base());
         if to.stored.recovery_point() < active {
-            // A segment has begun since, hardly ever: appends wait for the disk.
+            // Rare: a segment has rolled since the checkpoint, so appends wait for the disk.
             to.flush()?;
             directory.checkpoint()?;
         }
@@ -115,7 +114,7 @@ impl Log {
             let snapshot = to.path.join(file_name(new.end.offset, "snapshot"));
             to.disk.write_file(&snapshot, &encode_snapshot(&new.producers))?;
             to.adopt_start(self);
-            // A thread that has raised it here may be waiting to tell the producers.
+            // A thread that has raised it here may not have updated the producer state yet.
             let high_watermark = self.high_watermark();
             to.offsets.adopt_high_watermark(high_watermark);
             new.producers.on_high_watermark(high_watermark);
@@ -127,7 +126,7 @@ impl Log {
         to.queue_for_compaction();
         to.queue_for_roll();
         taken();
-        // A thread that raised it here since then did so before it looked for the log again, or finds the new one.
+        // A thread that has raised it here since then either did so before this read, or finds the new log.
         to.set_high_watermark(self.high_watermark());
         // The files of its directory lack the high watermark that it has taken over.
         to.checkpoint_is_due();

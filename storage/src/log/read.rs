@@ -1,4 +1,6 @@
 //! Read: whole batches, unchanged, in the memory of a map or a tail buffer. It never takes the append lock.
+//!
+//! A read below the local start offset fails. It never skips to the first local record.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -29,14 +31,14 @@ impl Log {
         upper_bound: i64,
     ) -> Result<Slice, ReadError> {
         loop {
-            // Before the start: retention raises that first, so that what has left the list lies below what is read here.
+            // Before the start offset: retention raises that first, so a segment that has left the list is below it.
             let segments = self.segments.load();
             let (local_start, end) = (self.local_start_offset(), self.log_end_offset());
-            let sound = self.damage.as_ref().map_or(Ok(i64::MAX), |damage| damage.at(offset))?;
+            let intact_end = self.damage.as_ref().map_or(Ok(i64::MAX), |damage| damage.at(offset))?;
             if offset < local_start || offset > end {
                 return Err(self.not_readable(offset, local_start, end));
             }
-            let bound = upper_bound.min(end).min(sound);
+            let bound = upper_bound.min(end).min(intact_end);
             let nothing = Slice { bytes: Bytes::new(), first_offset: offset, source: None };
             if offset >= bound {
                 return Ok(nothing);
@@ -48,7 +50,7 @@ impl Log {
                     break;
                 }
                 match segment.read_held(offset, max_bytes, at_least_one, bound) {
-                    Ok(None) => {} // compaction may leave nothing of an offset's segment: go on with the next
+                    Ok(None) => {} // compaction may have emptied the rest of this segment
                     Ok(Some(found)) => {
                         let source = Some((Arc::clone(segment), offset, max_bytes));
                         return Ok(Slice { bytes: found.bytes, first_offset: found.first_offset, source });
@@ -117,7 +119,7 @@ impl Log {
         offset >= self.local_start_offset() && segment.is_some_and(|s| s.is_cold(offset, max_bytes))
     }
 
-    /// Whether a reader from `from` on may need to know aborted transactions: cheaper than to ask which.
+    /// Whether a reader from `from` on may encounter aborted transactions. Cheaper than listing them.
     pub fn may_have_aborted(&self, from: i64) -> bool {
         let segments = self.segments.load();
         segments.with_aborts_from(from).any(|at| segments[at].has_txns())
@@ -173,8 +175,8 @@ impl Log {
         &segments[deleted..]
     }
 
-    /// Asks the segments something, and asks again if one of them was replaced or removed meanwhile: the names of its
-    /// files may be another's by then, or nobody's.
+    /// Runs a query on the segments, and retries if one of them was replaced or removed meanwhile, because its file names may
+    /// then be missing or belong to another segment.
     pub(super) fn with_segments<T>(
         &self,
         ask: impl Fn(&[Arc<Segment>]) -> Result<T, StorageError>,

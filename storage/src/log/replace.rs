@@ -1,11 +1,12 @@
-//! Put a new segment in the place of some that lie next to each other, so that a crash at any moment leaves either.
+//! Replaces adjacent segments with a new one, so that a crash at any moment leaves the old ones or the new one.
+//! It needs only renames, which startup completes or undoes.
 //!
-//! 1. The new files, whole and synced, end in `.cleaned`. They become `.swap`, the data last: from then on a start
-//!    completes what follows; before, it throws them away (`swap`).
-//! 2. The old files go, each segment's data first.
-//! 3. The new ones get their names, the data first. The start renames the indexes that a crash leaves as `.swap`.
+//! 1. The new files, complete and synced, end in `.cleaned`. They become `.swap`, the data last. From then on, startup
+//!    completes the replacement; before that, it removes them (`swap`).
+//! 2. The old files are removed, each segment's data first.
+//! 3. The new ones get their names, the data first. Startup renames the indexes that a crash leaves as `.swap`.
 //!
-//! These are Kafka's names, and an order that Kafka's start understands too.
+//! These are Kafka's names, in an order that Kafka can recover from too.
 
 use std::sync::Arc;
 
@@ -23,17 +24,16 @@ pub(crate) enum Replaced {
     OutOfDate,
 }
 
-/// The data last when it is given up for, first when it takes over.
+/// The data file is renamed after these to `.swap`, and before them to its final name.
 const INDEXES: [&str; 3] = ["txnindex", "timeindex", "index"];
 
 impl Log {
-    /// Replaces `old`, sealed segments in their order, by `new`, which begins where they begin and ends where they end,
-    /// and whose files are synced under `.cleaned` names. The append lock is held for the renames only. To be called by a
-    /// compaction, which keeps others from cutting the end of the log meanwhile.
+    /// Replaces the adjacent sealed segments `old` with `new`, which covers the same offsets and whose files are synced under
+    /// `.cleaned` names. Holds the append lock only for the renames. The caller holds the compaction lock, which excludes
+    /// truncations.
     ///
-    /// A thread that drops its front holds the flush lock until the files are gone. So no start completes the swap of
-    /// segments that were dropped, and takes the gap behind them for a lost tail; and no tombstone goes from the disk
-    /// before the records that it deletes.
+    /// A removal from the front holds the flush lock until its files are gone. So startup never completes the swap of removed
+    /// segments and mistakes the gap after them for a lost tail, and no tombstone is removed before the records that it deletes.
     pub(crate) fn replace(&self, old: &[Arc<Segment>], new: &Arc<Segment>) -> Result<Replaced, StorageError> {
         let _not_dropping = self.flush_lock.lock();
         // It stays there: only appends change the list meanwhile, at its end.
@@ -41,8 +41,8 @@ impl Log {
         let suffixes: Vec<&str> = INDEXES.into_iter().filter(|s| *s != "txnindex" || new.has_txns()).collect();
         self.rename_all(new, CLEANED, SWAP, suffixes.iter().copied().chain(["log"]))?;
         if let Err(error) = self.disk.sync_dir(&self.path) {
-            // Without a descriptor left, nobody may be able to remove them before the log is cut and grows again: under
-            // this name, the next start would put them in the place of what it holds by then.
+            // Without a free descriptor, they may stay until the log is truncated and grows again. As `.swap` files, they would
+            // then replace newer records at the next startup.
             self.rename_all(new, SWAP, CLEANED, ["log"])?;
             return Err(error);
         }
@@ -51,7 +51,7 @@ impl Log {
             if self.check_writable().is_ok() {
                 let segments = self.segments.load_full();
                 self.swap_in(&mut writer, &segments, at, old, new, &suffixes).inspect_err(|error| {
-                    // Neither the old files nor the new ones are all there: only a start can sort that out.
+                    // The swap is half done, and only startup can complete it.
                     self.disk.take_offline(error);
                 })?;
             } else {
@@ -80,7 +80,7 @@ impl Log {
         suffixes: &[&str],
     ) -> Result<(), StorageError> {
         self.remove_segment_list()?;
-        // Readers that come by name now find nothing, and wait for the new list.
+        // Readers that open these files now fail, and wait for the new list.
         old.iter().for_each(|segment| segment.retire());
         let delay_ms = self.config.load().file_delete_delay_ms;
         for (i, segment) in old.iter().enumerate() {
@@ -114,7 +114,7 @@ impl Log {
     }
 }
 
-/// Where the segments lie in the list of the log; `None` if one of them is not there any more.
+/// The index of `old` in the log's segments; `None` if one of them is missing.
 fn place_of(old: &[Arc<Segment>], segments: &[Arc<Segment>]) -> Option<usize> {
     let at = segments.iter().position(|s| old.first().is_some_and(|first| Arc::ptr_eq(s, first)))?;
     let there = segments.get(at..at + old.len())?;

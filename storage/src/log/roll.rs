@@ -1,10 +1,9 @@
 //! Rolling to the next segment, so that no append waits for it.
 //!
-//! Under the append lock, a roll renames a file that was made beforehand and swaps the list of segments: a few system
-//! calls. [`Log::tend`] does the rest, or the next flush if that comes first: index files and the snapshot of the
-//! segment that ended are written, and when a segment comes near its end, the next file is made and gets its first
-//! blocks. Until its index files are written, a segment that ended keeps its indexes in memory and is as readable as
-//! before; a crash then costs a scan, which recovery does above the recovery point anyway.
+//! Under the append lock, a roll renames a prepared file and swaps the list of segments: a few system calls. [`Log::tend`] or the
+//! next flush does the rest: it writes the indexes and the snapshot of the rolled segment. [`Log::tend`] also creates and
+//! preallocates the next file when a segment is nearly full. Until its index files are written, a rolled segment is read with its
+//! indexes in memory; after a crash, recovery scans it, as it does everything above the recovery point.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,35 +22,34 @@ use crate::producers::{Producers, decode_snapshot, encode_snapshot};
 use crate::segment::{End, Segment};
 use crate::times::newest_known;
 
-/// The file that becomes the next segment. A start removes it, by its end.
+/// The file that becomes the next segment. Startup removes it because of its suffix.
 const NEXT: &str = "next-segment.tmp";
-/// The next segment is made when so many bytes are left, or half of a segment.
+/// The next segment is created when this many bytes are left, or half of a segment.
 const AHEAD_MAX: u32 = 64 << 20;
-/// Segments smaller than this are for tests, and made when they are needed.
+/// Smaller segments are for tests, and are not created in advance.
 const PREPARED_MIN: u32 = 1 << 20;
 /// Blocks that the next segment gets beforehand: this share of a segment, and no more than so many bytes.
 const RESERVED_SHARE: u32 = 8;
 const RESERVED_MAX: u32 = 16 << 20;
 
-/// The file of the next segment, made beforehand.
+/// The file of the next segment, created in advance.
 pub(crate) struct Prepared {
     path: PathBuf,
     blocks: Blocks,
 }
 
-/// A segment that ended and is not synced yet.
+/// A rolled segment that is not synced yet.
 pub(crate) struct SealedFiles {
     pub(super) segment: Arc<Segment>,
-    /// Kept open since it was written, so that no write-back error can be missed. `None` for one that an earlier process
-    /// has written: an error that it missed is lost to everybody.
+    /// Kept open since it was written, so that no write-back error can be missed. `None` if an earlier process wrote it.
     pub(super) file: Option<Arc<DataFile>>,
     pub(super) snapshot: PathBuf,
-    /// Empty where a start has looked after it.
+    /// Empty if recovery has handled the snapshot.
     snapshot_bytes: Vec<u8>,
 }
 
 impl SealedFiles {
-    /// One that a start found above the recovery point; `next_base` is where the next one begins.
+    /// A segment that recovery found above the recovery point; `next_base` is the base offset of the next one.
     pub(crate) fn recovered(segment: Arc<Segment>, dir: &Path, next_base: i64) -> SealedFiles {
         let snapshot = dir.join(file_name(next_base, "snapshot"));
         SealedFiles { segment, file: None, snapshot, snapshot_bytes: Vec::new() }
@@ -67,8 +65,8 @@ impl SealedFiles {
         }
     }
 
-    /// Writes its snapshot and its index files, if nobody has. The caller holds the log's flush lock, as does everybody
-    /// who removes these files.
+    /// Writes its snapshot and its index files, unless they are written. The caller holds the log's flush lock, as does every
+    /// thread that removes these files.
     pub(super) fn seal(&self, disk: &Disk) -> Result<(), StorageError> {
         if self.is_written() {
             return Ok(());
@@ -95,19 +93,19 @@ impl SealedFiles {
 }
 
 impl Log {
-    /// Whether [`Log::tend`] has something to do. Free to ask after every append; `true` once for each reason.
+    /// Whether [`Log::tend`] has work. Cheap enough for every append; `true` once for each cause.
     pub fn needs_tending(&self) -> bool {
         self.due.take_tending()
     }
 
-    /// Does in the background what appends would otherwise have to wait for: see the head of this file. Blocks for the
-    /// disk, holds up no append. Nothing is lost if it is never called.
+    /// Prepares the next segment, and writes the indexes and snapshots of rolled ones. Blocks for the disk, but delays no append.
+    /// Nothing is lost if it is never called.
     pub fn tend(&self) -> Result<(), StorageError> {
         let _flushing = self.flush_lock.lock();
         let (ended, wants_next) = {
             let writer = self.writer.lock();
             self.check_writable()?;
-            (writer.sealed.clone(), writer.next_asked && writer.prepared.is_none())
+            (writer.sealed.clone(), writer.is_next_requested && writer.prepared.is_none())
         };
         // First what producers would wait for.
         let prepared = if wants_next { self.prepare().map(Some) } else { Ok(None) };
@@ -129,16 +127,16 @@ impl Log {
         Ok(Prepared { path, blocks: Blocks { end, are_guaranteed: file.reserve(&self.disk, 0, end, || Ok(())) } })
     }
 
-    /// Asks for the next segment when this one comes near its end: once.
-    pub(super) fn ask_for_next(&self, writer: &mut Writer, config: &LogConfig) {
+    /// Requests the next segment's file, once, when the active one is nearly full.
+    pub(super) fn request_next(&self, writer: &mut Writer, config: &LogConfig) {
         let limit = config.segment_bytes.min(writer.active.capacity());
-        if writer.next_asked || limit < PREPARED_MIN {
+        if writer.is_next_requested || limit < PREPARED_MIN {
             return;
         }
         let is_near = limit.saturating_sub(writer.end.size) <= (limit / 2).min(AHEAD_MAX)
             || (writer.active.index_bytes() / 8 + 1) * 12 > config.segment_index_bytes as usize / 4 * 3;
         if is_near {
-            writer.next_asked = true;
+            writer.is_next_requested = true;
             self.due.request_tending();
         }
     }
@@ -151,7 +149,7 @@ impl Log {
             && self.disk.set_name(&prepared.path, &path)?
         {
             let opened = self.disk.open_data(&path, false).inspect_err(|_| {
-                // The next try makes a new one. If it cannot be removed, that fails, and no record is harmed.
+                // A retry creates a new one. If this one cannot be removed, the retry fails, and no record is lost.
                 let _ = self.disk.remove_file(&path);
             });
             return Ok((opened?, prepared.blocks));
@@ -159,7 +157,7 @@ impl Log {
         Ok((self.disk.open_data(&path, true)?, Blocks::default()))
     }
 
-    /// Gives up the file made for the next segment: the log is being closed.
+    /// Removes the prepared file of the next segment, at shutdown.
     pub(super) fn forget_next(&self, writer: &mut Writer) -> Result<(), StorageError> {
         match writer.prepared.take() {
             Some(prepared) => self.disk.remove_file(&prepared.path),
@@ -167,9 +165,8 @@ impl Log {
         }
     }
 
-    /// Starts the next segment at the log end. Nothing of the one that ended is written or synced here: it waits for
-    /// [`Log::tend`] or the next flush, which syncs it before it moves the recovery point. On an error the active
-    /// segment stays.
+    /// Starts the next segment at the log end. The old one's indexes and snapshot wait for [`Log::tend`] or the next flush, which
+    /// syncs them before it moves the recovery point. After an error, the active segment is unchanged.
     pub(super) fn roll(&self, writer: &mut Writer, config: &LogConfig) -> Result<(), StorageError> {
         let snapshot = encode_snapshot(&writer.producers);
         self.roll_with(writer, config, snapshot)
@@ -217,7 +214,7 @@ impl Log {
         writer.since_index = 0;
         writer.first_timestamp = None;
         (writer.first_append_ms, writer.has_earlier_appends) = (None, false);
-        writer.next_asked = false;
+        writer.is_next_requested = false;
         self.due.request_tending();
         self.queue_for_flush(writer);
         self.queue_for_sketches();
@@ -269,7 +266,7 @@ impl Log {
         Ok(since_ms)
     }
 
-    /// A share of `segment.jitter.ms` that differs between partitions and segments, and is the same at every try.
+    /// A share of `segment.jitter.ms` that differs between partitions and segments, and is the same at every call.
     fn jitter(&self, config: &LogConfig, segment_ms: i64, base: i64) -> i64 {
         let most = config.segment_jitter_ms.min(segment_ms);
         if most <= 0 {
@@ -283,10 +280,10 @@ impl Log {
     }
 }
 
-/// Whether an index has no room for another entry. The last one of the time index is for the segment's end, as in Kafka.
+/// Whether an index is full. The last entry of the time index is for the segment's end, as in Kafka.
 fn index_is_full(active: &Segment, limit: usize) -> Result<bool, StorageError> {
     let entries = active.index_bytes() / 8;
-    // There are never more entries of times than of offsets: only a full house is counted.
+    // The time index never has more entries than the offset index, so it is only counted when it may be full.
     Ok(entries >= limit / 8
         || (entries + 1 >= limit / 12 && active.with_times(|times| times.entries() + 1 >= limit / 12)?))
 }

@@ -1,8 +1,12 @@
 //! Truncation at either end of a log: DeleteRecords advances the log start offset, and truncation lowers the log end offset.
 //!
-//! Truncation shortens the segment's file in place. It copies the part that stays only if a reader holds the bytes that go
-//! (`segment/readers.rs`), or if no batch ends at the new log end offset. The part that goes is kept first: see
-//! [`crate::discard`]. If there is no space for a new file, a follower continues with `full_disk`.
+//! Truncation shortens the segment's file in place. It copies the part that stays only if a reader holds the removed bytes
+//! (`segment/readers.rs`), or if no batch ends at the new log end offset. If there is no space for a new file, a follower
+//! continues with `full_disk`.
+//!
+//! The order is: keep the removed records ([`crate::discard`]), lower the recovery point, remove later segments, sync the
+//! directory, shorten the file, sync it. The append lock is held throughout. The indexes are shortened in memory, and the
+//! producer state is rolled back from the batches around the offset (`producers/rollback.rs`).
 
 mod full_disk;
 
@@ -29,10 +33,10 @@ use crate::segment::{End, ExclusiveTail, Segment};
 use crate::swap::remove_leftovers;
 use crate::walk::{WalkError, Walker, Want};
 
-/// Copied at once when a prefix is kept.
+/// The bytes per step when a prefix is copied.
 const COPY_CHUNK: usize = 1 << 20;
 
-/// So many offsets may a segment reach over.
+/// The most offsets that a segment can span.
 const REACH: i64 = i32::MAX as i64 + 1;
 
 /// The segments that a truncation keeps, shortens and removes.
@@ -41,7 +45,7 @@ struct Prefix {
     /// The segment that is shortened.
     old: Arc<Segment>,
     removed: Vec<Arc<Segment>>,
-    /// What goes of `old`, if anything does.
+    /// The removed part of `old`, if any.
     tail: Option<Part>,
     end: End,
     method: Method,
@@ -69,9 +73,9 @@ enum Remains {
 }
 
 impl Log {
-    /// Moves the log start to `offset` (-1: the high watermark), never back, and removes the segments that lie wholly
-    /// below. Returns the start now in force. It survives a kill at once, and a power failure after the next checkpoint.
-    /// Where whole segments go, it waits for the disk.
+    /// Raises the log start offset to `offset` (-1: the high watermark), removes the segments entirely below it, and returns the
+    /// new start. It survives a kill at once, and a power failure after the next checkpoint. Waits for the disk if it removes
+    /// segments.
     pub fn delete_records_before(&self, offset: i64) -> Result<i64, DeleteRecordsError> {
         let flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
@@ -101,8 +105,9 @@ impl Log {
         Ok(wanted)
     }
 
-    /// Discards all records at and above `offset`, which stay in the log directory for a while. Slices that readers hold stay valid. Within the remote part the producers
-    /// are unknown, so an offset there empties the log, which then ends at its log start offset.
+    /// Discards all records at and above `offset`, which stay in the log directory for a while. Slices that readers hold stay
+    /// valid. Within the remote part the producers are unknown, so an offset there empties the log, which then ends at its log
+    /// start offset.
     ///
     /// # Errors
     /// A full disk changes nothing. It fails a truncation that needs a new file: one that leaves no record, that removes
@@ -136,8 +141,8 @@ impl Log {
         }
     }
 
-    /// Drops all records; the next one is that of `offset`, and may be read from `start` on, which may lie above: for a
-    /// follower of a leader whose log begins beyond the end of this one, perhaps in the middle of a batch.
+    /// Drops all records, and continues at `offset` with the log start offset `start`, which may be higher. For a follower whose
+    /// leader's log begins beyond the end of this one, perhaps within a batch.
     pub fn restart_at(&self, offset: i64, start: i64) -> Result<(), StorageError> {
         self.restart_for(offset, start, Reason::Diverged)
     }
@@ -163,7 +168,7 @@ impl Log {
         reason: Reason,
     ) -> Result<(), StorageError> {
         writer.active.release_buffer()?;
-        // The next start would put the leftovers of a failed compaction in the place of the new records.
+        // The next startup would replace the new records with the leftovers of a failed compaction.
         remove_leftovers(&self.disk, &self.path)?;
         let (remains, (reason, from), parts) = if let Some(start) = start_over {
             let (reason, from) = self.kept_by_restart(reason, start);
@@ -220,7 +225,7 @@ impl Log {
         self.disk.sync_dir(&self.path)
     }
 
-    /// Makes the writer continue at `offset`, the end of the installed segments.
+    /// Resets the writer to `offset`, the end of the installed segments.
     fn reset_writer(
         &self,
         writer: &mut Writer,
@@ -275,8 +280,8 @@ impl Log {
         }
     }
 
-    /// The recovery point on the disk must never lie above the end of the log: recovery would take it for damage. Nor
-    /// may the log start. Where the disk is too full to say so, only our recovery point is lower than need be.
+    /// The stored recovery point and log start offset must never be above the log end: recovery would treat that as corruption.
+    /// If the disk is too full to store them, only the recovery point in memory stays lower than necessary.
     fn lower_checkpoints(&self, offset: i64, start_over: Option<i64>) -> Result<(), StorageError> {
         let (start, local_start) = (self.log_start_offset(), self.local_start_offset());
         if let Some(start) = start_over {
@@ -286,8 +291,8 @@ impl Log {
         self.journal.note_truncation(offset);
         let Some(shared) = self.shared.upgrade() else { return Ok(()) };
         let stored = if self.log_end_offset() == 0 && start_over == Some(offset) {
-            // A new replica has nothing that a crash could bring back, and the name of its segment will show its start. A checkpoint
-            // for each would make the replacement of a disk quadratic.
+            // A new replica has nothing that a crash could bring back, and the name of its segment will show its start. A
+            // checkpoint for each would make the replacement of a disk quadratic.
             self.disk.sync_dir(self.disk.root()).and_then(|()| shared.lower_checkpoint(self, offset, false))
         } else {
             // A start below the end is in the `local-start` file, so a restore does not write a checkpoint for each partition.
@@ -301,7 +306,7 @@ impl Log {
             .inspect_err(|_| self.offsets.set_starts(start, local_start))
     }
 
-    /// Makes the file of a segment that begins at `offset`, under a name that a start does not look at.
+    /// Creates the file of a segment that begins at `offset`, under a name that startup does not load.
     fn prepare_empty(&self, offset: i64) -> Result<PathBuf, StorageError> {
         let aside = self.empty_segment(offset).path("log.cleaned");
         self.disk.remove_file(&aside)?;
@@ -453,7 +458,7 @@ impl Log {
     }
 }
 
-/// The batches of a segment that lie wholly below an offset.
+/// The batches of a segment that are entirely below an offset.
 struct Below {
     size: u32,
     /// Where the last of them begins.
@@ -474,12 +479,12 @@ fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, Stora
         let step = match walker.next(|_| Want::Header) {
             Ok(Some(step)) => step,
             Ok(None) => break,
-            // The first batch that goes may be corrupt.
+            // The first removed batch may be corrupt.
             Err(WalkError::Bad { .. }) if below.end == offset => break,
             Err(error) => return Err(as_storage(segment, error)),
         };
         if step.header.last_offset() >= offset {
-            // A corrupt base offset must not make the records that go look like none.
+            // A corrupt base offset must not hide the records that are removed.
             below.next = Some(step.header.base_offset()).filter(|_| step.header.last_offset() < segment.end().offset);
             break;
         }

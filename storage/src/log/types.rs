@@ -1,4 +1,4 @@
-//! What goes into a log and comes out of it.
+//! The arguments and results of a log's appends and reads.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ pub struct Append<'a> {
     pub batch: &'a Batch,
     /// Epoch of the leader that appends.
     pub leader_epoch: i32,
-    /// Who sent it.
+    /// The source of the batch.
     pub origin: Origin,
 }
 
@@ -33,7 +33,7 @@ pub enum Buffering {
     Deferred,
 }
 
-/// What became of one appended batch.
+/// The result of one appended batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
     /// Offset of its first record.
@@ -65,9 +65,9 @@ pub struct TimestampOffset {
 /// [`LogDir::is_online`](crate::LogDir::is_online) still holds after they were used. An offline directory returns copies.
 #[derive(Clone, Default)]
 pub struct Slice {
-    /// The batches, one after the other. Empty where there was nothing to give within the bounds.
+    /// The concatenated batches. Empty if none is within the bounds.
     pub bytes: Bytes,
-    /// Base offset of the first batch, which may lie below the offset asked for; that offset itself if it is empty.
+    /// The base offset of the first batch, which may be below the requested offset; that offset itself if the slice is empty.
     pub first_offset: i64,
     /// The segment, and the `offset` and `max_bytes` of the read.
     pub(crate) source: Option<(Arc<Segment>, i64, usize)>,

@@ -1,5 +1,5 @@
-//! What an append changes in memory before its write, kept until the write is through: one that fails (a full disk, a
-//! file that cannot be opened) leaves the log exactly as it was.
+//! The state that an append changes in memory before its write. It is kept until the write succeeds, so that a failure (a full
+//! disk, a file that cannot be opened) leaves the log unchanged.
 
 use super::producer_limit::count_added_producer;
 use super::reservation::Blocks;
@@ -11,14 +11,14 @@ use crate::producers::Before;
 /// The state before the batches that are staged now.
 #[derive(Default)]
 pub(crate) struct Undo {
-    /// Of each staged batch's producer, oldest first.
+    /// The earlier state of each staged batch's producer, oldest first.
     producers: Vec<Before>,
-    /// The epochs and whether they were in their file, where a staged batch brought a new one.
+    /// The epochs and their dirty flag, if a staged batch has added an epoch.
     epochs: Option<(Epochs, bool)>,
 }
 
 impl Undo {
-    /// Forgets: the staged changes are written, or there are none.
+    /// To be called when the staged changes are written, or there are none.
     pub(super) fn clear(&mut self) {
         self.producers.clear();
         self.epochs = None;
@@ -38,8 +38,8 @@ impl Undo {
 }
 
 impl Log {
-    /// Takes back what is staged: the file ends where the published bytes end (nobody reads beyond, so no map shows
-    /// what is cut), and the writer is as it was. A change that cannot be taken back takes the directory offline.
+    /// Rolls back the staged batches: restores the writer, and truncates the file to the published end, beyond which no reader
+    /// goes. If that fails, the directory goes offline.
     pub(super) fn undo_staged(&self, writer: &mut Writer) {
         let end = writer.active.end();
         writer.end = end;
@@ -58,7 +58,7 @@ impl Log {
         }
         writer.scratch.clear();
         if self.disk.check_online().is_err() {
-            return; // nothing is written any more; the next start cuts the tail
+            return; // the directory is offline; recovery truncates the tail
         }
         if let Err(error) = self.cut_to_published(writer) {
             self.disk.take_offline(&error);

@@ -2,6 +2,11 @@
 //!
 //! A slice of the map can live as long as a slow connection. Reading it after its bytes were truncated would fail the map,
 //! or return the records that were appended in their place.
+//!
+//! Bytes that a reader holds never change or vanish, unless their map fails. Each slice registers its end, and truncation
+//! shortens a file in place only above all live slices, after the reads in flight; otherwise it copies the part that stays.
+//! Committed records that `sendfile` may have left in a socket count as held. Uncommitted ones go only to followers, which check
+//! each batch's CRC and leader epoch.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -4,10 +4,11 @@
 //! # Invariants
 //!
 //! - A buffer is empty, or ends where its segment ends.
-//! - A batch leaves the buffer only after the file has it. So a reader that loads the segment's end, and then consults the buffer,
-//!   finds every byte below that end in one of the two.
+//! - A batch leaves the buffer only after the file has it. So a reader that loads the segment's end, and then consults the
+//!   buffer, finds every byte below that end in one of the two.
 //! - Only the holder of the log's append lock changes a buffer. Readers therefore never wait for its write to the file.
-//! - Memory that a reader holds never changes: the next append continues in a copy. The budget counts both until they are dropped.
+//! - Memory that a reader holds never changes: the next append continues in a copy. The budget counts both until they are
+//!   dropped.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

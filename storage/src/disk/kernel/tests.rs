@@ -13,8 +13,8 @@ fn a_sync_of_the_file_system_is_believed_only_where_it_tells_of_errors() {
         ("", false),
         ("unknown", false),
     ] {
-        assert_eq!(tells(release, 0xef53), believed, "{release:?}");
-        assert!(!tells(release, OVERLAYFS), "{release:?}");
+        assert_eq!(reports_errors(release, 0xef53), believed, "{release:?}");
+        assert!(!reports_errors(release, OVERLAYFS), "{release:?}");
     }
 }
 

@@ -10,6 +10,9 @@
 //! | code that decodes records or writes them to a file | works on [`copy_records`] |
 //! | an encoder or TLS, which copy slices and release them | [`check_records`] first, and [`MapFaults`] around both |
 //! | the kernel, in a write to a socket | [`write_records`] |
+//!
+//! A failed map (a disk error, or a truncation by another program) takes its directory offline. The handler first waits for the
+//! socket writes in flight. A fault outside these maps ends the process.
 
 use std::io::{self, IoSlice};
 use std::sync::atomic::{AtomicUsize, Ordering, fence};
