@@ -5,7 +5,7 @@
 //! - `copy_ids`: records the current copy of a log.
 //! - `upgrade`: what a rolling upgrade from version 0.1.0 needs after a crash.
 //! - `handover`: both sides of a planned change of leader.
-//! - `degraded`: both sides of the removal of a slow replica or an unreachable leader, and the release of its clients.
+//! - `health`: both sides of the removal of a slow replica or an unreachable leader, and the release of its clients.
 //! - `call`: requests to the active controller.
 //! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
 //!   confirmation.
@@ -39,10 +39,10 @@ pub(crate) mod auto_create;
 pub(crate) mod call;
 pub(crate) mod confirm_coordinator;
 pub(crate) mod copy_ids;
-pub(crate) mod degraded;
 mod features;
 pub(crate) mod growth;
 pub(crate) mod handover;
+pub(crate) mod health;
 pub(crate) mod join;
 pub(crate) mod lifecycle;
 pub(crate) mod log_elections;

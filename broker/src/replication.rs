@@ -29,7 +29,7 @@
 //! 5. Records are set aside before they are erased, and only a possible loss raises an alarm (`storage/src/discard.rs`).
 //! 6. Moves add before they remove, and a working leader is replaced only when its successor has its records (`control_plane/handover.rs`).
 //!
-//! The ISR may shrink at any time without breaking them, so a replica that alone delays commits leaves it (`control_plane/degraded.rs`).
+//! The ISR may shrink at any time without breaking them, so a replica that alone delays commits leaves it (`control_plane/health.rs`).
 //!
 //! # Invariants
 //!

@@ -32,7 +32,7 @@ use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{copy_ids, degraded, growth, join, lifecycle, log_elections, members, upgrade, write_times};
+use crate::control_plane::{copy_ids, growth, health, join, lifecycle, log_elections, members, upgrade, write_times};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::health::Phase;
@@ -446,7 +446,7 @@ impl Running {
                 spawn::task(broker.supervise(
                     "unreachable-leaders",
                     Restart,
-                    degraded::controller::replace_unreachable_leaders,
+                    health::controller::replace_unreachable_leaders,
                 )),
             ]
         };
@@ -500,7 +500,7 @@ impl Running {
                 copy_ids::wait_until_recorded(&broker).await;
             }
             tasks.push(self.liveness.spawn(broker.supervise("heartbeats", Restart, lifecycle::run)));
-            tasks.push(self.liveness.spawn(broker.supervise("commit-delays", Restart, degraded::run)));
+            tasks.push(self.liveness.spawn(broker.supervise("commit-delays", Restart, health::run)));
             for flusher in broker.flushers() {
                 let (dir, flusher) = (flusher.dir().clone(), flusher.clone());
                 let resume = move |broker| upgrade::suspensions::resume(broker, dir.clone());

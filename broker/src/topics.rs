@@ -68,8 +68,8 @@ use std::time::Duration;
 use arc_swap::{ArcSwap, Guard};
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::health::stall::MetadataProgress;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_broker_core::stall::MetadataProgress;
 use uuid::Uuid;
 
 use crate::partition::{Flusher, Partition, View};

@@ -14,18 +14,16 @@ pub mod clock;
 mod compat;
 pub mod config;
 pub mod controller;
-#[doc(hidden)]
-pub mod degraded;
 pub mod fetch;
 pub mod group;
+#[doc(hidden)]
+pub mod health;
 pub mod latency;
 pub mod limits;
 pub mod metadata;
 pub mod mirroring;
 pub mod quota;
 pub mod share;
-#[doc(hidden)]
-pub mod stall;
 mod topic_partition;
 pub mod txn;
 #[doc(hidden)]

@@ -10,7 +10,7 @@ use std::time::Duration;
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
 use jackdaw_broker_core::controller::log_election::{decode_reports, locate};
-use jackdaw_broker_core::degraded::step_down;
+use jackdaw_broker_core::health::step_down;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
 use jackdaw_protocol::extensions::fields::{self, Extended};
@@ -23,7 +23,7 @@ use uuid::Uuid;
 use super::{Context, Handler, Reply, errors};
 use crate::balancer;
 use crate::broker::Broker;
-use crate::control_plane::{copy_ids, degraded, handover, log_elections};
+use crate::control_plane::{copy_ids, handover, health, log_elections};
 use crate::topics::ChangeError;
 
 const BROKER_EPOCHS_SINCE: i16 = 3;
@@ -46,7 +46,7 @@ impl Handler for AlterPartitionRequest {
             let prepared = handover::prepare(ctx.broker, Duration::ZERO, planned);
             ctx.broker.topics.store().change(|catalog| {
                 let mut records = Vec::new();
-                let unreachable = degraded::controller::unreachable_for(ctx.broker, catalog.image(), Duration::ZERO);
+                let unreachable = health::controller::unreachable_for(ctx.broker, catalog.image(), Duration::ZERO);
                 let response = decide(self, catalog.image(), &unreachable, &prepared, version, defaults, &mut records);
                 (records, response)
             })

@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::control_plane::{degraded, members, write_times};
+use crate::control_plane::{health, members, write_times};
 
 impl Handler for BrokerHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerHeartbeatResponse> {
@@ -49,7 +49,7 @@ impl Handler for BrokerHeartbeatRequest {
                 }
                 let delays = self.field(fields::DELAYS).and_then(|it| it.parse().ok());
                 let leaving = self.field(fields::DEGRADED).unwrap_or_default();
-                let delays = degraded::controller::receive(ctx.broker, &said, delays, &leaving);
+                let delays = health::controller::receive(ctx.broker, &said, delays, &leaving);
                 let version = reply.is_sure.then(|| ctx.broker.topics.quorum().version());
                 let answer = response.with_is_caught_up(reply.caught_up).with_is_fenced(reply.fenced);
                 let answer = answer

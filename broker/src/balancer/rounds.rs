@@ -12,8 +12,8 @@ use jackdaw_broker_core::metadata::record::Record;
 use parking_lot::Mutex;
 
 use crate::broker::Broker;
-use crate::control_plane::degraded;
 use crate::control_plane::handover;
+use crate::control_plane::health;
 use crate::spawn;
 use crate::topics::ChangeError;
 
@@ -70,7 +70,7 @@ impl Rounds {
     fn is_due(&mut self, broker: &Broker) -> bool {
         let (image, now) = (broker.topics.image(), broker.clock.monotonic());
         self.balancer.observe(&image, now);
-        self.balancer.observe_unreachable(&degraded::controller::recently_unreachable(broker, &image), now);
+        self.balancer.observe_unreachable(&health::controller::recently_unreachable(broker, &image), now);
         self.balancer.observe_offline_logs(&image, &broker.members.offline(), now);
         if !broker.cluster.is_active_controller() {
             (self.inputs, self.throttle_expiry, *broker.members.balancer_status.lock()) = (None, None, None);

@@ -15,11 +15,11 @@ use jackdaw_broker_core::controller::disks::{Full, NAMED_AT_ONCE, go_on_without_
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::registration::Extras;
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
+use jackdaw_broker_core::health::stall::MetadataWatch;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::election::{is_enough, least, rules};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record_versions;
-use jackdaw_broker_core::stall::MetadataWatch;
 use jackdaw_protocol::PartitionId;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::broker_registration_request::Listener;
@@ -28,7 +28,7 @@ use jackdaw_protocol::messages::{
 };
 
 use super::call::{ChannelError, call_controller};
-use super::{degraded, handover, write_times};
+use super::{handover, health, write_times};
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::partition::{Flusher, Partition};
@@ -378,7 +378,7 @@ async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<
     broker.topics.view().asks_controller(at);
     let answer = call_controller(broker, request, session / 2).await?;
     broker.topics.view().controller_answered();
-    degraded::note_response(broker, &answer);
+    health::note_response(broker, &answer);
     if let Some(version) = controller_version(&answer) {
         broker.lifecycle.controller_version.store(version, Ordering::Relaxed);
     }
@@ -442,7 +442,7 @@ fn offline_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
 
 /// The partitions of degraded directories whose ISR this broker leaves: those for the next heartbeat, and the number of all.
 fn leaving_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
-    let mut replicas = degraded::leaving_replicas(broker);
+    let mut replicas = health::leaving_replicas(broker);
     hold_back(broker, &mut replicas);
     let all: Vec<_> = replicas.iter().map(|it| (it.topic_id(), it.index())).collect();
     let count = all.len();

@@ -13,7 +13,7 @@ use jackdaw_broker_core::controller::registration::{
     self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError, suspects,
 };
 use jackdaw_broker_core::controller::{election_defaults, features};
-use jackdaw_broker_core::degraded::reports::Reports;
+use jackdaw_broker_core::health::reports::Reports;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;

@@ -1,8 +1,8 @@
-//! Measures the syncs of one log directory that commits wait for. `control_plane/degraded` samples the result.
+//! Measures the syncs of one log directory that commits wait for. `control_plane/health` samples the result.
 
 use std::time::Duration;
 
-use jackdaw_broker_core::degraded::detector::TOLERANCE;
+use jackdaw_broker_core::health::detector::TOLERANCE;
 
 #[derive(Default)]
 pub(super) struct CommitSyncs {

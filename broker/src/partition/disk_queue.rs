@@ -22,7 +22,7 @@
 //!   worker take.
 //! - A directory whose operation hangs (`partition/hang_watch.rs`) is reported as offline by the heartbeat task
 //!   (`control_plane/lifecycle/stalls.rs`), until the disk responds. Its replicas leave their ISRs long before that
-//!   (`control_plane/degraded.rs`).
+//!   (`control_plane/health.rs`).
 //! - Roles change without a wait for the disk (`partition/role_change.rs`). An append that completes after its leader
 //!   stepped down is rejected.
 //! - The appends that a metadata change causes in coordinators run on a thread for each directory

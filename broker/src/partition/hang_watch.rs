@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use jackdaw_broker_core::stall::HangDetector;
+use jackdaw_broker_core::health::stall::HangDetector;
 use jackdaw_storage::LogDir;
 use parking_lot::Mutex;
 

@@ -10,7 +10,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
-use crate::control_plane::{degraded, handover};
+use crate::control_plane::{handover, health};
 use crate::spawn;
 use crate::topics::ChangeError;
 
@@ -59,7 +59,7 @@ fn written_otherwise(image: &Image) -> Vec<Record> {
 
 fn balance(broker: &Broker) {
     let defaults = election_defaults(&broker.config());
-    let skipped = degraded::controller::unfit_to_lead(broker, &broker.topics.image());
+    let skipped = health::controller::unfit_to_lead(broker, &broker.topics.image());
     let due = |image: &Image| leaders::balance_without(image, defaults, &skipped);
     // Without anything to do, which is the rule, no command is held up.
     while !due(&broker.topics.image()).is_empty() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::degraded::step_down;
+use crate::health::step_down;
 use crate::metadata::election::{Election, Goal, is_enough, rules, settle};
 use crate::metadata::image::{Image, TopicImage};
 use crate::metadata::record::{ElectionDefaults, Record};

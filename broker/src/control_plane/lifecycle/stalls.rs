@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use jackdaw_broker_core::stall::MetadataWatch;
+use jackdaw_broker_core::health::stall::MetadataWatch;
 use uuid::Uuid;
 
 use crate::broker::Broker;

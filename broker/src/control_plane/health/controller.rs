@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::registration::Beat;
-use jackdaw_broker_core::degraded::step_down;
+use jackdaw_broker_core::health::step_down;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::PartitionId;

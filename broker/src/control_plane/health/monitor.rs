@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use jackdaw_broker_core::degraded::detector::{self, Detector, SAMPLE_INTERVAL, Sample};
-use jackdaw_broker_core::stall::DoubtWatch;
+use jackdaw_broker_core::health::detector::{self, Detector, SAMPLE_INTERVAL, Sample};
+use jackdaw_broker_core::health::stall::DoubtWatch;
 use jackdaw_protocol::delay_report::{DegradedDirectory, DelayReport};
 use tokio::sync::watch;
 

@@ -1,4 +1,4 @@
-//! Drives `jackdaw_broker_core::degraded`: a replica that alone delays commits leaves the ISR, and a leader that does hands over.
+//! Drives `jackdaw_broker_core::health`: a replica that alone delays commits leaves the ISR, and a leader that does hands over.
 //!
 //! 1. `monitor` samples each log directory. Heartbeats carry the delays to the controller, and those of the other brokers back.
 //! 2. When a directory is degraded, an active controller on its node resigns, and its leaders begin a handover.
@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::election_defaults;
-use jackdaw_broker_core::degraded::detector::Peers;
-use jackdaw_broker_core::degraded::step_down;
+use jackdaw_broker_core::health::detector::Peers;
+use jackdaw_broker_core::health::step_down;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_protocol::delay_report::DelayReport;
 use jackdaw_protocol::extensions::fields::{self, Extended};

@@ -12,4 +12,5 @@
 
 pub mod detector;
 pub mod reports;
+pub mod stall;
 pub mod step_down;
