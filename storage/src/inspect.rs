@@ -22,7 +22,7 @@ pub use crate::epochs::EpochStart;
 pub use crate::journal::JOURNAL_FILES;
 pub use crate::journal::JournalFlaw;
 #[doc(hidden)]
-pub use crate::segment_list::start_marker_base;
+pub use crate::segment_list::{listed_segment_bases, start_marker_base};
 pub use batches::{BatchAt, Check, Damage, Item, SegmentReader};
 pub use entries::{
     INDEX_ENTRY_LEN, IndexEntry, TIME_ENTRY_LEN, TXN_ENTRY_LEN, TimeIndexEntry, index_entry, time_entry, txn_entry,

@@ -65,6 +65,13 @@ pub(crate) fn encode_segment_list(segments: &[ListedSegment]) -> Vec<u8> {
     [&VERSION[..], &crc32c(&body).to_be_bytes(), &body].concat()
 }
 
+/// The base offsets in the list of a partition, whose files `read` returns by name. Internal to Jackdaw.
+#[doc(hidden)]
+pub fn listed_segment_bases<E>(read: impl FnOnce(&str) -> Result<Option<Vec<u8>>, E>) -> Result<Vec<i64>, E> {
+    let listed = read(SEGMENT_LIST)?.and_then(|bytes| decode_segment_list(&bytes)).unwrap_or_default();
+    Ok(listed.iter().map(|segment| segment.base).collect())
+}
+
 /// `None` if the file is corrupt, or of another version.
 pub(crate) fn decode_segment_list(bytes: &[u8]) -> Option<Vec<ListedSegment>> {
     let (crc, body) = bytes.strip_prefix(&VERSION)?.split_first_chunk()?;

@@ -38,6 +38,7 @@ use jackdaw_terminal::output::{self, OutputArgs};
 use thiserror::Error;
 
 pub(crate) use environment::store::{RelayArgs, relay};
+use environment::volume::FileSystem;
 use environment::{namespaces, setup};
 use faults::schedule::Kind;
 use random_config::{Drawn, Fixed};
@@ -107,6 +108,9 @@ pub(crate) struct RunArgs {
     /// Size of each node's disk
     #[arg(long, value_name = "MIB", default_value_t = 512, value_parser = clap::value_parser!(u64).range(128..=65_536))]
     disk: u64,
+    /// File system of the nodes' disks; XFS needs 300 MiB
+    #[arg(long, value_enum, default_value = "ext4")]
+    file_system: FileSystem,
     /// Run the nodes on loopback with proxies between them, without namespaces or separate disks
     #[arg(long)]
     loopback: bool,

@@ -215,6 +215,26 @@ fn a_missing_segment_is_damage_unless_compaction_was_there() {
 }
 
 #[test]
+fn the_unsynced_end_of_a_sealed_segment_is_a_note_but_a_missing_segment_is_corruption() {
+    let (broker, bases) = with_segments("rolled");
+    let (root, partition) = (broker.data_dir(), broker.data_dir().join("rolled-0"));
+    let segment = |index: usize| partition.join(format!("{:020}.log", bases[index]));
+    let shorten = |index, len| std::fs::File::options().write(true).open(segment(index)).unwrap().set_len(len).unwrap();
+    shorten(1, 100);
+    shorten(bases.len() - 1, 0);
+    std::fs::remove_file(root.join(".kafka_cleanshutdown")).unwrap();
+    verify(root).expect(1);
+
+    std::fs::write(root.join("recovery-point-offset-checkpoint"), "0\n1\nrolled 0 0\n").unwrap();
+    let notes = verify(root).expect(0).of_type("note");
+    for text in ["a torn write of 100 bytes", "recovery truncates the log there", "high watermark 8"] {
+        assert!(notes.iter().any(|note| note["what"].as_str().unwrap().contains(text)), "{text}: {notes:?}");
+    }
+    std::fs::remove_file(segment(2)).unwrap();
+    verify(root).expect(1);
+}
+
+#[test]
 fn a_missing_first_segment_is_reported() {
     let (broker, bases) = with_segments("orders");
     std::fs::remove_file(broker.data_dir().join(format!("orders-0/{:020}.log", 0))).unwrap();

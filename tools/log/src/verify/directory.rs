@@ -17,10 +17,11 @@ use super::report::{Finding, Kind, Report};
 use crate::files::{self, Entry, FileError, OnDisk};
 use crate::source::QUORUM;
 
+const HIGH_WATERMARK: &str = "high watermark";
 /// The checkpoints, and what each says.
 const CHECKPOINTS: [(&str, &str); 4] = [
     ("recovery-point-offset-checkpoint", "recovery point"),
-    ("replication-offset-checkpoint", "high watermark"),
+    ("replication-offset-checkpoint", HIGH_WATERMARK),
     ("log-start-offset-checkpoint", "log start offset"),
     ("cleaner-offset-checkpoint", "first uncompacted offset"),
 ];
@@ -58,7 +59,7 @@ pub(super) fn verify(dir: &Path, with_records: bool, threads: usize, report: &mu
         cleaned: &checkpoints[3].2,
     };
     check_all(&partitions, &context, threads, report);
-    compare_checkpoints(&root, &checkpoints, is_single, report);
+    compare_checkpoints(&root, &checkpoints, is_single, context.is_settled, report);
     compare_ids(report);
     Ok(())
 }
@@ -195,8 +196,14 @@ fn progress(total: u64) -> ProgressBar {
     }
 }
 
-/// No offset of a checkpoint may lie beyond the end of its log.
-fn compare_checkpoints(root: &Path, checkpoints: &[(&str, &str, Offsets)], is_single: bool, report: &mut Report) {
+/// No offset of a checkpoint may exceed the end of its log. After a crash a high watermark may, because it needs no local sync.
+fn compare_checkpoints(
+    root: &Path,
+    checkpoints: &[(&str, &str, Offsets)],
+    is_single: bool,
+    is_settled: bool,
+    report: &mut Report,
+) {
     let here: HashSet<(String, i32)> =
         report.partitions.iter().map(|partition| (partition.topic.clone(), partition.partition)).collect();
     for (name, what, offsets) in checkpoints {
@@ -210,7 +217,11 @@ fn compare_checkpoints(root: &Path, checkpoints: &[(&str, &str, Offsets)], is_si
                     "{what} {offset} of {}-{} is beyond the log end offset {end}",
                     partition.topic, partition.partition
                 );
-                partition.damage(&path, None, text);
+                if *what == HIGH_WATERMARK && !is_settled {
+                    partition.note(&path, format!("{text}: this replica had not synced the records between them"));
+                } else {
+                    partition.damage(&path, None, text);
+                }
             }
         }
         if !elsewhere.is_empty() && !is_single {

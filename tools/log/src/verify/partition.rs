@@ -1,12 +1,13 @@
 //! One partition: its segments batch by batch, and everything that can be known from them against what other files say.
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use jackdaw_protocol::records::{Batch, Header, records};
 use jackdaw_storage::inspect::{
-    Check, EpochStart, FileKind, Item, abort_flag_base, epoch_starts, loss_check_purpose, partition_dir,
-    segment_file_name, snapshot_producers, start_marker_base, topic_id_of,
+    Check, EpochStart, FileKind, Item, abort_flag_base, epoch_starts, listed_segment_bases, loss_check_purpose,
+    partition_dir, segment_file_name, snapshot_producers, start_marker_base, topic_id_of,
 };
 
 use super::directory::FOREIGN;
@@ -86,6 +87,7 @@ fn look(
         has_producers: false,
         is_compacted: context.cleaned.contains_key(&key),
         gaps: Vec::new(),
+        last_base: 0,
         was_damaged: false,
         transactions: OpenTransactions::default(),
     };
@@ -149,6 +151,13 @@ fn read_epochs(dir: &Path, report: &mut PartitionReport) -> Result<Option<Vec<Ep
     }
 }
 
+/// Offsets between two segments that neither has.
+struct Gap {
+    previous_base: i64,
+    offsets: Range<i64>,
+    next_segment: PathBuf,
+}
+
 struct Walk<'a> {
     context: &'a Context<'a>,
     done: &'a dyn Fn(u64),
@@ -162,8 +171,8 @@ struct Walk<'a> {
     has_producers: bool,
     /// Whether compaction has been here, by the cleaner's own word or by what it leaves.
     is_compacted: bool,
-    /// Offsets between segments that are in none: from, up to, and the segment behind.
-    gaps: Vec<(i64, i64, PathBuf)>,
+    gaps: Vec<Gap>,
+    last_base: i64,
     /// Whether the last segment was: then the gap behind it is told.
     was_damaged: bool,
     transactions: OpenTransactions,
@@ -177,8 +186,10 @@ impl Walk<'_> {
             self.report.damage(path, None, text);
         }
         if base > self.report.end_offset && self.report.segments > 0 && !self.was_damaged {
-            self.gaps.push((self.report.end_offset, base, path.clone()));
+            let offsets = self.report.end_offset..base;
+            self.gaps.push(Gap { previous_base: self.last_base, offsets, next_segment: path.clone() });
         }
+        self.last_base = base;
         let mut expected = base;
         let mut indexes = Indexes::open(path.parent().unwrap_or(path), base, self.report)?;
         let mut reader = files::segment(path, base)?;
@@ -211,7 +222,7 @@ impl Walk<'_> {
                     }
                 }
                 Item::Legacy(_) => legacy += 1,
-                Item::Damage(damage) if self.is_torn_end(&reader, next_base, damage.end) => {
+                Item::Damage(damage) if damage.end == size && self.may_be_unsynced(reader.next_offset()) => {
                     let text = format!(
                         "a torn write of {} bytes ({}); the next startup truncates it",
                         damage.end - damage.position,
@@ -258,17 +269,9 @@ impl Walk<'_> {
         }
     }
 
-    /// What a crash leaves, or a write that goes on: the end of the last segment, above the recovery point.
-    fn is_torn_end<R: jackdaw_storage::inspect::ReadAt>(
-        &self,
-        reader: &jackdaw_storage::inspect::SegmentReader<R>,
-        next_base: Option<i64>,
-        end: u64,
-    ) -> bool {
-        !self.context.is_settled
-            && next_base.is_none()
-            && end == reader.len()
-            && reader.next_offset() >= self.recovery_point
+    /// Whether a crash may have lost the records from this offset on, or a write of them may be in flight.
+    fn may_be_unsynced(&self, offset: i64) -> bool {
+        !self.context.is_settled && offset >= self.recovery_point
     }
 
     /// Unpacks and counts.
@@ -351,17 +354,21 @@ impl Walk<'_> {
             let text = format!("no segment contains offsets {start} to {}, before this one", first - 1);
             self.report.damage(&file.path, None, text);
         }
-        self.tell_gaps();
+        self.report_gaps(&listed_segment_bases(|name| files::small(&dir.join(name)))?);
         self.missing_snapshots(dir, files, segments);
         Ok(())
     }
 
-    /// Compaction leaves gaps between segments, and others; where it has never been, a segment is lost.
-    fn tell_gaps(&mut self) {
-        for (from, to, path) in std::mem::take(&mut self.gaps) {
-            let text = format!("no segment contains offsets {from} to {}, before this one", to - 1);
+    /// Compaction leaves gaps between segments, and so does a power failure before the end of one was synced. Otherwise, or if the
+    /// gap has a `listed` base offset, a segment is lost.
+    fn report_gaps(&mut self, listed: &[i64]) {
+        for Gap { previous_base, offsets, next_segment: path } in std::mem::take(&mut self.gaps) {
+            let text = format!("no segment contains offsets {} to {}, before this one", offsets.start, offsets.end - 1);
+            let lacks_segment = listed.iter().any(|base| (previous_base + 1..offsets.end).contains(base));
             if self.is_compacted {
                 self.report.note(&path, format!("{text}: compaction may have removed all of them"));
+            } else if self.may_be_unsynced(offsets.start) && !lacks_segment {
+                self.report.note(&path, format!("{text}: they were never synced, so recovery truncates the log there"));
             } else {
                 self.report.damage(&path, None, text);
             }

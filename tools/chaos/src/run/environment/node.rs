@@ -209,6 +209,21 @@ impl Node {
         self.lost_writes.push(self.log_len());
     }
 
+    /// Runs `jackdaw log verify` on its log directories, while it is stopped. Returns the findings if that fails.
+    pub(crate) fn verify_logs(&self) -> Result<Option<String>, RunError> {
+        let data = Vec::from_iter(self.data().into_iter().filter(|data| data.exists()));
+        if data.is_empty() {
+            return Ok(None);
+        }
+        let verify = |program| Command::new(program).args(["log", "verify", "--format", "json"]).args(data).output();
+        let output = std::env::current_exe().and_then(verify);
+        let output = output.map_err(|error| RunError::system("cannot run `jackdaw log verify`", error))?;
+        let (findings, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        let is_failure = |line: &&str| line.contains(r#""type":"damage""#) || line.contains(r#""type":"unread""#);
+        let failures = Vec::from_iter(findings.lines().filter(is_failure).chain(errors.lines()));
+        Ok((!output.status.success()).then(|| failures.join(" ")))
+    }
+
     /// How many partitions are on that disk.
     pub(crate) fn held_by_last_disk(&self) -> usize {
         let data = self.data().pop();

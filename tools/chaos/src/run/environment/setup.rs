@@ -17,8 +17,6 @@ use crate::run::{RunArgs, RunError};
 
 /// The disks of all nodes lie in memory: what they may take beside their size.
 const SPARE_MIB: u64 = 64;
-/// Size of the second disk of each node, which some faults fail or replace.
-const SECOND_MIB: u64 = 128;
 
 /// Nothing of a run is older: it takes a day at most, and its clocks jump by an hour.
 const OLD_MS: i64 = 48 * HOUR_MS;
@@ -70,7 +68,7 @@ impl Means {
             namespaces::are_allowed()
         };
         // Disks are mounted in the mount namespace of the run, or not at all.
-        let volumes = network.clone().and_then(|()| volume::are_allowed());
+        let volumes = network.clone().and_then(|()| volume::are_allowed(args.file_system));
         // Java hangs under it now and then, before it says a word.
         let faketime = faketime().filter(|_| args.kafka.is_none());
         for (need, missing) in [(Need::Packets, network.clone()), (Need::Volumes, volumes.clone())] {
@@ -202,18 +200,19 @@ pub(crate) fn make(args: &RunArgs, means: &Means, out: &Path, seed: u64, kinds: 
     let store = means.store.then(|| ObjectStore::start(namespaces.iter().flatten())).transpose()?;
     // The user's settings come last, and override these.
     plan.settings = store.iter().flat_map(ObjectStore::broker_settings).chain(plan.settings).collect();
-    let disks = out.join("disks");
+    // Some faults fail or replace the second disk of a node.
+    let (disks, second_mib) = (out.join("disks"), args.file_system.min_mib());
     if means.volumes {
-        volume::mount_images(&disks, args.drawn.nodes as u64 * (args.disk + SECOND_MIB + SPARE_MIB))?;
+        volume::mount_images(&disks, args.drawn.nodes as u64 * (args.disk + second_mib + SPARE_MIB))?;
     }
     let mut nodes = Vec::new();
     for (id, namespace) in (1..).zip(namespaces) {
         let mut volumes = Vec::new();
         if means.volumes {
-            volumes.push(Volume::new(&disks, &format!("node-{id}"), args.disk)?);
+            volumes.push(Volume::new(&disks, &format!("node-{id}"), args.file_system, args.disk)?);
         }
         if means.volumes && kinds.iter().any(|kind| matches!(kind, Kind::ReplaceDisk | Kind::ReadErrors)) {
-            volumes.push(Volume::new(&disks, &format!("node-{id}-second"), SECOND_MIB)?);
+            volumes.push(Volume::new(&disks, &format!("node-{id}-second"), args.file_system, second_mib)?);
         }
         nodes.push(Node::new(&plan, id, namespace, volumes));
     }

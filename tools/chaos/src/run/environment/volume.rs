@@ -8,10 +8,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use clap::ValueEnum;
+
 use super::system;
 use crate::run::RunError;
 
-/// Shuts a file system down without writing its journal (`EXT4_IOC_SHUTDOWN`, flag 2): what was not synced is gone.
+/// Shuts a file system down without writing its journal (`FS_IOC_SHUTDOWN`, flag 2): what was not synced is gone.
 const CUTTER: &str = "\
 import fcntl, os, struct, sys
 fd = os.open(sys.argv[1], os.O_RDONLY)
@@ -42,15 +44,40 @@ fcntl.ioctl(device, 0x4C04, status)  # LOOP_SET_STATUS64
 /// How long a mount may stay busy after its last process was killed.
 const BUSY: Duration = Duration::from_secs(10);
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum FileSystem {
+    Ext4,
+    Xfs,
+}
+
+impl FileSystem {
+    /// The program that creates it, and its options.
+    fn mkfs(self) -> (&'static str, &'static [&'static str]) {
+        match self {
+            FileSystem::Ext4 => ("mkfs.ext4", &["-q", "-F", "-m", "0"]),
+            FileSystem::Xfs => ("mkfs.xfs", &["-q", "-f"]),
+        }
+    }
+
+    /// The size of the smallest disk.
+    pub(crate) fn min_mib(self) -> u64 {
+        match self {
+            FileSystem::Ext4 => 128,
+            FileSystem::Xfs => 300,
+        }
+    }
+}
+
 /// A mounted file system.
 pub(crate) struct Volume {
+    kind: FileSystem,
     image: PathBuf,
     mount: PathBuf,
 }
 
 /// Whether file systems can be made and mounted here; the reason if not.
-pub(crate) fn are_allowed() -> Result<(), String> {
-    for program in ["mkfs.ext4", "python3", "fsfreeze"] {
+pub(crate) fn are_allowed(kind: FileSystem) -> Result<(), String> {
+    for program in [kind.mkfs().0, "python3", "fsfreeze"] {
         if Command::new(program).arg("-V").output().is_err() {
             return Err(format!("{program} is not installed"));
         }
@@ -66,8 +93,8 @@ pub(crate) fn mount_images(dir: &Path, mib: u64) -> Result<(), RunError> {
 
 impl Volume {
     /// Makes and mounts one of so many MiB.
-    pub(crate) fn new(dir: &Path, name: &str, mib: u64) -> Result<Volume, RunError> {
-        let volume = Volume { image: dir.join(format!("{name}.ext4")), mount: dir.join(name) };
+    pub(crate) fn new(dir: &Path, name: &str, kind: FileSystem, mib: u64) -> Result<Volume, RunError> {
+        let volume = Volume { kind, image: dir.join(format!("{name}.image")), mount: dir.join(name) };
         let failed = |error| RunError::system(&volume.image.display().to_string(), error);
         File::create(&volume.image).and_then(|file| file.set_len(mib << 20)).map_err(failed)?;
         std::fs::create_dir_all(&volume.mount).map_err(failed)?;
@@ -77,7 +104,8 @@ impl Volume {
     }
 
     fn make(&self) -> Result<(), RunError> {
-        system::run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0"]).arg(&self.image))
+        let (program, options) = self.kind.mkfs();
+        system::run(Command::new(program).args(options).arg(&self.image))
     }
 
     /// Another disk in its place, with nothing on it. Nobody may have a file open.

@@ -390,7 +390,13 @@ impl Nemesis {
         }
         self.kill_at_once(nodes)?;
         nodes.iter().for_each(|id| self.node(*id).note_lost_writes());
-        nodes.iter().try_for_each(|id| self.volume(*id, |volume| volume.mount_again()))
+        nodes.iter().try_for_each(|id| self.volume(*id, |volume| volume.mount_again()))?;
+        for id in nodes.iter().filter(|_| matches!(self.plan.target, Target::Jackdaw(_))) {
+            if let Some(findings) = self.nodes[*id - 1].verify_logs()? {
+                self.complaints.push(format!("`jackdaw log verify` fails after a power cut of node {id}: {findings}"));
+            }
+        }
+        Ok(())
     }
 
     fn volume(
