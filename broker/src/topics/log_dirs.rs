@@ -164,11 +164,15 @@ fn open_one(path: &Path, cluster_id: Option<String>, config: &Config, clock: &Ar
     LogDir::open(path, options, &|_| defaults.clone(), &|progress| report.note(path, &progress))
 }
 
+/// Recovery waits for a read of each log, so Kafka's default of two threads leaves most of a disk's operations unused.
+const RECOVERY_THREADS: usize = 16;
+
 /// How each directory is opened.
 fn options(cluster_id: Option<String>, config: &Config) -> LogDirOptions {
     let mut options = LogDirOptions::new(config.node_id);
     options.cluster_id = cluster_id;
-    options.recovery_threads = config.num_recovery_threads_per_data_dir;
+    let is_set = config.given("num.recovery.threads.per.data.dir").is_some();
+    options.recovery_threads = if is_set { config.num_recovery_threads_per_data_dir } else { RECOVERY_THREADS };
     options.journal_bytes = config.log_journal_max_bytes as u64;
     options.map_budget = map_budget(config.log_dirs.len());
     options.descriptor_budget = open_files_max() / 2 / config.log_dirs.len().max(1);

@@ -154,6 +154,12 @@ impl Config {
         self.values.effective(name)
     }
 
+    /// The value of a setting, unless it has its default. Internal to Jackdaw.
+    #[doc(hidden)]
+    pub fn given(&self, name: &str) -> Option<&str> {
+        self.values.given(name)
+    }
+
     /// Reads the fields; values were checked before.
     pub(crate) fn from_values(values: Values, listeners: Vec<Listener>, controller_listeners: Vec<Listener>) -> Self {
         let v = &values;

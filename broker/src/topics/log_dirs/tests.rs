@@ -75,6 +75,7 @@ fn so_many_logs_of_a_directory_are_opened_at_once_as_is_set() {
         let config = config(&[("num.recovery.threads.per.data.dir", set)]);
         assert_eq!(options(None, &config).recovery_threads, threads);
     }
+    assert_eq!(options(None, &config(&[])).recovery_threads, 16);
 }
 
 #[test]
