@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import http.client
 import shutil
 import signal
 import socket
@@ -10,6 +11,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
 from pathlib import Path
 from typing import TypeVar
 
@@ -22,6 +24,7 @@ from wire import Broker, Reader, string  # noqa: E402
 
 METADATA, LIST_OFFSETS, CREATE_TOPICS, DELETE_TOPICS, DESCRIBE_CONFIGS = 3, 2, 19, 20, 32
 ELECT_LEADERS, ALTER_CONFIGS, DESCRIBE_QUORUM = 43, 44, 55
+TOPIC_RESOURCE = 2
 IDS = (1, 2, 3)
 T = TypeVar("T")
 # Index, error, leader, ISR and leader epoch.
@@ -157,6 +160,17 @@ class Cluster:
     def metrics_port(self, node: int) -> int:
         return self.port + METRICS_OFFSET + node - 1
 
+    def metric(self, name: str, label: str = "") -> float:
+        """The sum of all nodes' series with this name and label. Needs `has_metrics`."""
+        lines = []
+        for node in self.processes:
+            with closing(http.client.HTTPConnection("127.0.0.1", self.metrics_port(node), timeout=30)) as server:
+                server.request("GET", "/metrics")
+                lines += server.getresponse().read().decode().splitlines()
+        if not (values := [float(it.split()[-1]) for it in lines if it.startswith(name) and label in it]):
+            raise RuntimeError(f"no node exports {name} {label}")
+        return sum(values)
+
     def pids(self) -> list[int]:
         return [process.pid for process in self.processes.values()]
 
@@ -239,6 +253,14 @@ class Cluster:
     def delete(self, *names: str) -> None:
         body = struct.pack(">i", len(names)) + b"".join(map(string, names)) + struct.pack(">i", 60_000)
         self.ask_any(DELETE_TOPICS, 1, body)
+
+    def configure(self, topic: str, key: str, value: str) -> None:
+        resource = struct.pack(">ib", 1, TOPIC_RESOURCE) + string(topic)
+        change = struct.pack(">i", 1) + string(key) + b"\0" + string(value)
+        reply = self.ask_any(ALTER_CONFIGS, 0, resource + change + b"\0")
+        reply.take("i"), reply.take("i")
+        if error := reply.take("h"):
+            raise RuntimeError(f"{self.name}: cannot set {key} of {topic}: {error} {reply.string()}")
 
     def wait_whole(self, names: Sequence[str], partitions: int, pause: float = 0.02) -> None:
         """Until every partition of each topic has a leader and three replicas in sync, as every node sees it."""

@@ -7,16 +7,20 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
+from threading import Event
 from typing import NamedTuple
 
 from launcher import MEMORY, cpu_seconds
-from runner import say
+from runner import dirty_expire_seconds, say
 
 KINDS = {"shared": "one shared file system", "own": "a file system for each node", "cloud": "cloud-like disks"}
 LATENCY_US, OPERATIONS_PER_S, BYTES_PER_S = 1000, 3000, 125_000_000
 LARGEST_IMAGE, LEAST_MEMORY = 128 << 30, 2 << 30
+# Linux's default for vm.dirty_expire_centisecs.
+DIRTY_EXPIRE_S = 30
 
 
 class Counters(NamedTuple):
@@ -133,6 +137,24 @@ def mounted(kind: str, parent: Path, nodes: Sequence[int]) -> Iterator[Disks]:
             if kind != "shared":
                 disks.pids.extend(mount(directory, size, emulator, cleanup))
         yield disks
+
+
+@contextmanager
+def usual_writeback(disks: Disks) -> Iterator[None]:
+    """Where the host keeps dirty pages for longer than Linux's default, writes those of these disks at that interval."""
+    done = Event()
+
+    def write_back() -> None:
+        while dirty_expire_seconds() > DIRTY_EXPIRE_S and not done.wait(DIRTY_EXPIRE_S):
+            disks.sync()
+
+    with ThreadPoolExecutor(1) as thread:
+        loop = thread.submit(write_back)
+        try:
+            yield
+        finally:
+            done.set()
+        loop.result()
 
 
 def check(kind: str, directory: Path) -> None:

@@ -39,6 +39,11 @@ def rows(workload: str, part: str, *metrics: tuple[str, str]) -> list[Row]:
     return [Row(workload, metric, part, key) for metric, key in metrics]
 
 
+def connections(part: str) -> list[Row]:
+    workload = f"produce 16 KiB batches, {part}"
+    return [*rows(workload, part, CPU_GIB, MIB), Row(workload, "p99 ms", part, "latency_us.p99", 1 / 1000)]
+
+
 PRODUCTION_METRICS = [
     ("CPU, % of a core", "brokers_percent"),
     ("end-to-end p50 ms", "p50_ms"),
@@ -57,7 +62,8 @@ BROKER = [
     *rows("produce 100 B records, 16 connections", "small, 16 partitions", CPU_REQUEST, REQUESTS),
     *rows("produce 16 KiB batches", "batches of 16 KiB", CPU_GIB, MIB),
     *rows("produce 800 KB batches", "batches of 800 KB", CPU_GIB, MIB),
-    *rows("produce 16 KiB batches, 2,000 connections", "2,000 connections", CPU_GIB, MIB),
+    *connections("2,000 connections"),
+    *connections("10,000 connections"),
     *rows("produce 16 KiB batches, fsync", "durable", CPU_GIB, MIB),
     *rows("fetch 64 KiB", "fetch 64 KiB", CPU_GIB, MIB),
     *rows("fetch 1 MiB", "fetch 1 MiB", CPU_GIB, MIB),

@@ -111,6 +111,10 @@ def librdkafka_python() -> str:
     return str(home / "bin" / "python")
 
 
+def dirty_expire_seconds() -> float:
+    return int(Path("/proc/sys/vm/dirty_expire_centisecs").read_text()) / 100
+
+
 def machine() -> dict[str, Any]:
     model = next((l.split(":")[1].strip() for l in open("/proc/cpuinfo") if l.startswith("model name")), "?")
     memory = int(open("/proc/meminfo").readline().split()[1]) >> 20
@@ -120,6 +124,7 @@ def machine() -> dict[str, Any]:
         "cores": os.cpu_count(),
         "memory_gib": memory + 1,
         "kernel": platform.release(),
+        "dirty_expire_s": dirty_expire_seconds(),
         "commit": commit.strip(),
         "date": f"{datetime.datetime.now():%Y-%m-%d %H:%M}",
     }

@@ -86,12 +86,10 @@ class Sustained(unittest.TestCase):
         self.assertIn("`kafka` did not keep up with 2,000 records/s", table)
 
     def test_a_ratio_compares_only_steps_of_the_same_round(self):
-        (target,) = TARGETS["keys-cloud"]
-        with_keys, without = [None, {"p99_ms": 30}, {"p99_ms": 1}], [{"p99_ms": 99}, {"p99_ms": 10}, None]
-        self.assertEqual(
-            verdict(target, target.values({target.step: with_keys, target.baseline: without})), "3: missed"
-        )
-        self.assertEqual(verdict(target, target.values({target.step: with_keys})), "no result")
+        target = TARGETS["durable"][1]
+        durable, unsynced = [None, {"p99_ms": 30}, {"p99_ms": 1}], [{"p99_ms": 99}, {"p99_ms": 10}, None]
+        self.assertEqual(verdict(target, target.values({target.step: durable, target.baseline: unsynced})), "3: missed")
+        self.assertEqual(verdict(target, target.values({target.step: durable})), "no result")
 
     def test_the_page_has_the_saved_results(self):
         saved = report.read(report.RESULTS)

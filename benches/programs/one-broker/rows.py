@@ -7,6 +7,8 @@ also checksums and writes them, `sendfile` answers with that many bytes from a c
 An aim is `of` another system in its row, or of (row, system). With `rests`, the disk first ends what earlier runs have left to it.
 """
 
+from runner import amount
+
 SMALL = "produce --record-size 100 --warmup 20000"
 BATCHES = "produce --record-size 1KiB --connections 8 --depth 5 --partitions 16 --warmup 500"
 
@@ -71,6 +73,24 @@ def durable(name, title, unsynced, partitions, more_aims=()):
         "aims": [],
     }
     return [both | synced, both | cached]
+
+
+def connections(count: int) -> dict[str, object]:
+    return {
+        "name": f"{count:,} connections",
+        "title": f"1 KiB records in 16 KiB batches, {count:,} connections, depth 1, 100 partitions",
+        "kind": "produce",
+        "command": f"produce --record-size 1KiB --batch-size 16KiB --connections {amount(count, quick=count // 100)}"
+        f" --depth 1 --partitions 100 --warmup {2 * count} --write-caching",
+        "work": {"kafka": "--bytes 1GiB", "jackdaw": "--bytes 1GiB"},
+        "show": [CPU_GIB, MIB, "latency_us.p99"],
+        "aims": [
+            ratio(CPU_GIB, "kafka", "CPU relative to Kafka's"),
+            ratio(MIB, "kafka", "throughput relative to Kafka's"),
+            most("latency_us.p99", "kafka", 1, "p99 ≤ Kafka's"),
+        ],
+        "rests": True,
+    }
 
 
 def of_sync(metric, row, text):
@@ -156,17 +176,8 @@ ROWS = [
         "show": [CPU_GIB, MIB],
         "aims": [cpu(CPU_GIB, "1/3"), most(CPU_GIB, "store", 1.2, "≤ 1.2 × (receive + CRC + pwrite)")],
     },
-    {
-        "name": "2,000 connections",
-        "title": "1 KiB records in 16 KiB batches, 2,000 connections, depth 1, 100 partitions",
-        "kind": "produce",
-        "command": "produce --record-size 1KiB --batch-size 16KiB --connections 2000 --depth 1 --partitions 100"
-        " --warmup 4000 --write-caching",
-        "work": {"kafka": "--bytes 1GiB", "jackdaw": "--bytes 1GiB"},
-        "show": [CPU_GIB, MIB, "latency_us.p99"],
-        "aims": [ratio(CPU_GIB, "kafka", "CPU relative to Kafka's"), ratio(MIB, "kafka", "throughput relative to Kafka's")],
-        "rests": True,
-    },
+    connections(2_000),
+    connections(10_000),
     *durable(
         "durable",
         "durable: acks=all, 16 KiB batches, 16 partitions, 16 connections, depth 32; Kafka with flush.messages=1",

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import http.client
 import signal
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Sequence
 from statistics import median
 
 from cluster_nodes import IDS, Cluster
@@ -20,33 +18,12 @@ VALUE_BYTES = 100
 PARTITIONS, TOPICS, SYNCS = amount((100, 7, 200), quick=(3, 1, 5))
 # Followers have begun to fetch after the first pause, and a write has left no work after the second.
 SETTLE_S, PAUSE_S = amount((2, 0.15), quick=(0, 0))
-SYNC_METRIC, JOURNAL, ANY_KIND = "jackdaw_log_sync_duration_seconds", 'kind="journal"', "kind="
+SYNC_METRIC = "jackdaw_log_sync_duration_seconds"
 
 
-def sync_totals(cluster: Cluster, label: str) -> tuple[float, float]:
-    """The seconds and the count of all nodes' syncs that have this label."""
-    lines = []
-    for node in cluster.processes:
-        with closing(http.client.HTTPConnection("127.0.0.1", cluster.metrics_port(node), timeout=30)) as server:
-            server.request("GET", "/metrics")
-            lines += [it for it in server.getresponse().read().decode().splitlines() if label in it]
-
-    def total(suffix: str) -> float:
-        return sum(float(it.split()[-1]) for it in lines if it.startswith(f"{SYNC_METRIC}_{suffix}"))
-
-    return total("sum"), total("count")
-
-
-@contextmanager
-def timing_syncs(cluster: Cluster, label: str) -> Iterator[Sample]:
-    """The sample gets `mean_ms` on exit."""
-    sample: Sample = {}
-    before = sync_totals(cluster, label)
-    yield sample
-    seconds, count = (now - then for now, then in zip(sync_totals(cluster, label), before))
-    if not count:
-        raise RuntimeError(f"{SYNC_METRIC} counted no sync with the label {label}")
-    sample["mean_ms"] = 1000 * seconds / count
+def journal_syncs(cluster: Cluster) -> list[float]:
+    """Their seconds and their count, on all nodes."""
+    return [cluster.metric(f"{SYNC_METRIC}_{suffix}", 'kind="journal"') for suffix in ("sum", "count")]
 
 
 def journal_sync_ms(cluster: Cluster) -> float:
@@ -59,9 +36,12 @@ def journal_sync_ms(cluster: Cluster) -> float:
             producer.write("single", {IDS[0]: [0]})
 
     write()
-    with timing_syncs(cluster, JOURNAL) as syncs:
-        write()
-    return syncs["mean_ms"]
+    before = journal_syncs(cluster)
+    write()
+    seconds, count = (now - then for now, then in zip(journal_syncs(cluster), before))
+    if not count:
+        raise RuntimeError(f"{SYNC_METRIC} counted no sync of the journal")
+    return 1000 * seconds / count
 
 
 def partitions_by_leader(cluster: Cluster, topic: str) -> dict[int, list[int]]:
@@ -75,16 +55,14 @@ def partitions_by_leader(cluster: Cluster, topic: str) -> dict[int, list[int]]:
     return led if all(it == views[0] for it in views) else {}
 
 
-def write_all(cluster: Cluster, producer: Producer, topics: Sequence[str]) -> tuple[list[float], float]:
-    """The milliseconds of one write to all partitions of each topic, and the nodes' CPU seconds during these writes."""
-    times, cpu = [], 0.0
+def write_all(cluster: Cluster, producer: Producer, topics: Sequence[str], pause_s: float = PAUSE_S) -> list[float]:
+    """The milliseconds of one write to all partitions of each topic."""
+    times = []
     for topic in topics:
         led = cluster.wait(f"the leaders of {topic}", lambda: partitions_by_leader(cluster, topic))
-        time.sleep(PAUSE_S)
-        before = cluster.cpu()
+        time.sleep(pause_s)
         times.append(1000 * producer.write(topic, led))
-        cpu += cluster.cpu() - before
-    return times, cpu
+    return times
 
 
 def measure(cluster: Cluster, after_failover: bool) -> Sample:
@@ -102,18 +80,12 @@ def measure(cluster: Cluster, after_failover: bool) -> Sample:
         cluster.wait("the failover", lambda: all(partitions_by_leader(cluster, it) for it in topics), pause=0.2)
     time.sleep(SETTLE_S)
     with stolen_time() as while_writing:
-        with timing_syncs(cluster, ANY_KIND) as first_syncs:
-            first, cpu = write_all(cluster, producer, topics)
-        later, _ = write_all(cluster, producer, topics)
+        first, later = write_all(cluster, producer, topics), write_all(cluster, producer, topics)
     return {
         "sync_ms": sync_ms,
-        "first_sync_ms": first_syncs["mean_ms"],
-        "first_sync_ratio": first_syncs["mean_ms"] / sync_ms,
         "first_ms": median(first),
         "first_max_ms": max(first),
         "first_ratio": median(first) / sync_ms,
         "later_ms": median(later),
-        "later_ratio": median(later) / sync_ms,
-        "cpu_us_per_record": 1e6 * cpu / (TOPICS * PARTITIONS),
         "stolen_percent": max(it["stolen_percent"] for it in (while_syncing, while_writing)),
     }

@@ -2,35 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from statistics import median
 from typing import NamedTuple, Union
 
 from cpu_usage import Sample
 from rounds import Row, with_range
 from sustained_load import PEAK
-from sustained_report import WORKLOADS, head, row
+from sustained_report import head, row
 
 DISK_NAMES = {"own": "own disks", "cloud": "cloud-like"}
+RATE = 1_500
 
 
 class Traffic(NamedTuple):
-    """A step with the clients of `benches/sustained`. Counting system calls slows them, so it has its own step."""
+    """A step in which franz-go writes to a new topic. `restarts` then kills a node, and times its startup."""
 
     disk: str
     partitions: int
-    rate: int
-    workload: str = "franz-go-keys"
+    rate: int = RATE
     system: str = "durable"
-    counts_calls: bool = False
-
-    def has_consumer(self) -> bool:
-        return self.rate != PEAK
+    restarts: bool = False
 
     def __str__(self) -> str:
         rate = "highest rate" if self.rate == PEAK else f"{self.rate:,}/s"
-        remarks = ", unsynced" * (self.system == "unsynced") + ", traced" * self.counts_calls
-        return f"{DISK_NAMES[self.disk]}, {self.partitions:,} partitions, {rate}, {WORKLOADS[self.workload]}{remarks}"
+        return f"{DISK_NAMES[self.disk]}, {self.partitions:,} partitions, {rate}, {self.system}"
+
+
+class Events(NamedTuple):
+    """A step in which other topics are created and deleted during such traffic, and all of its partitions roll."""
+
+    disk: str = "cloud"
+    partitions: int = 2_000
+
+    def __str__(self) -> str:
+        return f"{DISK_NAMES[self.disk]}, {self.partitions:,} partitions, {RATE:,}/s, with events"
 
 
 class FirstWrites(NamedTuple):
@@ -45,7 +51,7 @@ class FirstWrites(NamedTuple):
         )
 
 
-Step = Union[Traffic, FirstWrites]
+Step = Union[Traffic, Events, FirstWrites]
 # For each binary, the sample of each round of each step. A step that failed has None.
 Samples = list[dict[Step, list[Union[Sample, None]]]]
 
@@ -68,58 +74,38 @@ class Target(NamedTuple):
         return [one[self.metric] / other[self.metric] for one, other in zip(ours, theirs) if one and other]
 
 
-def against_no_keys(title: str, most: float, step: Traffic) -> Target:
-    return Target(
-        Row(f"p99 against that without keys: {title}", most), "p99_ms", step, step._replace(workload="franz-go")
-    )
+def against_unsynced(result: Row, metric: str, step: Traffic) -> Target:
+    return Target(result, metric, step, step._replace(system="unsynced"))
 
 
-def against_unsynced(percentile: str, most: float) -> Target:
-    title, step = (
-        f"durable against unsynced, {percentile}: cloud-like, 100 partitions, 2,000/s",
-        Traffic("cloud", 100, 2_000),
-    )
-    return Target(Row(title, most), f"{percentile}_ms", step, step._replace(system="unsynced"))
-
-
-def first_writes(title: str, most: float, step: FirstWrites) -> list[Target]:
-    """The producer's latency also shows work that is not part of a sync."""
-    return [
-        Target(Row(f"first writes {title}: one of their syncs, in journal syncs", most), "first_sync_ratio", step),
-        Target(Row(f"first writes {title}: the producer's latency, in journal syncs"), "first_ratio", step),
-    ]
-
-
+USUAL, LARGE, EVENTS = Traffic("cloud", 4_000), Traffic("cloud", 12_000, restarts=True), Events()
 # By the names of `--only`.
 TARGETS = {
-    "calls": [
-        Target(
-            Row("system calls for each record: own disks, 1,000 partitions, 10,000/s", most=1),
-            "calls_per_record",
-            Traffic("own", 1_000, 10_000, counts_calls=True),
-        )
+    "durable": [
+        against_unsynced(Row("4,000 partitions: p50 against unsynced", 1.7), "p50_ms", USUAL),
+        against_unsynced(Row("4,000 partitions: p99 against unsynced", 1.7), "p99_ms", USUAL),
+        Target(Row("the first 30 s of that: longest write, ms", 300), "first_max_ms", USUAL),
+        Target(Row("ISR shrinks during all of it", 0), "isr_shrinks", USUAL),
     ],
-    "keys-cloud": [against_no_keys("cloud-like, 100 partitions, 10,000/s", 2, Traffic("cloud", 100, 10_000))],
-    "keys-own": [against_no_keys("own disks, 1,000 partitions, 10,000/s", 3, Traffic("own", 1_000, 10_000))],
+    "large": [
+        Target(Row("12,000 partitions: p99 against 4,000", 1.5), "p99_ms", LARGE, USUAL),
+        Target(Row("restart after `kill -9` with 12,000 written partitions, s", 20), "restart_s", LARGE),
+    ],
+    "events": [
+        Target(Row("p99 against the usual, while 150 partitions are created and written", 2), "create_ratio", EVENTS),
+        Target(Row("the same while they are deleted", 1.5), "delete_ratio", EVENTS),
+        Target(Row("longest write while 2,000 partitions roll together, ms", 300), "roll_max_ms", EVENTS),
+        Target(Row("disk writes for deleting one partition beside 2,000 written ones", 50), "delete_writes", EVENTS),
+    ],
+    "new": [Target(Row("first write to 100 new partitions, in journal syncs", 6), "first_ratio", FirstWrites(False))],
+    "failover": [Target(Row("first write after a failover, in journal syncs"), "first_ratio", FirstWrites(True))],
     "rate": [
-        Target(
-            Row("highest rate with 1,000 partitions, against 12 without keys: own disks, no consumer", least=0.7),
+        against_unsynced(
+            Row("highest rate with 1,000 partitions on own disks, against unsynced", least=0.9),
             "delivered",
             Traffic("own", 1_000, PEAK),
-            Traffic("own", 12, PEAK, "franz-go"),
         )
     ],
-    "durable": [against_unsynced("p50", 1.4), against_unsynced("p99", 1.5)],
-    "librdkafka": [
-        Target(
-            Row("idempotent librdkafka against non-idempotent, p99: cloud-like, 1,000 partitions, 2,000/s", most=2),
-            "p99_ms",
-            Traffic("cloud", 1_000, 2_000, "librdkafka-keys"),
-            Traffic("cloud", 1_000, 2_000, "librdkafka-plain-keys"),
-        )
-    ],
-    "new": first_writes("to 100 new partitions", 6, FirstWrites(after_failover=False)),
-    "failover": first_writes("after a failover", 3, FirstWrites(after_failover=True)),
 }
 COLUMNS: dict[type, dict[str, str]] = {
     Traffic: {
@@ -127,23 +113,23 @@ COLUMNS: dict[type, dict[str, str]] = {
         "p50_ms": "p50 ms",
         "p99_ms": "p99 ms",
         "max_ms": "max ms",
-        "produce_p50_ms": "produce p50 ms",
-        "produce_p99_ms": "produce p99 ms",
         "cpu_us_per_record": "CPU µs/record",
-        "bytes_per_byte": "bytes written per byte",
-        "clients_percent": "clients %",
-        "idle_percent": "idle %",
-        "stolen_percent": "stolen %",
+        "writes_per_s": "disk writes/s",
+        "idle_percent": "idle, % of a core",
+    },
+    Events: {
+        "p99_ms": "usual p99 ms",
+        "create_p99_ms": "creation: p99 ms",
+        "delete_p99_ms": "deletion: p99 ms",
+        "roll_p99_ms": "roll: p99 ms",
+        "roll_writes": "roll: disk writes",
+        "isr_shrinks": "ISR shrinks",
     },
     FirstWrites: {
         "first_ms": "first writes: p50 ms",
         "first_max_ms": "max ms",
-        "first_sync_ms": "their syncs: mean ms",
-        "cpu_us_per_record": "CPU µs/record",
         "later_ms": "later writes: p50 ms",
-        "later_ratio": "in journal syncs",
         "sync_ms": "journal sync ms",
-        "stolen_percent": "stolen %",
     },
 }
 
@@ -158,8 +144,8 @@ def step_table(kind: type, steps: Sequence[Step], binaries: Sequence[str], sampl
         for binary, measured in zip(binaries, samples):
             rounds = [it for it in measured.get(step, []) if it]
             cells = (with_range([it[key] for it in rounds if key in it]) for key in COLUMNS[kind])
-            lines.append(row(str(step), binary, *cells))
-    return [*head("step", "binary", *COLUMNS[kind].values()), *lines, ""] if lines else []
+            lines.append(row(f"{step}{f': {binary}' * (len(binaries) > 1)}", *cells))
+    return [*head("step", *COLUMNS[kind].values()), *lines, ""] if lines else []
 
 
 def verdict(target: Target, values: Sequence[float]) -> str:
@@ -170,8 +156,9 @@ def verdict(target: Target, values: Sequence[float]) -> str:
     return f"{with_range(values)}: {'met' if target.row.is_met(median(values)) else 'missed'}"
 
 
-def tables(targets: Sequence[Target], binaries: Sequence[str], samples: Samples) -> str:
-    lines = [line for kind in COLUMNS for line in step_table(kind, steps_of(targets), binaries, samples)]
-    lines += head("three nodes, keys, with a consumer", *binaries, "target")
+def tables(targets: Sequence[Target], binaries: Sequence[str], samples: Samples, kinds: Iterable[type] = COLUMNS) -> str:
+    """The steps of these `kinds`, and the targets."""
+    lines = [line for kind in kinds for line in step_table(kind, steps_of(targets), binaries, samples)]
+    lines += head("result", *binaries, "target")
     lines += [row(it.row.title, *(verdict(it, it.values(one)) for one in samples), it.row.target()) for it in targets]
     return "\n".join(lines)

@@ -86,11 +86,11 @@ class Load:
         leaders = [IDS[index % len(IDS)] for index in range(self.partitions)]
         self.cluster.create_all([self.topic], leaders, self.configs)
 
-    def connect(self, clients: Clients, has_keys: bool) -> None:
+    def connect(self, clients: Clients, has_keys: bool) -> Sample:
         """Returns when the first records have arrived, so the consumer has joined its group."""
         self.clients, self.has_keys = clients, has_keys
         clients.call("connect", self.cluster.bootstrap(), self.topic, has_keys, self.has_consumer)
-        self.send(1000, 0.1)
+        return self.send(1000, 0.1)
 
     def close(self) -> None:
         self.clients.call("close")
