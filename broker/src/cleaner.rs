@@ -332,7 +332,8 @@ impl Cleaner {
         let Due { log, dir, dirty } = due;
         let (topic, partition) = (log.topic(), log.partition());
         let begun = self.clock.monotonic();
-        let (mut hooks, now_ms) = (Throttle(self), self.clock.now_ms());
+        let flusher = self.flushers.iter().find(|it| Arc::ptr_eq(it.dir(), dir)).map(Arc::as_ref);
+        let (mut hooks, now_ms) = (Throttle::new(self, flusher), self.clock.now_ms());
         let result = match (self.removal_limits(log), self.backup_limit(log)) {
             (None, None) => log.compact_in_batch(dirty, None, memory, &mut hooks, now_ms),
             (replicas, backup) => {
@@ -422,15 +423,28 @@ fn forget_if_reset(log: &Log, dirty: &Dirty) {
     }
 }
 
-struct Throttle<'a>(&'a Cleaner);
+/// Keeps a round to `log.cleaner.io.max.bytes.per.second`, and lets it yield to the commits on its disk.
+struct Throttle<'a> {
+    cleaner: &'a Cleaner,
+    flusher: Option<&'a Flusher>,
+    resumes_at: Duration,
+}
+
+impl<'a> Throttle<'a> {
+    fn new(cleaner: &'a Cleaner, flusher: Option<&'a Flusher>) -> Throttle<'a> {
+        Throttle { cleaner, flusher, resumes_at: cleaner.clock.monotonic() }
+    }
+}
 
 impl CompactionHooks for Throttle<'_> {
     fn throttle(&mut self, bytes: u64) -> Pace {
-        if self.0.stopping.load(Ordering::Acquire) {
+        if self.cleaner.stopping.load(Ordering::Acquire) {
             return Pace::Stop;
         }
-        let rate = self.0.config.load().log_cleaner_io_max_bytes_per_second;
-        if self.0.pace(bytes, rate) { Pace::Go } else { Pace::Wait }
+        let pause = self.flusher.map(|it| it.pause_for_commits("compaction", &mut self.resumes_at));
+        pause.into_iter().for_each(std::thread::sleep);
+        let rate = self.cleaner.config.load().log_cleaner_io_max_bytes_per_second;
+        if self.cleaner.pace(bytes, rate) { Pace::Go } else { Pace::Wait }
     }
 }
 

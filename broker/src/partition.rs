@@ -8,7 +8,7 @@
 //! - `fetch_waiters`, `ack_waiters`, `acks`: waiting fetches and appends. `wakeups`: one wakeup for a whole request.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
-//! - `hang_watch`: whether a log directory hangs. `commit_delay`: how long its syncs delay commits.
+//! - `commit_delay`: how long the syncs of a log directory delay commits.
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
 //! - `lag_watch`: on a leader, the periodic check for lagging followers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
@@ -38,7 +38,6 @@ mod flush_scheduler;
 mod flusher;
 pub mod follower;
 mod handover;
-mod hang_watch;
 pub(crate) mod invalidations;
 mod lag_watch;
 pub mod leader;

@@ -1,7 +1,7 @@
 //! Replication by Kafka's leader and follower fetch.
 //!
 //! - `fetchers`, `fetcher`, `round`: the tasks that follow other brokers. `assigned`, `replicas`: the partitions of one
-//!   fetcher, and which of them have changed. `session`: pure, what goes into a request. `silence`: whether a response is arriving.
+//!   fetcher, and which of them have changed. `session`: pure, what goes into a request. `silence`: whether either side is silent.
 //! - `isr`: asks the controller for changes of ISRs. `corruption`: finds the corrupt batches that stall followers.
 //! - `leader_offsets`: reads high watermarks and record times from the leaders, for the lag of groups.
 //!
@@ -96,6 +96,7 @@ use crate::tiering::tasks::steps;
 
 #[doc(hidden)]
 pub use crate::compat::replication::*;
+pub(crate) use silence::report_presence;
 
 /// The version of Fetch between brokers: topic ids, broker epochs, divergence.
 const FETCH_VERSION: i16 = 17;

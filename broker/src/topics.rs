@@ -68,7 +68,7 @@ use std::time::Duration;
 use arc_swap::{ArcSwap, Guard};
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::health::stall::MetadataProgress;
+use jackdaw_broker_core::health::metadata::MetadataProgress;
 use jackdaw_broker_core::metadata::image::Image;
 use uuid::Uuid;
 
@@ -76,6 +76,7 @@ use crate::partition::{Flusher, Partition, View};
 use crate::spawn::Supervisor;
 use crate::topics::log_dirs::FailedDir;
 use changes::Changes;
+pub(crate) use changes::Removal;
 pub use commands::CreatedTopic;
 pub(crate) use copy_ids::Entries as CopyIdEntries;
 pub(crate) use deleted_logs::DeletedCopy;
@@ -371,6 +372,11 @@ impl Topics {
 
     pub(crate) fn set_stalled(&self, is_stalled: bool) {
         self.is_stalled.store(is_stalled, Ordering::Relaxed);
+    }
+
+    /// Whether logs are being created, opened or deleted, or a change of the metadata is being applied. Never waits.
+    pub(crate) fn is_changing_logs(&self) -> bool {
+        self.hosting.queues.try_lock().is_none_or(|queues| !queues.is_idle())
     }
 
     /// The topic names and partition indexes whose creation or deletion waits for a log directory that hangs. Never waits for

@@ -250,7 +250,7 @@ pub const CLEANER_REST_MIN: Duration = Duration::from_millis(10);
 /// How long a stopping broker waits for its connections to end.
 pub const STOP_DEADLINE: Duration = Duration::from_secs(5);
 
-/// A leader stops waiting for a successor that makes no progress for this long. One sync of a saturated disk can take seconds.
+/// A leader stops waiting for a successor that sends no request for this long.
 #[doc(hidden)]
 pub const HANDOVER_SILENCE: Duration = Duration::from_secs(10);
 

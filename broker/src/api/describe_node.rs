@@ -12,6 +12,7 @@ use jackdaw_broker_core::controller::{balancer, deleted_topics};
 use jackdaw_broker_core::latency::BOUNDS_MICROS;
 use jackdaw_broker_core::metadata::features::is_drill;
 use jackdaw_broker_core::version;
+use jackdaw_protocol::delay_report::DegradedDirectory;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, StrayPartitions, TopicTraffic,
@@ -24,6 +25,7 @@ use jackdaw_storage::{LogDir, ProcessUsage};
 use super::shared::group::wire;
 use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
+use crate::broker::Broker;
 use crate::metrics::requests::ApiTotals;
 use crate::partition::traffic::{Flow, TrafficTotals};
 use crate::schemas::audit;
@@ -33,8 +35,8 @@ use crate::topics::{Registry, Topic};
 const MAX_TOPICS: usize = 100_000;
 /// The most incidents of one log directory in a response.
 const MAX_INCIDENTS: usize = 20;
-/// For how long discarded records of acks=1 are reported. By default, they are kept for as long.
-const DISCARD_REPORT_PERIOD: Duration = Duration::from_secs(24 * 3600);
+/// For how long a degraded directory and discarded records of acks=1 are reported afterwards.
+const REPORT_PERIOD: Duration = Duration::from_secs(24 * 3600);
 
 impl Handler for DescribeNodeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeNodeResponse> {
@@ -107,11 +109,13 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let (image, config) = (broker.topics.image(), broker.config());
     let failed_tasks = Vec::from_iter(broker.supervisor.reports().into_iter().filter(|task| task.failures > 0));
     let degraded = broker.lifecycle.delays.lock().degraded.clone();
+    let recovered = recovered_dirs(broker);
     let discarded = Some(broker.topics.view().discarded_acks());
-    let discarded = discarded.filter(|it| broker.clock.monotonic() < it.last_at + DISCARD_REPORT_PERIOD);
+    let discarded = discarded.filter(|it| broker.clock.monotonic() < it.last_at + REPORT_PERIOD);
     DescribeNodeResponse::default()
         .with_nondefault(fields::DISCARDED_ACKS, discarded.map_or(0, |it| it.records))
         .with_field(fields::DEGRADED_DIRS, (!degraded.is_empty()).then(|| Json::of(&degraded)))
+        .with_field(fields::RECOVERED_DIRS, (!recovered.is_empty()).then(|| Json::of(&recovered)))
         .with_field(fields::FAILED_TASKS, (!failed_tasks.is_empty()).then(|| Json::of(&failed_tasks)))
         .with_field(fields::UNDELETION_OFF, deleted_topics::is_off_by_default(&image, &config).then_some(()))
         .with_field(fields::HEALING_OFF, balancer::Settings::plans_by_default(&config, &image).then_some(()))
@@ -123,6 +127,14 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
         .with_nondefault(fields::DRILL, is_drill(&broker.topics.image()).into())
         .with_nondefault(fields::IGNORED_CONDITIONS, (has_conditions == Some(false)).into())
         .with_field(fields::ABSENT_DIRS, broker.topics.missing_logs().awaited_dirs().cloned())
+}
+
+fn recovered_dirs(broker: &Broker) -> Vec<DegradedDirectory> {
+    let recent = |(ended_at, dir): &(Duration, DegradedDirectory)| {
+        let age = Some(broker.clock.monotonic().saturating_sub(*ended_at)).filter(|age| *age < REPORT_PERIOD)?;
+        Some(DegradedDirectory { ended_ms_ago: age.as_millis().try_into().ok(), ..dir.clone() })
+    };
+    broker.lifecycle.delays.lock().recovered.iter().filter_map(recent).collect()
 }
 
 fn discarded(ctx: &Context<'_>, is_wanted: impl Fn(&Entry) -> bool) -> Vec<DiscardIncident> {

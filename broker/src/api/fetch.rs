@@ -150,17 +150,17 @@ impl Fetch {
         let quota = FetchQuota::of(ctx, replica.is_some());
         let (shared, mut session) = find_set(request, ctx)?;
         let mut set = shared.lock();
-        let has_progressed = merge(&mut set, &mut session, request, ctx)?;
+        merge(&mut set, &mut session, request, ctx)?;
         // Loaded before the ACLs are checked: if those are newer, the next request resolves everything again.
         let registry = broker.topics.glance();
         resolve(&mut set, &client, &registry, ctx);
         if let Some(((id, epoch), arrived)) = replica {
+            broker.topics.view().note_request(id, arrived);
             if request.session_epoch == FINAL_EPOCH && request.partitions.is_empty() {
-                broker.topics.view().note_transfer(id);
                 end_poll(ctx);
             }
             let session = if let Session::Resumed(id) = session { Some(id) } else { None };
-            set.record_fetch((id, epoch, session), arrived, has_progressed);
+            set.record_fetch((id, epoch, session), arrived);
         }
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.config().fetch_max_bytes);
         let max_bytes = quota.as_ref().map_or(max_bytes, |quota| max_bytes.min(quota.most_bytes(broker)));
@@ -324,14 +324,8 @@ fn find_set(request: &Request, ctx: &Context<'_>) -> Result<(SharedSet, Session)
     Ok((broker.retained_fetches.take(ctx.connection.id).unwrap_or_default(), session))
 }
 
-/// Merges a request into its set, and returns whether an incremental request advanced a fetch offset. A session that
-/// loses its last partition is closed.
-fn merge(
-    set: &mut FetchSet,
-    session: &mut Session,
-    request: &Request,
-    ctx: &Context<'_>,
-) -> Result<bool, SessionError> {
+/// Merges a request into its set. A session that loses its last partition is closed.
+fn merge(set: &mut FetchSet, session: &mut Session, request: &Request, ctx: &Context<'_>) -> Result<(), SessionError> {
     let keys = |topics: &[Topic]| -> Vec<(TopicKey, usize)> {
         let key = |topic: &Topic| match ctx.api_version >= TOPIC_ID_SINCE {
             true => TopicKey::Id(topic.id),
@@ -344,16 +338,16 @@ fn merge(
     let named = with_topics(&topics, &request.partitions).map(|(topic, named)| (topic, named.index, params(named)));
     let Session::Resumed(id) = *session else {
         partitions.replace(named);
-        return Ok(false);
+        return Ok(());
     };
-    let (size, mut has_progressed) = (partitions.len(), false);
+    let size = partitions.len();
     for (topic, index, params) in named {
-        has_progressed |= partitions.put(topic, index, params);
+        partitions.put(topic, index, params);
     }
     let forgotten = keys(&request.forgotten_topics);
     with_topics(&forgotten, &request.forgotten).for_each(|(topic, index)| partitions.forget(topic, *index));
     let sessions = &ctx.broker.fetch_sessions;
-    let kept = if partitions.is_empty() {
+    if partitions.is_empty() {
         sessions.close(id);
         partitions.replace([]);
         *session = Session::None;
@@ -365,8 +359,7 @@ fn merge(
         sessions.resize(id, partitions.len(), ctx.broker.clock.now_ms())
     } else {
         Ok(())
-    };
-    kept.map(|()| has_progressed)
+    }
 }
 
 /// Pairs each item with its topic. `topics` has the number of consecutive items of each.

@@ -71,6 +71,7 @@ impl Rounds {
         let (image, now) = (broker.topics.image(), broker.clock.monotonic());
         self.balancer.observe(&image, now);
         self.balancer.observe_unreachable(&health::controller::recently_unreachable(broker, &image), now);
+        self.balancer.observe_degraded(broker.members.delays.lock().degraded(&image), now);
         self.balancer.observe_offline_logs(&image, &broker.members.offline(), now);
         if !broker.cluster.is_active_controller() {
             (self.inputs, self.throttle_expiry, *broker.members.balancer_status.lock()) = (None, None, None);

@@ -12,7 +12,7 @@ use jackdaw_broker_core::controller::balancer::loads::Loads;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::Liveness;
 use jackdaw_broker_core::controller::log_election::LogElections;
-use jackdaw_broker_core::health::detector::Peers;
+use jackdaw_broker_core::health::node::{Node, Peers};
 use jackdaw_broker_core::health::reports::Reports;
 use jackdaw_broker_core::metadata::write_times::WriteTimes;
 use jackdaw_protocol::delay_report::{DegradedDirectory, DelayReport};
@@ -38,6 +38,8 @@ pub struct Lifecycle {
     pub(crate) turn: AtomicUsize,
     /// The version of the controller's metadata, by the last response that had it.
     pub(crate) controller_version: AtomicU64,
+    /// Locked before `delays`.
+    pub(crate) health: Mutex<Node>,
     pub(crate) delays: Mutex<Delays>,
     /// It serves no clients, because it was replaced as a leader and cannot apply that change.
     pub(crate) wants_fence: AtomicBool,
@@ -50,9 +52,20 @@ pub struct Lifecycle {
 pub(crate) struct Delays {
     /// For the next heartbeat; none until the first sample.
     pub(crate) own: Option<DelayReport>,
-    pub(crate) peers: Option<Peers>,
+    pub(crate) peers: Peers,
     /// The degraded log directories of all brokers, by the last response.
     pub(crate) degraded: Vec<DegradedDirectory>,
+    /// While a directory has slow samples: when they began, and the bytes that the broker had written by then.
+    pub(crate) slow_since: Option<(Duration, u64)>,
+    /// The last verdict on each of its directories that is no longer degraded, and when that ended.
+    pub(crate) recovered: Vec<(Duration, DegradedDirectory)>,
+}
+
+impl Delays {
+    /// The verdict on a directory of this broker, if it is degraded.
+    pub(crate) fn own_directory(&self, path: &str) -> Option<&DegradedDirectory> {
+        self.own.as_ref()?.degraded.iter().find(|it| it.path == path)
+    }
 }
 
 impl Default for Lifecycle {
@@ -67,6 +80,7 @@ impl Default for Lifecycle {
             controller_version: AtomicU64::new(0),
             wants_fence: AtomicBool::new(false),
             awaits_followers: AtomicBool::new(false),
+            health: Mutex::default(),
             delays: Mutex::default(),
         }
     }
@@ -117,6 +131,8 @@ pub struct Members {
     pub(crate) offline: Mutex<Offline>,
     pub(crate) full: Mutex<Full>,
     pub(crate) delays: Mutex<Reports>,
+    /// No other node has been the active controller since this one started, as after a restart of all.
+    pub(crate) is_first_controller: AtomicBool,
     /// A heartbeat has named a leader that does not respond.
     pub(crate) leaders_missed: Notify,
     pub(crate) news: Notify,
@@ -172,6 +188,7 @@ impl Members {
             offline: Mutex::default(),
             full: Mutex::default(),
             delays: Mutex::default(),
+            is_first_controller: AtomicBool::new(false),
             leaders_missed: Notify::new(),
             log_elections: Mutex::default(),
             logs_reported: Condvar::new(),

@@ -5,7 +5,7 @@
 //! followers are still catching up. A broker that steps down does it by itself first: for a shutdown, a degraded or full disk, or
 //! to be fenced.
 //!
-//! Only a failure overrides this: a leader that does not respond, or followers that make no progress at all.
+//! Only a failure overrides this: a leader that does not respond, or followers that are silent or behind by `replica.lag.time.max.ms`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,25 +1,26 @@
-//! Drives `jackdaw_broker_core::health`: a replica that alone delays commits leaves the ISR, and a leader that does hands over.
+//! Drives `jackdaw_broker_core::health`, whose header has the rules. A degraded log directory takes these steps:
 //!
-//! 1. `monitor` samples each log directory. Heartbeats carry the delays to the controller, and those of the other brokers back.
-//! 2. When a directory is degraded, an active controller on its node resigns, and its leaders begin a handover.
+//! 1. `monitor` samples each directory. Heartbeats carry the delays to the controller, and those of the other brokers back.
+//! 2. After the verdict, an active controller on its node resigns, and its leaders begin a handover.
 //! 3. Heartbeats name its partitions, those that it leads only once their handover has ended. `controller` removes the replicas from
 //!    their ISRs.
 //! 4. Its fetches are marked, so that leaders readmit it only to an ISR that is too small (`partition/leader.rs`). Elections need
 //!    the ISR, so none undoes the decision.
 //! 5. A broker that cannot learn of its replacement checks with another one, and disconnects its `clients`.
 //!
-//! All of it runs beside the heartbeats, and touches no disk. A controller of an earlier release reports no delays, so nothing is
+//! All of it runs on the runtime of the heartbeats, and touches no disk. A controller of version 0.2.0 reports no delays, so nothing is
 //! degraded during an upgrade from it.
 
 mod clients;
 pub(crate) mod controller;
 mod monitor;
+mod resignation;
+mod verdicts;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::election_defaults;
-use jackdaw_broker_core::health::detector::Peers;
 use jackdaw_broker_core::health::step_down;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_protocol::delay_report::DelayReport;
@@ -28,7 +29,9 @@ use jackdaw_protocol::messages::BrokerHeartbeatResponse;
 use tokio::sync::watch;
 
 use crate::broker::Broker;
-use crate::partition::Partition;
+use crate::partition::{Flusher, Partition};
+
+pub(crate) use monitor::check_directories;
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
@@ -42,8 +45,8 @@ pub(super) fn note_response(broker: &Broker, response: &BrokerHeartbeatResponse)
         return;
     };
     let mut delays = broker.lifecycle.delays.lock();
-    let peers = |ms| Peers { delay: Duration::from_millis(ms), received_at: broker.clock.monotonic() };
-    delays.peers = report.delay_ms.map(peers).or(delays.peers);
+    let delay = report.delay_ms.map(|ms| (Duration::from_millis(ms), broker.clock.monotonic()));
+    (delays.peers.delay, delays.peers.verdicts) = (delay.or(delays.peers.delay), report.verdicts);
     delays.degraded = report.degraded;
 }
 
@@ -52,13 +55,18 @@ pub(super) fn leaving_replicas(broker: &Broker) -> Vec<Arc<Partition>> {
     if !broker.flushers().iter().any(|flusher| flusher.is_degraded()) {
         return Vec::new();
     }
+    replicas_that_can_leave(broker, Flusher::is_degraded)
+}
+
+/// The replicas in the selected directories whose ISRs do not need them.
+fn replicas_that_can_leave(broker: &Broker, is_selected: impl Fn(&Flusher) -> bool) -> Vec<Arc<Partition>> {
     let (registry, node) = (broker.topics.registry(), broker.node_id());
     let defaults = least(&registry.image, election_defaults(&broker.config()));
     let mut replicas = Vec::new();
     for topic in registry.topics() {
         let can_leave = |replica: &&Arc<Partition>| {
             let partition = topic.image.partitions.get(replica.index() as usize);
-            replica.flusher().is_degraded()
+            is_selected(&replica.flusher())
                 && partition.is_some_and(|it| step_down::may_leave(&registry.image, &topic.image, it, node, defaults))
         };
         replicas.extend(topic.partitions().filter(can_leave).cloned());

@@ -40,6 +40,8 @@ const LOOK: Duration = Duration::from_millis(300);
 const PAUSE: Duration = Duration::from_millis(100);
 /// After so many rounds the log says again what is waited for.
 const ROUNDS_A_REPORT: u32 = 50;
+/// After a healthy restart, name servers may return the node's old address for this long.
+const OLD_ADDRESSES: Duration = Duration::from_secs(60);
 /// How long a voter may hold back its answer to an observer that knows everything.
 const LONG_POLL: Duration = Duration::from_millis(500);
 /// Bytes of commands in one answer to an observer.
@@ -388,7 +390,7 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
         }
         if round % (4 * ROUNDS_A_REPORT) == 2 * ROUNDS_A_REPORT {
             // Beside it: one that does not answer shall not hold up the start.
-            spawn::task(tell_why_unheard(broker.clone()));
+            spawn::task(tell_why_unheard(broker.clone(), PAUSE / 4 * round));
         }
         tokio::time::sleep(PAUSE / 4).await;
     }
@@ -401,12 +403,17 @@ fn is_forming(broker: &Broker) -> bool {
 }
 
 /// Says why this node may wait for the metadata in vain, as the controllers tell it, or why they tell nothing.
-async fn tell_why_unheard(broker: Arc<Broker>) {
+async fn tell_why_unheard(broker: Arc<Broker>, waited: Duration) {
     let own = Who { start: 0, ..introduce(&broker.config(), Some(broker.cluster_id().to_owned())) };
     let servers = broker.cluster.bootstrap_servers();
     let reasons = join_all(servers.iter().map(|address| why_unheard(&broker, &own, address))).await;
     let reasons: Vec<String> = reasons.into_iter().flatten().collect();
-    if !reasons.is_empty() {
+    if reasons.is_empty() {
+        return;
+    }
+    if waited < OLD_ADDRESSES {
+        tracing::info!(reasons = reasons.join("; "), "still waiting for the metadata");
+    } else {
         tracing::warn!(reasons = reasons.join("; "), "still waiting for the metadata; startup may be blocked");
     }
 }

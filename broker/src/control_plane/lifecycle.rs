@@ -4,7 +4,6 @@
 //! If the controller is in this process, the same requests are dispatched without a socket.
 
 mod silent_leaders;
-pub(crate) mod stalls;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +14,6 @@ use jackdaw_broker_core::controller::disks::{Full, NAMED_AT_ONCE, go_on_without_
 use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::registration::Extras;
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
-use jackdaw_broker_core::health::stall::MetadataWatch;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::election::{is_enough, least, rules};
 use jackdaw_broker_core::metadata::image::PartitionImage;
@@ -208,9 +206,8 @@ fn extras(broker: &Broker) -> Extras {
 /// Is heard by the controller, until the task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let (mut trouble, mut sweep) = (Trouble::default(), Sweep::default());
-    let (mut reported_at, mut metadata) = (broker.clock.monotonic(), MetadataWatch::default());
+    let mut reported_at = broker.clock.monotonic();
     loop {
-        stalls::check_dirs(&broker);
         let is_report_due = broker.clock.monotonic() >= reported_at + REPORT_INTERVAL;
         if is_report_due && broker.topics.has_withheld_replicas() && !broker.lifecycle.is_stopping() {
             if let Err(refused) = join(&broker).await {
@@ -226,9 +223,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             heartbeat(&broker, broker.lifecycle.is_stopping(), &offline).with_nondefault(fields::DEGRADED, leaving);
         // A failed heartbeat starts the sweep again.
         let previous = std::mem::take(&mut sweep);
-        let response = beat(&broker, &said).await;
-        stalls::check_metadata(&broker, &mut metadata, response.as_ref().ok().and_then(controller_version));
-        let wait = match response {
+        let wait = match beat(&broker, &said).await {
             Ok(answer) => match ResponseError::try_from_code(answer.error_code) {
                 None => {
                     trouble.over();
@@ -344,8 +339,7 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[PartitionId]) -> 
     } else {
         request = request.with_field(fields::CONTROLLER, broker.config().quorum_address());
     }
-    let (mut hung, mut full, mut offline) =
-        (stalls::hung_among(broker, offline), full_partitions(broker), offline.to_vec());
+    let (mut hung, mut full, mut offline) = (hung_among(broker, offline), full_partitions(broker), offline.to_vec());
     for (partition, blocks_commits) in broker.topics.view().corrupt_leaders() {
         if offline.contains(&partition) || offline.len().max(full.len()) >= NAMED_AT_ONCE {
             continue;
@@ -438,6 +432,18 @@ fn offline_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
     let count = offline.len();
     let named = named(offline, NAMED_AT_ONCE, turn, |(stays, _)| stays);
     (named.into_iter().map(|(_, partition)| partition).collect(), count)
+}
+
+/// Those of the `offline` partitions for which nothing has failed. Their replicas stay eligible. Never blocks.
+fn hung_among(broker: &Broker, offline: &[PartitionId]) -> Vec<PartitionId> {
+    let registry = broker.topics.registry();
+    let is_intact = |&(id, index): &PartitionId| {
+        registry.topic_by_id(id).is_some_and(|topic| match topic.partition(index) {
+            Ok(open) => open.flusher().dir().is_online() && open.log().quarantine().is_none(),
+            Err(_) => topic.is_creating(index as usize),
+        })
+    };
+    offline.iter().copied().filter(is_intact).collect()
 }
 
 /// The partitions of degraded directories whose ISR this broker leaves: those for the next heartbeat, and the number of all.

@@ -3,6 +3,7 @@
 //! the metadata writes.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::select_ok;
@@ -14,6 +15,7 @@ use jackdaw_broker_core::controller::registration::{
 };
 use jackdaw_broker_core::controller::{election_defaults, features};
 use jackdaw_broker_core::health::reports::Reports;
+use jackdaw_broker_core::health::{READ_WITHIN, SILENCE};
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;
@@ -29,7 +31,7 @@ use crate::broker::Broker;
 use crate::cluster::state::Observer;
 use crate::peer::{Peer, PeerConfig, PeerError};
 use crate::spawn;
-use crate::topics::ChangeError;
+use crate::topics::{ChangeError, Removal};
 
 /// Between two attempts to write down that a broker is gone.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -38,10 +40,8 @@ const KNOCKS: u32 = 5;
 const KNOCK_BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(16));
 /// A connection that holds for so long is one to a process that runs.
 const MOMENT: Duration = Duration::from_millis(20);
-/// A broker that somebody misses has so long to answer a question, however busy it is.
-const ANSWER_WITHIN: Duration = Duration::from_millis(400);
-/// If this process stood still, everything that has arrived by then is read within this time.
-const READ_WITHIN: Duration = Duration::from_millis(100);
+/// How long a probe waits for the response, however busy the broker is.
+const ANSWER_WITHIN: Duration = SILENCE.saturating_sub(READ_WITHIN);
 /// A probe that ends later shows that this process is starved, and nothing about the broker.
 const LATE_AFTER: Duration = Duration::from_millis(750);
 /// It is asked so often, on connections of their own: the packet that opens one may be lost.
@@ -184,12 +184,16 @@ pub(crate) fn beat_with_hung(
         decide(&mut offline, &catalog)
     };
     if reply.as_ref().is_ok_and(|reply| !reply.records.is_empty()) {
-        reply = broker.blocking(|| {
+        let removals;
+        (reply, removals) = broker.blocking(|| {
             store.change(|catalog| {
                 let mut reply = decide(&mut members.offline.lock(), catalog);
-                (reply.as_mut().map(|reply| std::mem::take(&mut reply.records)).unwrap_or_default(), reply)
+                let records = reply.as_mut().map(|reply| std::mem::take(&mut reply.records)).unwrap_or_default();
+                let removals = records.iter().filter(|it| removes_from_isr(catalog.image(), it, said.broker)).count();
+                (records, (reply, removals))
             })
         })?;
+        broker.topics.changes().count_removals(Removal::Disk, removals);
     }
     if let Ok(reply) = &mut reply {
         // Not the time of arrival: it may have waited for the command lock.
@@ -204,6 +208,11 @@ pub(crate) fn beat_with_hung(
         reply.is_sure &= !members.fencing.lock().contains(&(said.broker, said.epoch));
     }
     Ok(reply)
+}
+
+fn removes_from_isr(image: &Image, record: &Record, broker: i32) -> bool {
+    matches!(record, Record::PartitionChanged { id, partition, state }
+        if image.is_in_sync(broker, *id, *partition) && !state.isr.contains(&broker))
 }
 
 /// The end offset of a voter's metadata log.
@@ -299,6 +308,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         if current != term {
             term = current;
             begin_or_end(&broker, now, term.is_some());
+            broker.members.is_first_controller.store(led_before.is_none(), Ordering::Relaxed);
             if let Some(before) = led_before.take_if(|_| term.is_some()) {
                 let unheard = Duration::from_millis(broker.config().controller_quorum_election_timeout_ms);
                 broker.members.liveness.lock().deposed(now, before, unheard);
@@ -406,23 +416,45 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
             here.topics.store().change(|catalog| {
                 let record = |(id, epoch): &(i32, i64)| registration::fence(catalog.image(), *id, *epoch, defaults);
                 let records: Vec<Record> = ids.iter().filter_map(record).collect();
-                let news = !records.is_empty();
-                (records, news)
+                let is_unexpected = |id: &i32| !has_stopped(&here, catalog.image(), *id);
+                let failed =
+                    (!records.is_empty()).then(|| ids.iter().map(|(id, _)| *id).filter(is_unexpected).collect());
+                (records, failed)
             })
         });
         match fenced.await {
-            Ok(Ok(true)) => {
-                tracing::warn!(brokers = ?gone, "fenced brokers (id, epoch) that have stopped, sent no heartbeat in time, or responded neither to their followers nor to a probe; moving leadership of their partitions");
+            Ok(Ok(Some(failed))) => {
+                log_fenced(&gone, failed);
                 // One that comes back asks for it again, maybe with another disk or address.
                 gone.iter().for_each(|(id, _)| learns(&broker, *id, None));
                 return;
             }
-            Ok(Ok(false)) | Err(_) => return,
+            Ok(Ok(None)) | Err(_) => return,
             Ok(Err(error)) => {
                 tracing::warn!(%error, brokers = ?gone, "cannot fence brokers yet");
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
         }
+    }
+}
+
+/// Whether a broker has shut down, or has not run since the whole cluster stopped.
+fn has_stopped(broker: &Broker, image: &Image, id: i32) -> bool {
+    image.brokers.get(&id).is_some_and(|it| it.in_controlled_shutdown)
+        || (broker.members.is_first_controller.load(Ordering::Relaxed) && !broker.members.delays.lock().contains(id))
+}
+
+fn log_fenced(fenced: &[(i32, i64)], failed: Vec<i32>) {
+    let stopped = Vec::from_iter(fenced.iter().map(|(id, _)| id).filter(|id| !failed.contains(id)));
+    if !stopped.is_empty() {
+        tracing::info!(brokers = ?stopped, "fenced the registrations of brokers that have stopped");
+    }
+    if !failed.is_empty() {
+        tracing::warn!(
+            brokers = ?failed,
+            "fenced brokers that have crashed, sent no heartbeat in time, or responded neither to their followers nor to a \
+             probe; moving leadership of their partitions"
+        );
     }
 }
 

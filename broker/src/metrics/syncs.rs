@@ -23,10 +23,9 @@ pub(crate) fn collect(topics: &Topics, scrape: &mut Scrape) {
 }
 
 pub(crate) fn collect_degraded(topics: &Topics, delays: &Delays, scrape: &mut Scrape) {
-    let own = delays.own.iter().flat_map(|it| &it.degraded);
     let row = |flusher: &Arc<Flusher>| {
         let path = flusher.dir().path().display().to_string();
-        (Labels::new(&[("dir", &path)]), own.clone().find(|it| it.path == path))
+        (Labels::new(&[("dir", &path)]), delays.own_directory(&path))
     };
     let rows: Vec<_> = topics.dirs().iter().map(row).collect();
     let seconds = |ms: u64| ms as f64 / 1000.0;

@@ -1,8 +1,11 @@
-//! Measures the syncs of one log directory that commits wait for. `control_plane/health` samples the result.
+//! Measures the syncs of one log directory that commits wait for. `control_plane/health` samples the result, and background work
+//! [yields](jackdaw_broker_core::health::pace) to them.
 
 use std::time::Duration;
 
-use jackdaw_broker_core::health::detector::TOLERANCE;
+use jackdaw_broker_core::health::SILENCE;
+use jackdaw_broker_core::health::directory::TOLERANCE;
+use jackdaw_broker_core::limits::SLOW_APPEND;
 
 #[derive(Default)]
 pub(super) struct CommitSyncs {
@@ -11,6 +14,10 @@ pub(super) struct CommitSyncs {
     progressed_at: Duration,
     /// Since the last sample. One long flush beside fast syncs is no slow disk.
     fastest: Option<Duration>,
+    /// When the last slow one ended, and its duration.
+    last_slow: (Duration, Duration),
+    /// When background work last ended a step, and its name.
+    last_work: Option<(Duration, &'static str)>,
 }
 
 impl CommitSyncs {
@@ -26,7 +33,21 @@ impl CommitSyncs {
         self.in_flight -= 1;
         if let Some(duration) = duration {
             (self.progressed_at, self.fastest) = (now, Some(self.fastest.map_or(duration, |it| it.min(duration))));
+            if duration > SLOW_APPEND {
+                self.last_slow = (now, duration);
+            }
         }
+    }
+
+    /// The pause of background `work` after a step that began at `since`.
+    pub(super) fn pause_for(&mut self, work: &'static str, since: Duration, now: Duration) -> Duration {
+        self.last_work = Some((now, work));
+        let (ended_at, duration) = self.last_slow;
+        if ended_at > since { duration.min(SILENCE) } else { Duration::ZERO }
+    }
+
+    pub(super) fn background_work_since(&self, since: Duration) -> Option<&'static str> {
+        self.last_work.filter(|(at, _)| *at >= since).map(|(_, work)| work)
     }
 
     /// The delay since the last call, given the time for which appends have been blocked. `None` if nothing is known of it yet.

@@ -20,8 +20,7 @@
 //! - One worker always stays out of appends, and a watchdog wakes it if a write hangs (`partition/workers.rs`). The
 //!   hung write keeps its own worker, and with it the last task that its connection woke, which tokio lets no other
 //!   worker take.
-//! - A directory whose operation hangs (`partition/hang_watch.rs`) is reported as offline by the heartbeat task
-//!   (`control_plane/lifecycle/stalls.rs`), until the disk responds. Its replicas leave their ISRs long before that
+//! - A directory whose operation hangs is offline until the disk responds. Its replicas leave their ISRs long before that
 //!   (`control_plane/health.rs`).
 //! - Roles change without a wait for the disk (`partition/role_change.rs`). An append that completes after its leader
 //!   stepped down is rejected.

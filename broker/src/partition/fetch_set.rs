@@ -271,14 +271,14 @@ impl FetchSet {
 
     /// Records a follower's request, which arrived at `now`: for each pending partition, and once for all idle ones.
     /// `replica` is as for [`Partition::replica_fetched`].
-    pub(crate) fn record_fetch(&mut self, replica: (i32, i64, Option<i32>), now: Duration, has_progressed: bool) {
+    pub(crate) fn record_fetch(&mut self, replica: (i32, i64, Option<i32>), now: Duration) {
         let _wakeups = Wakeups::delay();
         let is_degraded = self.client.as_ref().is_some_and(|client| client.flags.is_degraded);
         for slot in self.pending() {
             let (wanted, member) = self.partitions.entry_mut(slot);
             member.record_fetch(replica, is_degraded, wanted, &self.activity);
         }
-        self.activity.fetched(now, replica.2.is_some(), has_progressed);
+        self.activity.fetched(now, replica.2.is_some());
     }
 
     fn pending(&mut self) -> Vec<usize> {

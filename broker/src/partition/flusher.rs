@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use jackdaw_balancer::disks::Space;
 use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::health::directory::Sample;
 use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Mutex, MutexGuard};
@@ -20,7 +21,6 @@ use parking_lot::{Mutex, MutexGuard};
 use super::commit_delay::CommitSyncs;
 use super::disk_queue::DiskQueue;
 use super::flush_scheduler::{Turn, Turns};
-use super::hang_watch::HangWatch;
 use super::location::LogLocation;
 use super::workers::Workers;
 use super::{NotDurable, Partition, Wakeups, wakeups};
@@ -59,7 +59,7 @@ pub struct Flusher {
     dir: Arc<LogDir>,
     clock: Arc<Clock>,
     queue: DiskQueue,
-    hang: HangWatch,
+    is_hung: AtomicBool,
     commit_syncs: Mutex<CommitSyncs>,
     is_degraded: AtomicBool,
     space: Mutex<Option<Space>>,
@@ -119,7 +119,7 @@ impl Flusher {
             queue: DiskQueue::new(clock.clone(), workers),
             clock,
             supervisor,
-            hang: HangWatch::default(),
+            is_hung: AtomicBool::new(false),
             commit_syncs: Mutex::default(),
             is_degraded: AtomicBool::new(false),
             space: Mutex::default(),
@@ -146,7 +146,11 @@ impl Flusher {
 
     /// Whether the directory hung at the last check.
     pub(crate) fn is_hung(&self) -> bool {
-        self.hang.is_hung()
+        self.is_hung.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_hung(&self, is_hung: bool) {
+        self.is_hung.store(is_hung, Ordering::Relaxed);
     }
 
     /// Whether the directory has neither failed nor hangs.
@@ -154,14 +158,28 @@ impl Flusher {
         self.dir.is_online() && !self.is_hung()
     }
 
-    /// Updates [`Flusher::is_hung`]. To be called several times within `timeout`. Takes no lock that is held during IO.
-    pub(crate) fn check_for_hang(&self, timeout: Duration) {
-        self.hang.check(&self.dir, self.clock.monotonic(), timeout);
+    /// What the directory has done since the last call. Takes no lock that is held during IO.
+    pub(crate) fn sample(&self, scheduling: Duration) -> Sample {
+        Sample {
+            disk: self.commit_syncs.lock().sample(self.clock.monotonic(), self.queue.blocked_appends()),
+            scheduling,
+            have_operations_ended: self.dir.poll_operations(),
+            have_bulk_operations_ended: self.dir.poll_bulk_operations(),
+        }
     }
 
-    /// What the directory has added to commits since the last call; `None` if it was idle. For one caller.
-    pub(crate) fn sample_delay(&self) -> Option<Duration> {
-        self.commit_syncs.lock().sample(self.clock.monotonic(), self.queue.blocked_appends())
+    /// How long background `work`, such as "a move", must pause for the commits that were slow `since` its last pause. Advances that
+    /// time to the end of this one.
+    pub(crate) fn pause_for_commits(&self, work: &'static str, since: &mut Duration) -> Duration {
+        let now = self.clock.monotonic();
+        let pause = self.commit_syncs.lock().pause_for(work, *since, now);
+        *since = now + pause;
+        pause
+    }
+
+    /// The background work that has run since then.
+    pub(crate) fn background_work_since(&self, since: Duration) -> Option<&'static str> {
+        self.commit_syncs.lock().background_work_since(since)
     }
 
     /// Whether its replicas stay out of the ISRs, because it alone has delayed commits.
@@ -318,7 +336,7 @@ impl Flusher {
         sync: impl FnOnce() -> T,
         has_synced: impl FnOnce() -> bool,
     ) -> (T, Duration) {
-        let delays_commits = wanted.iter().any(|(partition, _)| partition.has_unsynced_replicated_records());
+        let delays_commits = wanted.iter().any(|(partition, _)| partition.delays_commits(self.is_degraded()));
         let began = self.clock.monotonic();
         if delays_commits {
             self.commit_syncs.lock().begin(began);

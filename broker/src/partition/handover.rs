@@ -22,7 +22,7 @@ impl Partition {
         let (acks_1_end, end) = (self.acks_1_end.load(Ordering::SeqCst), self.log().log_end_offset());
         // A writer that waits for the ISR loses nothing, so a leader whose disk hangs does not wait for its records.
         let offset = if self.commits_after_sync.load(Ordering::Relaxed) { acks_1_end } else { end };
-        state.note_transfers(|follower| view.last_transfer(follower));
+        state.note_requests(|follower| view.last_request(follower));
         state.hand_over((offset, end), view.now(), view.lag_max())
     }
 

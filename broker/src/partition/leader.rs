@@ -20,6 +20,7 @@ mod session;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::health::TICK;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 
 use super::throttle::Allowance;
@@ -32,7 +33,7 @@ pub(crate) use session::SessionActivity;
 const REFUSED_PAUSE: Duration = Duration::from_millis(500);
 
 /// How often a leader looks who holds up those who wait.
-pub const LOOK_EVERY: Duration = Duration::from_millis(200);
+pub const LOOK_EVERY: Duration = TICK;
 /// The default of `replica.stall.time.max.ms`.
 const DEFAULT_STALL_MAX: Duration = Duration::from_millis(1200);
 
@@ -85,8 +86,8 @@ pub struct Follower {
     leader_end_then: i64,
     /// Since then it lacks records, and has taken none.
     stands_since: Option<Duration>,
-    /// When it last reported that a long response is arriving.
-    transferred_at: Option<Duration>,
+    /// When the last request of its broker arrived, for any partition.
+    requested_at: Option<Duration>,
     /// It was to leave for that, and has not gone on since.
     is_stuck: bool,
     /// It reports that its log directory is degraded.
@@ -116,7 +117,7 @@ impl Follower {
             followed_at: Duration::ZERO,
             leader_end_then: i64::MAX,
             stands_since: None,
-            transferred_at: None,
+            requested_at: None,
             is_stuck: false,
             is_degraded: false,
             asks: true,
@@ -163,16 +164,9 @@ impl Follower {
         self.activity.as_ref().map_or(self.followed_at, |session| self.followed_at.max(session.followed_at.get()))
     }
 
-    /// Since when it has lacked records, and made no progress here or on another partition of its session. A degraded follower replaces one
-    /// that could not leave otherwise. The high watermark stops waiting for a stalled follower outside the ISR after the same time.
-    fn stalled_since(&self) -> Option<Duration> {
-        self.stands_since.map(|_| self.progressed_at())
-    }
-
-    /// When an offset of its session last advanced, or a long response was arriving; zero if neither is known.
-    fn progressed_at(&self) -> Duration {
-        let in_session = self.activity.as_ref().map(|session| session.progressed_at.get());
-        self.stands_since.max(self.transferred_at).max(in_session).unwrap_or_default()
+    /// Since when it has lacked records, and its broker has been silent; zero if it lacks none and was never heard.
+    fn silent_since(&self) -> Duration {
+        self.stands_since.max(self.requested_at).unwrap_or_default()
     }
 
     /// Keeps the session's times so far, and ignores its later requests.
@@ -254,6 +248,8 @@ pub struct Leader {
     is_unconfirmed: bool,
     proposed: Option<Proposal>,
     proposals: u64,
+    /// The number of the last proposal of [`Leader::propose_without_stuck`].
+    last_for_silence: u64,
     proposed_at: Duration,
     /// When it was last looked who holds up writers.
     looked: Duration,
@@ -295,6 +291,7 @@ impl Leader {
             is_unconfirmed: false,
             proposed: None,
             proposals: 0,
+            last_for_silence: 0,
             proposed_at: Duration::ZERO,
             looked: Duration::ZERO,
             refused: None,
@@ -619,16 +616,17 @@ impl Leader {
         self.propose_change(around, added, removed)
     }
 
-    /// Counts a response that is arriving at a follower as its progress. `last_transfer` returns when one was last reported.
-    pub(super) fn note_transfers(&mut self, last_transfer: impl Fn(i32) -> Option<Duration>) {
+    /// `last_request` returns when the last request of a broker arrived.
+    pub(super) fn note_requests(&mut self, last_request: impl Fn(i32) -> Option<Duration>) {
         for follower in &mut self.followers {
-            follower.transferred_at = last_transfer(follower.id);
+            follower.requested_at = last_request(follower.id);
         }
     }
 
-    /// Proposes to remove the followers that alone block acks=all: they have made no progress for `replica.stall.time.max.ms`,
-    /// and the others, at least two and `min.insync.replicas`, have more. That is a broker that is frozen, partitioned or out of
-    /// disk space; a busy one makes progress, here or on another partition of its session.
+    /// Proposes to remove the followers that alone block acks=all: they have sent no request for `replica.stall.time.max.ms`, and the
+    /// others, at least two and `min.insync.replicas`, have more. That is a broker that is frozen or partitioned. A busy one sends
+    /// requests, also while it waits for its disk, and reports that disk itself. A degraded follower replaces one that could not leave
+    /// otherwise. The high watermark stops waiting for a follower outside the ISR that makes no progress for the same time.
     ///
     /// To be called every [`LOOK_EVERY`] while somebody waits. After a longer pause it was this process that stood still, and
     /// everybody gets the whole time again.
@@ -643,8 +641,11 @@ impl Leader {
                 _ => follower.stands_since = Some(around.now),
             }
         }
-        let is_stalled =
-            |f: &&Follower| f.stalled_since().is_some_and(|at| around.now.saturating_sub(at) >= self.stall_max);
+        let has_lasted = |since: Duration| around.now.saturating_sub(since) >= self.stall_max;
+        let is_stalled = |f: &&Follower| {
+            f.stands_since
+                .is_some_and(|since| has_lasted(if self.isr.contains(&f.id) { f.silent_since() } else { since }))
+        };
         let stalled = self.followers.iter().filter(is_stalled).map(|f| f.id);
         let (removed, outside): (Vec<i32>, Vec<i32>) = stalled.partition(|id| self.isr.contains(id));
         self.set_stuck(&outside);
@@ -661,7 +662,12 @@ impl Leader {
             return None;
         }
         self.set_stuck(&removed);
-        self.propose_change(around, added, removed)
+        self.propose_change(around, added, removed).inspect(|proposal| self.last_for_silence = proposal.number)
+    }
+
+    /// Whether the latest proposal removes its followers for their silence, and not for their lag.
+    pub(crate) fn is_for_silence(&self, proposal: &Proposal) -> bool {
+        self.last_for_silence == proposal.number
     }
 
     /// They join again only after they have taken something.

@@ -199,7 +199,6 @@ impl Partition {
             let (replicas, isr) = (&image.replicas, &image.isr);
             let mut state = Leader::new(node, epoch, image.partition_epoch, replicas, isr, view.now());
             state.learn_elr(image);
-            state.set_stall_max(view.stall_max());
             self.leading(view, image, Arc::new(Mutex::new(state)))
         };
         if is_same && matches!((&kind, &before.kind), (Kind::Alone, Kind::Alone)) {
@@ -385,10 +384,16 @@ impl Partition {
         self.role.load().leading().is_some()
     }
 
-    /// Whether a sync of the log would hold up a commit that involves other brokers.
-    pub(super) fn has_unsynced_replicated_records(&self) -> bool {
+    /// Whether a sync of the log would hold up a commit that involves other brokers. That of a follower which is catching up does not,
+    /// but it counts if its directory `is_degraded`, which has no other samples.
+    pub(super) fn delays_commits(&self, is_degraded: bool) -> bool {
         let log = self.log();
-        self.on_disk_of(&log) < log.log_end_offset() && !matches!(self.role.load().kind, Kind::Alone)
+        let is_awaited = match self.role.load().kind {
+            Kind::Alone => false,
+            Kind::Following => is_degraded || log.high_watermark() < log.log_end_offset(),
+            _ => true,
+        };
+        is_awaited && self.on_disk_of(&log) < log.log_end_offset()
     }
 
     /// Looks at the leader's state, if this broker leads others.
@@ -539,11 +544,13 @@ impl Partition {
             // Clients are to ask the others who leads.
             self.synced(Err(NotDurable::CutOff));
         }
-        leading.state.lock().note_transfers(|follower| leading.view.last_transfer(follower));
-        let proposal = self.around(leading, |around| leading.state.lock().propose_without_stuck(around));
-        if let Some(proposal) = proposal {
-            let (topic, partition, stopped) = (self.topic(), self.index(), &proposal.removed);
-            tracing::warn!(%topic, partition, ?stopped, "shrinking the ISR: stalled followers are blocking acks=all");
+        let propose = |around: &Surroundings<'_>| {
+            let mut state = leading.state.lock();
+            state.set_stall_max(leading.view.stall_max());
+            state.note_requests(|follower| leading.view.last_request(follower));
+            state.propose_without_stuck(around)
+        };
+        if let Some(proposal) = self.around(leading, propose) {
             leading.view.ask(self, proposal);
         }
         // A replica that was about to join may be gone or stalled, which causes no event.

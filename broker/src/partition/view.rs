@@ -10,6 +10,8 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::liveness::SURE_FOR;
 use jackdaw_broker_core::controller::size_rule;
+use jackdaw_broker_core::health::SILENCE;
+use jackdaw_broker_core::health::node::Settings;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::metadata::image::Image;
@@ -25,9 +27,6 @@ use crate::partition::{NotDurable, Partition, RoleTask};
 /// [`limits::HIGH_WATERMARK_PAUSE`] where consumers fetch from leaders only. A follower then needs the high watermark only
 /// if it becomes the leader, and a response for each one would double the replication requests of a quiet cluster.
 const LONG_HIGH_WATERMARK_PAUSE: Duration = Duration::from_millis(100);
-
-/// A controller that does not answer a heartbeat for so long is silent.
-const SILENT_AFTER: Duration = Duration::from_millis(500);
 
 /// A registered broker, as leaders see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,8 +96,8 @@ pub struct View {
     node_epoch: AtomicI64,
     clock: Arc<Clock>,
     lag_max: Duration,
-    /// `None` if slow replicas are not removed.
-    stall_max: Option<Duration>,
+    /// `u64::MAX` if slow replicas are not removed.
+    stall_max_ms: AtomicU64,
     client_access: AtomicU8,
     session: Duration,
     /// In milliseconds of the monotonic clock.
@@ -129,8 +128,8 @@ pub struct View {
     has_waits: Notify,
     /// Brokers that do not answer this one, which follows them.
     missed: Mutex<BTreeSet<i32>>,
-    /// When each follower has last reported that a long response is arriving.
-    transfers: Mutex<HashMap<i32, Duration>>,
+    /// When the last Fetch request of each follower arrived.
+    last_requests: Mutex<HashMap<i32, Duration>>,
     discarded_acks: Mutex<DiscardedAcks>,
     /// Since then the controller has not answered a heartbeat, in milliseconds of the monotonic clock; 0 if it has.
     unanswered_since: AtomicU64,
@@ -144,8 +143,6 @@ pub struct View {
 impl View {
     /// A cluster of which nothing is known yet.
     pub fn new(config: &Config, clock: Arc<Clock>) -> Arc<View> {
-        let is_removal_off =
-            config.get("replica.slow.removal.enable").is_some_and(|it| it.trim().eq_ignore_ascii_case("false"));
         Arc::new(View {
             node: config.node_id,
             incarnation: Uuid::new_v4(),
@@ -153,7 +150,7 @@ impl View {
             node_epoch: AtomicI64::new(-1),
             clock,
             lag_max: Duration::from_millis(config.replica_lag_time_max_ms),
-            stall_max: (!is_removal_off).then(|| Duration::from_millis(config.replica_stall_time_max_ms)),
+            stall_max_ms: AtomicU64::new(millis_or_max(Settings::of(config).stall_max)),
             client_access: AtomicU8::new(ClientAccess::Open as u8),
             session: Duration::from_millis(config.broker_session_timeout_ms),
             heard_until: AtomicU64::new(0),
@@ -175,7 +172,7 @@ impl View {
             waited_for: Mutex::default(),
             has_waits: Notify::new(),
             missed: Mutex::default(),
-            transfers: Mutex::default(),
+            last_requests: Mutex::default(),
             discarded_acks: Mutex::default(),
             unanswered_since: AtomicU64::new(0),
             full: Mutex::default(),
@@ -244,7 +241,7 @@ impl View {
     /// Whether the controller is silent: it leaves heartbeats without an answer, or there is none.
     pub(crate) fn is_unanswered(&self) -> bool {
         let since = self.unanswered_since.load(Ordering::Acquire);
-        since > 0 && self.clock.monotonic().saturating_sub(Duration::from_millis(since)) >= SILENT_AFTER
+        since > 0 && self.clock.monotonic().saturating_sub(Duration::from_millis(since)) >= SILENCE
     }
 
     /// A replica here cannot take more: its disk is full. The controller hears of it at once.
@@ -306,13 +303,13 @@ impl View {
     }
 
     /// `replica.stall.time.max.ms`.
-    pub(super) fn stall_max(&self) -> Duration {
-        self.stall_max.unwrap_or(Duration::MAX)
+    pub(crate) fn stall_max(&self) -> Duration {
+        Duration::from_millis(self.stall_max_ms.load(Ordering::Relaxed))
     }
 
-    /// `replica.slow.removal.enable`.
-    pub(crate) fn removes_slow_replicas(&self) -> bool {
-        self.stall_max.is_some()
+    /// `None` if slow replicas are not removed.
+    pub(crate) fn set_stall_max(&self, stall_max: Option<Duration>) {
+        self.stall_max_ms.store(millis_or_max(stall_max), Ordering::Relaxed);
     }
 
     #[inline]
@@ -464,12 +461,12 @@ impl View {
         self.missed.lock().iter().copied().collect()
     }
 
-    pub(crate) fn note_transfer(&self, follower: i32) {
-        self.transfers.lock().insert(follower, self.now());
+    pub(crate) fn note_request(&self, follower: i32, arrived: Duration) {
+        self.last_requests.lock().insert(follower, arrived);
     }
 
-    pub(super) fn last_transfer(&self, follower: i32) -> Option<Duration> {
-        self.transfers.lock().get(&follower).copied()
+    pub(super) fn last_request(&self, follower: i32) -> Option<Duration> {
+        self.last_requests.lock().get(&follower).copied()
     }
 
     pub(crate) fn count_discarded_acks(&self, records: u64) {
@@ -493,6 +490,10 @@ impl View {
             changed.await;
         }
     }
+}
+
+fn millis_or_max(time: Option<Duration>) -> u64 {
+    time.and_then(|it| it.as_millis().try_into().ok()).unwrap_or(u64::MAX)
 }
 
 /// `replica.selector.class` names Kafka's selector by racks, the one that there is.

@@ -92,10 +92,9 @@ impl Assigned {
         }
     }
 
-    /// Whether the fetcher's log directory, which is one of `all`, is degraded.
-    pub(super) fn is_degraded(&self, all: &[Arc<Flusher>]) -> bool {
-        let is_home = |it: &Arc<Flusher>| self.home.as_ref().is_some_and(|(dir, _)| *dir == Arc::as_ptr(it).addr());
-        all.iter().any(|it| it.is_degraded() && is_home(it))
+    /// The fetcher's log directory, which is one of `all`.
+    pub(super) fn flusher<'a>(&self, all: &'a [Arc<Flusher>]) -> Option<&'a Arc<Flusher>> {
+        all.iter().find(|it| self.home.as_ref().is_some_and(|(dir, _)| *dir == Arc::as_ptr(it).addr()))
     }
 
     /// An assigned partition.

@@ -10,12 +10,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::fetch::session::{FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION};
+use jackdaw_broker_core::fetch::session::INITIAL_EPOCH;
+use jackdaw_broker_core::health::TICK;
+use jackdaw_broker_core::health::pace::CatchUpPace;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::losses;
 use jackdaw_protocol::extensions::fields::{self, Extended};
-use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
-use jackdaw_protocol::messages::{BrokerId, FetchRequest, FetchResponse, ResponseError};
+use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
+use jackdaw_protocol::messages::{FetchRequest, FetchResponse, ResponseError};
 use jackdaw_tiered::diskless;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
@@ -82,6 +84,10 @@ pub(super) struct Fetcher {
     /// The partitions of the next request whose syncs run concurrently with it.
     overlapped: Vec<Arc<Partition>>,
     log_starts: LogStarts,
+    /// Set in the fetchers of replicas that are catching up.
+    catch_up: Option<CatchUp>,
+    /// When it last sent a request.
+    requested_at: Duration,
     /// Some partition is out of the session and waits for something that sends no notice.
     has_deferred: bool,
     pause: Pause,
@@ -101,6 +107,14 @@ pub(super) struct Fetcher {
     downloader: Option<Downloader>,
 }
 
+#[derive(Default)]
+struct CatchUp {
+    pace: CatchUpPace,
+    /// The bytes since the last pause, and those of them that have reduced a lag.
+    bytes: (usize, usize),
+    resumed_at: Duration,
+}
+
 /// The outcome of a request.
 enum Answered {
     With(FetchResponse),
@@ -117,6 +131,8 @@ impl Fetcher {
             socket_timeout: Duration::from_millis(timeout_ms.unwrap_or(30_000)),
             progress: Progress::new(leader),
             downloader: Downloader::new(&broker).filter(|_| assigned.traffic == Traffic::Diskless),
+            catch_up: (assigned.traffic == Traffic::CatchUp).then(CatchUp::default),
+            requested_at: Duration::ZERO,
             broker,
             leader,
             assigned,
@@ -157,12 +173,18 @@ impl Fetcher {
         }
         let now = self.broker.clock.monotonic();
         let wait = self.longest_poll(now);
+        self.yield_to_commits(now);
         if self.pause.until > now {
             return self.rest(Some(self.pause.until - now)).await;
         }
         if self.session.is_empty() {
-            return self.rest(Some(wait.max(FIRST_PAUSE))).await;
+            if now >= self.requested_at + TICK {
+                self.requested_at = now;
+                silence::report_presence(&self.broker, self.leader);
+            }
+            return self.rest(Some(wait.clamp(FIRST_PAUSE, TICK))).await;
         }
+        self.requested_at = now;
         match self.ask(if self.gave_up { Duration::ZERO } else { wait }).await {
             Answered::With(mut response) => {
                 let _memory = match &mut self.downloader {
@@ -178,6 +200,16 @@ impl Fetcher {
                 self.report_broken_link(&error);
                 self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
             }
+        }
+    }
+
+    /// Pauses a catch-up whose last response has delayed the commits on its disk.
+    fn yield_to_commits(&mut self, now: Duration) {
+        if let Some(CatchUp { pace, bytes, resumed_at }) = self.catch_up.as_mut().filter(|it| it.bytes.0 > 0)
+            && let Some(flusher) = self.assigned.flusher(self.broker.flushers())
+        {
+            let delay = flusher.pause_for_commits("a catch-up", resumed_at);
+            self.pause.until = self.pause.until.max(now + pace.after_response(std::mem::take(bytes), delay));
         }
     }
 
@@ -396,19 +428,19 @@ impl Fetcher {
         {
             request = request.with_min_bytes(1).with_field(fields::POINTER_FORMAT, diskless::FORMAT);
         }
-        if self.assigned.is_degraded(self.broker.flushers()) {
+        if self.assigned.flusher(self.broker.flushers()).is_some_and(|it| it.is_degraded()) {
             request = request.with_field(fields::IS_DEGRADED, ());
         }
         let Some((_, peer)) = &self.peer else { return Answered::Interrupted };
         let timeout = self.socket_timeout + wait;
-        let silence = silence::watch(&self.broker, self.leader, peer, wait, || self.empty_request());
+        let silence = silence::watch(&self.broker, self.leader, peer, wait);
         let patience = if self.gave_up { LONG_PATIENCE } else { PATIENCE };
         let has_others = async {
             self.assigned.urgent_change().await;
             // A response that is arriving is not abandoned.
             peer.unless_silent(patience, std::future::pending::<()>()).await;
             if request.session_epoch != INITIAL_EPOCH
-                && peer.call(&self.empty_request(), FETCH_VERSION, POLL_END_TIMEOUT).await.is_ok()
+                && peer.call(&silence::empty_request(&self.broker), FETCH_VERSION, POLL_END_TIMEOUT).await.is_ok()
             {
                 // That request has ended the poll, whose response arrives first.
                 std::future::pending::<()>().await;
@@ -444,18 +476,12 @@ impl Fetcher {
         }
     }
 
-    /// A request without a session and without partitions: see `api/fetch.rs`.
-    fn empty_request(&self) -> FetchRequest {
-        let empty =
-            Ask { session_id: NO_SESSION, session_epoch: FINAL_EPOCH, partitions: Vec::new(), forgotten: Vec::new() };
-        self.request(empty, Duration::ZERO)
-    }
-
     fn request(&self, ask: Ask<Key>, wait: Duration) -> FetchRequest {
         let config = self.broker.config();
         let bytes = |value: usize| i32::try_from(value).unwrap_or(i32::MAX);
         // Half of what is taken as an answer: one batch may come on top of it, and what stands around the records.
         let most = config.replica_fetch_response_max_bytes.min(limits::PEER_ANSWER_BYTES / 2);
+        let most = self.catch_up.as_ref().map_or(most, |it| most.min(it.pace.max_bytes()));
         let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
         for ((id, partition), params) in ask.partitions {
             topics.entry(id).or_default().push(
@@ -474,11 +500,7 @@ impl Fetcher {
         }
         let topic = |(id, partitions)| FetchTopic::default().with_topic_id(id).with_partitions(partitions);
         let forget = |(id, partitions)| ForgottenTopic::default().with_topic_id(id).with_partitions(partitions);
-        let replica = ReplicaState::default()
-            .with_replica_id(BrokerId(self.broker.node_id()))
-            .with_replica_epoch(self.broker.topics.view().node_epoch());
-        FetchRequest::default()
-            .with_replica_state(replica)
+        silence::empty_request(&self.broker)
             .with_max_wait_ms(bytes(wait.as_millis() as usize))
             .with_min_bytes(bytes(config.replica_fetch_min_bytes))
             .with_max_bytes(bytes(most))
@@ -605,7 +627,10 @@ impl Fetcher {
                 if is_throttled(&self.broker, &key, replica) {
                     self.throttle.spend(bytes);
                 }
-                replica.recovery.count(&self.broker, &followed.partition, (bytes, lag), now);
+                let gained = replica.recovery.count(&self.broker, &followed.partition, (bytes, lag), now);
+                if let Some(catch_up) = &mut self.catch_up {
+                    catch_up.bytes = (catch_up.bytes.0 + bytes, catch_up.bytes.1 + gained);
+                }
                 (replica.pause, replica.caught_up) = (Pause::default(), lag == 0);
                 (replica.is_accepted, replica.is_bulk) = (true, bytes >= BULK_BYTES);
                 self.progress.note(&followed.partition, lag, now);

@@ -6,6 +6,8 @@
 //! until its next fetch. A loss also needs the failure of the whole remaining ISR within that time. An empty change after each
 //! rejection would close the race, because it makes the first request stale.
 
+mod summary;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,11 +23,11 @@ use crate::control_plane::call::call_controller;
 use crate::control_plane::lifecycle::reason;
 use crate::partition::leader::{Answer, Proposal};
 use crate::partition::{IsrRequest, Partition};
+use crate::topics::Removal;
+use summary::Summary;
 
 /// How long one request may take before the next one is made of all that still waits.
 const WITHIN: Duration = Duration::from_secs(5);
-/// The changes of one response that get a line each at the INFO level. A restart changes the ISR of every partition.
-const LOGGED_CHANGES: usize = 20;
 /// The pause before a request is tried again.
 const PAUSE: Duration = Duration::from_millis(50);
 /// Every partition of a fenced broker needs a confirmation, and those with uncommitted records must not wait for the idle ones.
@@ -35,13 +37,14 @@ type Waiting = HashMap<PartitionId, (Arc<Partition>, Proposal)>;
 
 /// Runs until its task is dropped.
 pub(super) async fn run(broker: Arc<Broker>) {
-    let mut waiting = Waiting::new();
+    let (mut waiting, mut summary, view) = (Waiting::new(), Summary::default(), broker.topics.view());
     loop {
-        if waiting.is_empty() {
-            take(&mut waiting, broker.topics.view().isr_requests().await);
-        } else {
-            take(&mut waiting, broker.topics.view().isr_requests_now());
-        }
+        let requests = match summary.log_if_due(broker.clock.monotonic()) {
+            _ if !waiting.is_empty() => view.isr_requests_now(),
+            Some(wait) => tokio::time::timeout(wait, view.isr_requests()).await.unwrap_or_default(),
+            None => view.isr_requests().await,
+        };
+        take(&mut waiting, requests);
         // The metadata may have answered.
         waiting.retain(|_, (partition, proposal)| partition.is_proposed(proposal));
         if waiting.is_empty() {
@@ -51,7 +54,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
         let request = request(&broker, &batch);
         match call_controller(&broker, &request, WITHIN).await {
             Ok(response) if response.error_code == 0 => {
-                answer(&mut batch, &response);
+                answer(&broker, &mut batch, &response, &mut summary);
                 if !batch.is_empty() {
                     tokio::time::sleep(PAUSE).await;
                 }
@@ -107,9 +110,8 @@ fn request(broker: &Broker, waiting: &Waiting) -> AlterPartitionRequest {
 }
 
 /// Takes in what the controller says; what another one has to be asked for stays.
-fn answer(waiting: &mut Waiting, response: &AlterPartitionResponse) {
+fn answer(broker: &Broker, waiting: &mut Waiting, response: &AlterPartitionResponse, summary: &mut Summary) {
     let mut again = Waiting::new();
-    let (mut changes, mut updated) = (0, 0);
     for topic in &response.topics {
         for data in &topic.partitions {
             let key = (topic.topic_id, data.partition_index);
@@ -128,35 +130,19 @@ fn answer(waiting: &mut Waiting, response: &AlterPartitionResponse) {
                 Some(ResponseError::IneligibleReplica | ResponseError::OperationNotAttempted) => Answer::Refused,
                 _ => Answer::Unknown,
             };
-            let (name, index) = (partition.topic(), partition.index());
-            let is_change = !(proposal.added.is_empty() && proposal.removed.is_empty());
-            changes += usize::from(is_change);
-            match &answer {
-                _ if !is_change => {
-                    tracing::debug!(topic = %name, partition = index, ?answer, "requested the confirmation of the ISR");
-                }
-                _ if changes > LOGGED_CHANGES => {
-                    updated += usize::from(matches!(answer, Answer::Committed { .. }));
-                    tracing::debug!(
-                        topic = %name, partition = index, ?answer,
-                        joining = ?proposal.added, leaving = ?proposal.removed, "requested an ISR change"
-                    );
-                }
-                Answer::Committed { isr, partition_epoch } => tracing::info!(
-                    topic = %name, partition = index, ?isr, partition_epoch,
-                    joined = ?proposal.added, left = ?proposal.removed, "ISR updated"
-                ),
-                _ => tracing::info!(
-                    topic = %name, partition = index, reason = reason(data.error_code, None),
-                    joining = ?proposal.added, leaving = ?proposal.removed, "ISR change not applied"
-                ),
+            tracing::debug!(
+                topic = %partition.topic(), partition = partition.index(), ?answer, error = data.error_code,
+                joining = ?proposal.added, leaving = ?proposal.removed, "requested an ISR change"
+            );
+            if matches!(answer, Answer::Committed { .. }) {
+                let is_silent = partition.with_leader(|leader| leader.is_for_silence(&proposal)) == Some(true);
+                let reason = if is_silent { Removal::Silent } else { Removal::Behind };
+                broker.topics.changes().count_removals(reason, proposal.removed.len());
+                proposal.removed.iter().for_each(|id| summary.add(*id, Some(reason), &partition));
+                proposal.added.iter().for_each(|id| summary.add(*id, None, &partition));
             }
             partition.isr_answered(&proposal, answer);
         }
-    }
-    if changes > LOGGED_CHANGES {
-        let not_applied = changes - LOGGED_CHANGES - updated;
-        tracing::info!(updated, not_applied, "further ISR changes are logged at the DEBUG level");
     }
     // A change that the controller has passed over is not asked for again.
     *waiting = again;

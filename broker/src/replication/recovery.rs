@@ -25,11 +25,18 @@ impl Recovery {
             && is_limited(broker, partition)
     }
 
-    /// Counts a response of `bytes` that has left the replica `lag` offsets below the high watermark.
-    pub(super) fn count(&mut self, broker: &Broker, partition: &Partition, (bytes, lag): (usize, i64), now: Duration) {
+    /// Counts a response of `bytes` that has left the replica `lag` offsets below the high watermark. Returns those that
+    /// may be limited.
+    pub(super) fn count(
+        &mut self,
+        broker: &Broker,
+        partition: &Partition,
+        (bytes, lag): (usize, i64),
+        now: Duration,
+    ) -> usize {
         if lag == 0 || !is_limited(broker, partition) {
             *self = Recovery::default();
-            return;
+            return 0;
         }
         self.is_known_to_lag = self.end.is_some();
         let end = partition.log().log_end_offset();
@@ -37,6 +44,7 @@ impl Recovery {
         let excess = self.allowance.excess(offsets, end.saturating_add(lag).unsigned_abs(), now);
         let counted = bytes as f64 * excess as f64 / offsets.max(1) as f64;
         broker.topics.view().recovery_received.spend(counted as usize);
+        counted as usize
     }
 }
 

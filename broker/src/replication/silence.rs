@@ -1,47 +1,54 @@
-//! Watches a follower's Fetch while its response is due. Bytes that arrive are progress, and the follower passes that on to the
-//! leader, which cannot see them leave the buffers between the two. A leader that sends none is reported to the controller.
+//! Silence between a follower and its leader, in both directions.
+//!
+//! A leader that sends no byte of a response is reported to the controller. A follower that cannot fetch, because a long response is
+//! arriving or it waits for its disk, sends empty requests, so that the leader does not take it for silent.
 
 use std::convert::Infallible;
 use std::time::Duration;
 
+use jackdaw_broker_core::fetch::session::{FINAL_EPOCH, NO_SESSION};
+use jackdaw_broker_core::health::{READ_WITHIN, SILENCE, TICK};
 use jackdaw_broker_core::limits::FOLLOWERS_ASK_WITHIN;
-use jackdaw_protocol::messages::FetchRequest;
+use jackdaw_protocol::messages::fetch_request::ReplicaState;
+use jackdaw_protocol::messages::{BrokerId, FetchRequest};
 
 use super::FETCH_VERSION;
 use crate::broker::Broker;
 use crate::peer::Peer;
+use crate::spawn;
 
-/// A leader whose response is this late is reported, but not while it may still rely on the last request
-/// ([`FOLLOWERS_ASK_WITHIN`]). The controller finds out whether it is only busy.
-const SILENT_AFTER: Duration = Duration::from_millis(500);
-/// If this process was paused, the bytes that have arrived meanwhile are read within this time.
-const READ_WITHIN: Duration = Duration::from_millis(100);
-/// Longer than an idle poll, and half of the default `replica.stall.time.max.ms`.
-const FIRST_CHECK: Duration = Duration::from_millis(600);
-/// The time between two checks once the response has begun.
-const NEXT_CHECK: Duration = Duration::from_millis(200);
+/// A request without a session and without partitions: see `api/fetch.rs`.
+pub(super) fn empty_request(broker: &Broker) -> FetchRequest {
+    let replica = ReplicaState::default()
+        .with_replica_id(BrokerId(broker.node_id()))
+        .with_replica_epoch(broker.topics.view().node_epoch());
+    FetchRequest::default().with_replica_state(replica).with_session_id(NO_SESSION).with_session_epoch(FINAL_EPOCH)
+}
 
-/// The leader may hold the request for `wait`. The progress is reported with an `empty_request` on another connection.
-pub(super) async fn watch(
-    broker: &Broker,
-    leader: i32,
-    peer: &Peer,
-    wait: Duration,
-    empty_request: impl Fn() -> FetchRequest,
-) -> Infallible {
-    let (mut limit, mut interval) = ((wait + SILENT_AFTER).max(FOLLOWERS_ASK_WITHIN), FIRST_CHECK);
+/// Sends an empty request to `leader`, without waiting for the response.
+pub(crate) fn report_presence(broker: &Broker, leader: i32) {
+    if let Some(peer) = broker.channel.broker(&broker.topics.image(), leader) {
+        // A timeout closes the connection, which other requests share.
+        let (request, timeout) =
+            (empty_request(broker), Duration::from_millis(broker.config().broker_session_timeout_ms));
+        spawn::task(async move { drop(peer.call(&request, FETCH_VERSION, timeout).await) });
+    }
+}
+
+/// Watches a Fetch request, which the leader may hold for `wait`. The leader is not reported while it may still rely on the last
+/// request ([`FOLLOWERS_ASK_WITHIN`]). The controller finds out whether it is only busy.
+pub(super) async fn watch(broker: &Broker, leader: i32, peer: &Peer, wait: Duration) -> Infallible {
+    // The first check comes after an idle poll has ended.
+    let (mut limit, mut interval) = ((wait + SILENCE).max(FOLLOWERS_ASK_WITHIN), 3 * TICK);
     let (mut progress, mut silence, mut is_reported) = (peer.progress(), Duration::ZERO, false);
     loop {
         let pause = if silence < limit { interval.min(limit - silence) } else { READ_WITHIN };
         tokio::time::sleep(pause).await;
         let before = std::mem::replace(&mut progress, peer.progress());
         if progress != before {
-            (limit, interval, silence, is_reported) = (FOLLOWERS_ASK_WITHIN, NEXT_CHECK, Duration::ZERO, false);
+            (limit, interval, silence, is_reported) = (FOLLOWERS_ASK_WITHIN, TICK, Duration::ZERO, false);
             report(broker, leader, false);
-            if let Some(other) = broker.channel.broker(&broker.topics.image(), leader) {
-                // The next check repeats it.
-                let _ = other.call(&empty_request(), FETCH_VERSION, NEXT_CHECK).await;
-            }
+            report_presence(broker, leader);
         } else if silence < limit {
             silence += pause;
         } else if !std::mem::replace(&mut is_reported, true) && report(broker, leader, true) {

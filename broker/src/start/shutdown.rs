@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use super::Running;
 use crate::broker::Broker;
-use crate::control_plane::lifecycle::{self, stalls};
+use crate::control_plane::{health, lifecycle};
 use crate::spawn;
 
 const CHECK_EVERY: Duration = Duration::from_millis(250);
@@ -86,8 +86,7 @@ async fn stuck(broker: &Broker, grace: Duration) -> Abandoned {
     let stopwatch = broker.clock.stopwatch();
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
-        // The heartbeat task ends early in a shutdown.
-        stalls::check_dirs(broker);
+        health::check_directories(broker);
         if stopwatch.elapsed() < grace {
             continue;
         }

@@ -103,6 +103,10 @@ impl LogQueues {
         }
     }
 
+    pub(super) fn is_idle(&self) -> bool {
+        self.busy_names.is_empty()
+    }
+
     /// Whether a log of the topic is being created or deleted.
     pub(super) fn is_busy(&self, topic: Uuid) -> bool {
         self.by_topic.contains_key(&topic)

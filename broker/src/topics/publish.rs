@@ -204,7 +204,7 @@ impl Opener<'_, '_> {
         hosting.publish_steps.fetch_add(1, Ordering::Relaxed);
         let is_ours = |partition: &PartitionImage| partition.replicas.contains(&hosting.node_id);
         if let Some(was) = was.filter(|_| partition.leader == hosting.node_id) {
-            hosting.changes.count(was, partition);
+            hosting.changes.count(&self.update.registry.image, was, partition);
         }
         if let Some(open) = &topic.replicas.hosted()[index] {
             hosting.update_role(open, partition);

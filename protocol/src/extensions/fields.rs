@@ -149,6 +149,7 @@ tagged_fields! {
         HEALING_OFF: () = 14, "This node has no `balancer.mode`, and the cluster is not marked as new.";
         DEGRADED_DIRS: Json = 15, "The degraded log directories of all brokers (a list of `DegradedDirectory`).";
         DISCARDED_ACKS: u64 = 16, "The acknowledged records of `acks=1` that were discarded since startup, if some were in the last day.";
+        RECOVERED_DIRS: Json = 17, "This broker's log directories that were degraded in the last day (a list of `DegradedDirectory`).";
     }
     Tags in InitializeShareGroupState Request.topics.partitions, in ReadShareGroupState Request.topics.partitions,
         in ReadShareGroupState Response.results.partitions {

@@ -65,6 +65,30 @@ fn starved_controller_hands_over_the_quorum_and_its_partitions_until_it_is_healt
 }
 
 #[test]
+fn disabling_the_rule_readmits_a_starved_replica_and_doctor_remembers_it() {
+    let cluster = ClusterOptions::nodes(3).set("replica.lag.time.max.ms", 3_600_000).start();
+    cluster.create_topic("orders", 1, 3, &[]);
+    let starved = cluster.controller() % 3 + 1;
+    while_starved(&cluster, starved, || cluster.wait_isr("orders", 0, &others(&cluster, starved)));
+    cluster.jackdaw(&["config", "set", "--all-brokers", "replica.slow.removal.enable=false"]);
+    cluster.wait_isr("orders", 0, &cluster.ids());
+    let summary = format!("of broker {starved} was degraded");
+    cluster.wait_for("the finding", |it| it.try_jackdaw(&["doctor"]).ok().filter(|it| it.contains(&summary)));
+}
+
+#[test]
+fn clean_shutdown_logs_no_warning() {
+    let mut cluster = cluster_with_orders();
+    let (stopped, before) = (cluster.controller() % 3 + 1, cluster.all_said());
+    cluster.stop(stopped);
+    cluster.wait_for("the fencing", |it| it.all_said().contains("brokers that have").then_some(()));
+    let warnings = Vec::from_iter(
+        cluster.all_said().lines().filter(|it| it.contains("WARN") && !before.contains(it)).map(str::to_owned),
+    );
+    assert_eq!(warnings, Vec::<String>::new());
+}
+
+#[test]
 fn starved_replica_rejoins_at_once_when_another_one_fails() {
     let mut cluster = ClusterOptions::nodes(3).set("replica.lag.time.max.ms", 3_600_000).start();
     cluster.create_topic("orders", 1, 3, &[("min.insync.replicas", "2")]);

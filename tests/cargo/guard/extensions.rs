@@ -117,6 +117,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         DELAYS => reencoded::<DelayReport, _>("DELAYS");
         CLUSTER_DELAYS => reencoded::<DelayReport, _>("CLUSTER_DELAYS");
         DEGRADED_DIRS => reencoded::<Vec<DegradedDirectory>, _>("DEGRADED_DIRS");
+        RECOVERED_DIRS => reencoded::<Vec<DegradedDirectory>, _>("RECOVERED_DIRS");
         ELECTIONS => reencoded::<Box<RawValue>, _>("ELECTIONS");
         BALANCER => reencoded::<Status, _>("BALANCER");
     };

@@ -47,6 +47,8 @@ pub const DISK_DELAY: Duration = Duration::from_secs(120);
 pub struct Balancer {
     brokers: Brokers,
     offline_logs: OfflineLogs,
+    /// The brokers with a degraded log directory.
+    degraded: BTreeSet<i32>,
     /// With the time at which each is forgotten.
     overruled: BTreeMap<PartitionId, Duration>,
     completed: BTreeMap<PartitionId, (StartedMove, Duration)>,
@@ -68,6 +70,14 @@ impl Balancer {
     /// Notes the brokers that were replaced as leaders because their followers could not reach them. They are not stable.
     pub fn observe_unreachable(&mut self, brokers: &BTreeSet<i32>, now: Duration) {
         brokers.iter().for_each(|id| self.brokers.unsettle(*id, now));
+    }
+
+    /// Notes the brokers with a degraded log directory. They get neither replicas nor leaders, but can be drained.
+    #[doc(hidden)]
+    pub fn observe_degraded(&mut self, brokers: BTreeSet<i32>, now: Duration) {
+        if self.degraded != brokers {
+            (self.degraded, self.outdated_at) = (brokers, Some(now));
+        }
     }
 
     /// Notes the offline logs in the brokers' heartbeats, which only the active controller receives.
@@ -140,7 +150,7 @@ impl Balancer {
         let goals = Goals { tolerance, disk_threshold, balanced, correction: state(model.image).correction.as_ref() };
         let mut nodes: Vec<_> = model.nodes.values().cloned().collect();
         for node in &mut nodes {
-            node.open &= !unstable.contains_key(&node.id);
+            node.open &= !unstable.contains_key(&node.id) && !self.degraded.contains(&node.id);
             node.evacuation = node.evacuation.filter(|reason| reason.is_rebuild() || unstable.is_empty());
         }
         let limit = |id, leader| {

@@ -5,13 +5,15 @@
 //! follow it: whom somebody misses is asked, and given up if it does not answer. Time is the monotonic clock's; a pause of this
 //! process itself, or of its disk, is held against nobody.
 //!
-//! Fencing a broker that is only busy makes it and the others busier. So each time that one returns in the same broker epoch, its
-//! deadline doubles for a while, up to the session timeout.
+//! The deadline of a probe grows with the broker's [backoff](crate::health::backoff), up to the session timeout.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::registration::Presence;
+use crate::health::SILENCE;
+use crate::health::backoff::Backoffs;
+use crate::limits::FOLLOWERS_ASK_WITHIN;
 
 /// How long after a dial that was taken, or found no way, the broker is dialled again while it is not heard.
 pub const REDIAL: Duration = Duration::from_millis(100);
@@ -25,9 +27,7 @@ pub const SURE_FOR: Duration = Duration::from_secs(1);
 /// Brokers that miss another one say so with each heartbeat; older reports count no more.
 const MISSED_FOR: Duration = Duration::from_secs(3);
 /// How long it takes until followers miss a broker, and its first probe has failed.
-const FIRST_PROBE_FAILED: Duration = Duration::from_millis(1500);
-/// How long a broker that was wrongly suspected keeps its longer deadline.
-const BACKOFF: Duration = Duration::from_secs(300);
+const FIRST_PROBE_FAILED: Duration = FOLLOWERS_ASK_WITHIN.saturating_add(SILENCE);
 /// Stands among those who miss a broker for the voters that elected another controller in its place.
 const VOTERS: i32 = -1;
 
@@ -114,50 +114,33 @@ impl Session {
     }
 }
 
-/// A broker that was fenced before its session timed out.
-#[derive(Clone, Copy)]
-struct Suspicion {
-    epoch: i64,
-    /// How many times in a row.
-    count: u32,
-    until: Duration,
-}
-
-#[derive(Default)]
-struct Suspicions(BTreeMap<i32, Suspicion>);
-
-impl Suspicions {
-    fn count(&self, now: Duration, broker: i32, epoch: i64) -> u32 {
-        self.0.get(&broker).filter(|it| it.epoch == epoch && now < it.until).map_or(0, |it| it.count)
-    }
-
-    fn add(&mut self, now: Duration, broker: i32, epoch: i64) {
-        let count = self.count(now, broker, epoch).saturating_add(1);
-        self.0.insert(broker, Suspicion { epoch, count, until: now + BACKOFF });
-    }
-}
-
 /// The sessions of all brokers that are not fenced.
 pub struct Liveness {
     session: Duration,
     /// `broker.unresponsive.timeout.ms`
     unresponsive_timeout: Duration,
     sessions: BTreeMap<i32, Session>,
-    suspected: Suspicions,
+    backoffs: Backoffs,
     looked: Duration,
 }
 
 impl Liveness {
     /// Knows nobody. A broker that is not heard for `session` (`broker.session.timeout.ms`) is given up.
     pub fn new(session: Duration) -> Liveness {
-        let (sessions, suspected) = Default::default();
-        Liveness { session, unresponsive_timeout: FIRST_PROBE_FAILED, sessions, suspected, looked: Duration::ZERO }
+        let (sessions, backoffs) = Default::default();
+        Liveness { session, unresponsive_timeout: FIRST_PROBE_FAILED, sessions, backoffs, looked: Duration::ZERO }
     }
 
     /// Sets how long a broker may respond neither to its followers nor to probes. Internal.
     #[doc(hidden)]
     pub fn set_unresponsive_timeout(&mut self, timeout: Duration) {
         self.unresponsive_timeout = timeout;
+    }
+
+    /// They outlast a term. Internal.
+    #[doc(hidden)]
+    pub fn backoffs(&mut self) -> &mut Backoffs {
+        &mut self.backoffs
     }
 
     /// This controller becomes the active one: these brokers are not fenced, and begin with full sessions. Where one has no
@@ -252,7 +235,7 @@ impl Liveness {
                 session.expected_since = None;
             }
             Dialed::Unknown => {
-                let factor = 2_u32.saturating_pow(self.suspected.count(now, broker, epoch));
+                let factor = 2_u32.saturating_pow(self.backoffs.verdicts(now, (broker, epoch)));
                 let longest = self.unresponsive_timeout.max(self.session);
                 let timeout = self.unresponsive_timeout.saturating_mul(factor).min(longest);
                 session.is_silent = true;
@@ -261,7 +244,7 @@ impl Liveness {
             Dialed::Refused => {}
         }
         if session.is_lost(now) {
-            self.suspected.add(now, broker, epoch);
+            self.backoffs.note_fenced(now, (broker, epoch));
         }
         if found == Dialed::Refused || session.is_lost(now) {
             self.sessions.remove(&broker);
@@ -321,7 +304,7 @@ impl Liveness {
         let patience = self.session;
         self.sessions.retain(|broker, session| {
             if session.is_lost(now) {
-                self.suspected.add(now, *broker, session.epoch);
+                self.backoffs.note_fenced(now, (*broker, session.epoch));
             } else if now.saturating_sub(session.heard) < patience {
                 return true;
             }

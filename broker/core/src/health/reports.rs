@@ -5,10 +5,8 @@ use std::time::Duration;
 
 use jackdaw_protocol::delay_report::DelayReport;
 
+use super::backoff::BrokerAndEpoch;
 use crate::metadata::image::Image;
-
-/// Only followers show whether a leader is reachable, so it gets no partitions back by itself for this long.
-const UNREACHABLE_PAUSE: Duration = Duration::from_secs(600);
 
 struct Report {
     epoch: i64,
@@ -22,8 +20,6 @@ struct Report {
 #[derive(Default)]
 pub struct Reports {
     by_broker: BTreeMap<i32, Report>,
-    /// When each unreachable leader was last replaced, and its broker epoch then.
-    replaced: BTreeMap<i32, (i64, Duration)>,
 }
 
 impl Reports {
@@ -34,20 +30,26 @@ impl Reports {
         self.by_broker.insert(broker, Report { epoch, delays, missed });
     }
 
+    /// Whether the broker has sent a heartbeat in this term.
+    pub fn contains(&self, broker: i32) -> bool {
+        self.by_broker.contains_key(&broker)
+    }
+
     /// The active brokers, each with the report of its current broker epoch.
     fn of_active<'a>(&'a self, image: &'a Image) -> impl Iterator<Item = (i32, Option<&'a Report>)> {
         let active = image.brokers.iter().filter(|(_, broker)| broker.is_active());
         active.map(|(id, broker)| (*id, self.by_broker.get(id).filter(|it| it.epoch == broker.registration.epoch)))
     }
 
-    /// The response to a heartbeat of `broker`.
-    pub fn for_broker(&self, image: &Image, broker: i32) -> DelayReport {
+    /// The response to a heartbeat of `broker`, against which there were these recent `verdicts`.
+    pub fn for_broker(&self, image: &Image, broker: i32, verdicts: u32) -> DelayReport {
         let others = self.of_active(image).filter(|(id, _)| *id != broker);
         let delays: Option<Vec<u64>> = others.map(|(_, report)| report?.delays.as_ref()?.delay_ms).collect();
         let all = self.of_active(image).filter_map(|(_, report)| report?.delays.as_ref());
         DelayReport {
             delay_ms: delays.filter(|it| it.len() >= 2).and_then(|it| it.into_iter().max()),
             degraded: all.flat_map(|it| it.degraded.iter().cloned()).collect(),
+            verdicts,
         }
     }
 
@@ -70,21 +72,15 @@ impl Reports {
         reporters
     }
 
-    /// Records that an unreachable leader was replaced.
-    pub fn note_replaced(&mut self, image: &Image, broker: i32, now: Duration) {
-        self.replaced.extend(image.brokers.get(&broker).map(|it| (broker, (it.registration.epoch, now))));
-    }
-
-    /// The brokers that automatic elections must skip, because they may still be unreachable. One that was only paused still has
-    /// followers in other partitions, which do not report it.
-    pub fn recently_replaced(&self, image: &Image, now: Duration) -> BTreeSet<i32> {
-        let is_recent = |id, epoch, at| now < at + UNREACHABLE_PAUSE && image.broker_of_epoch(id, epoch).is_some();
+    /// Those of the `replaced` leaders that automatic elections must skip, because they may still be unreachable. One that was only
+    /// paused still has followers in other partitions, which do not report it.
+    pub fn still_unreachable(&self, image: &Image, replaced: &BTreeSet<BrokerAndEpoch>) -> BTreeSet<i32> {
         let is_reached = |id: i32| {
             self.of_active(image).all(|(_, report)| report.is_none_or(|it| !it.missed.contains_key(&id)))
                 && image.topics().flat_map(|it| &it.partitions).any(|it| it.leader == id && it.isr.len() > 1)
         };
-        let recent = self.replaced.iter().filter(|(id, (epoch, at))| is_recent(**id, *epoch, *at));
-        recent.map(|(id, _)| *id).filter(|id| !is_reached(*id)).collect()
+        let running = replaced.iter().filter(|(id, epoch)| image.broker_of_epoch(*id, *epoch).is_some());
+        running.map(|(id, _)| *id).filter(|id| !is_reached(*id)).collect()
     }
 }
 

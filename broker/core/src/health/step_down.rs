@@ -41,10 +41,10 @@ pub fn may_leave(
     broker: i32,
     defaults: ElectionDefaults,
 ) -> bool {
-    let min_isr = rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
+    let min_isr = || rules(topic, &image.cluster_configs, defaults).min_insync_replicas;
     partition.isr.contains(&broker)
         && partition.isr.len() > 2
-        && is_enough(partition.isr.len() - 1, min_isr, partition.replicas.len())
+        && is_enough(partition.isr.len() - 1, min_isr(), partition.replicas.len())
 }
 
 /// Removes the replicas that `broker` has on degraded directories from their ISRs. No other `degraded` broker becomes a leader.

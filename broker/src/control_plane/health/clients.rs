@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::health::{READ_WITHIN, SILENCE, TICK};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
 use jackdaw_protocol::messages::{MetadataRequest, MetadataResponse, StrBytes, TopicName};
@@ -22,12 +23,8 @@ use crate::peer::{Peer, PeerError};
 const METADATA_VERSION: i16 = 12;
 /// The most brokers, and the most topics, that are compared.
 const COMPARED: usize = 4;
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A broker that stays closed must also hand over the partitions that it still leads, such as those on its other disks.
-const FENCE_AFTER: Duration = Duration::from_secs(1);
-/// How long a connection may take to send its last responses.
-const CLOSING_TIME: Duration = Duration::from_millis(100);
+const FENCE_AFTER: Duration = SILENCE.saturating_mul(2);
 
 /// Never returns while the sender of `is_in_doubt` exists.
 pub(super) async fn run(broker: &Broker, mut is_in_doubt: watch::Receiver<bool>) {
@@ -43,7 +40,7 @@ pub(super) async fn run(broker: &Broker, mut is_in_doubt: watch::Receiver<bool>)
             let now = broker.clock.monotonic();
             closed_since = closed_since.or(Some(now)).filter(|_| access == ClientAccess::Closed);
             request_fencing(broker, closed_since.is_some_and(|since| now >= since + FENCE_AFTER));
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(TICK).await;
             if access == ClientAccess::Open && !*is_in_doubt.borrow() {
                 break;
             }
@@ -64,7 +61,7 @@ async fn compare(broker: &Broker, peers: &[Peer]) -> ClientAccess {
     let name = |name: &Arc<str>| Some(TopicName(StrBytes::from_string(name.to_string())));
     let topics = leaving_topics(broker).iter().map(|it| MetadataRequestTopic::default().with_name(name(it))).collect();
     let request = MetadataRequest::default().with_topics(Some(topics)).with_allow_auto_topic_creation(false);
-    let results = join_all(peers.iter().map(|peer| peer.call(&request, METADATA_VERSION, REQUEST_TIMEOUT))).await;
+    let results = join_all(peers.iter().map(|peer| peer.call(&request, METADATA_VERSION, 2 * SILENCE))).await;
     let responses: Vec<_> = results.iter().flatten().collect();
     // A broker that refuses connections is down, and cannot have replaced this one.
     let is_silent = |it: &_| matches!(it, &Err(PeerError::TimedOut { .. } | PeerError::Unreachable { .. }));
@@ -141,7 +138,8 @@ fn request_fencing(broker: &Broker, is_wanted: bool) {
 /// Closes the connections of all clients, also those whose task waits for a disk.
 pub(super) async fn disconnect(broker: &Broker, reason: &'static str) {
     let closing = broker.connections.close_clients(reason);
-    tokio::time::sleep(CLOSING_TIME).await;
+    // They may have a last response to send.
+    tokio::time::sleep(READ_WITHIN).await;
     closing.iter().for_each(|vitals| vitals.socket.shut_down());
 }
 

@@ -14,6 +14,7 @@ use jackdaw_protocol::delay_report::DelayReport;
 
 use crate::broker::Broker;
 use crate::spawn;
+use crate::topics::Removal;
 
 /// Handles an accepted heartbeat with these `delays`, and returns those of the cluster. Blocks if a replica leaves its ISR.
 pub(crate) fn receive(
@@ -22,10 +23,16 @@ pub(crate) fn receive(
     delays: Option<DelayReport>,
     leaving: &[PartitionId],
 ) -> DelayReport {
+    let (now, sender) = (broker.clock.monotonic(), (beat.broker, beat.epoch));
+    let verdicts = {
+        let mut liveness = broker.members.liveness.lock();
+        liveness.backoffs().note_heartbeat(now, sender, delays.as_ref().is_some_and(|it| !it.degraded.is_empty()));
+        liveness.backoffs().verdicts(now, sender)
+    };
     let (response, degraded) = {
         let (catalog, mut reports) = (broker.topics.quorum().catalog(), broker.members.delays.lock());
-        reports.add(broker.clock.monotonic(), (beat.broker, beat.epoch), delays, &beat.missed);
-        (reports.for_broker(catalog.image(), beat.broker), reports.degraded(catalog.image()))
+        reports.add(now, sender, delays, &beat.missed);
+        (reports.for_broker(catalog.image(), beat.broker, verdicts), reports.degraded(catalog.image()))
     };
     if !beat.missed.is_empty() {
         broker.members.leaders_missed.notify_one();
@@ -36,6 +43,7 @@ pub(crate) fn receive(
         _ => Vec::new(),
     });
     if partitions > 0 {
+        broker.topics.changes().count_removals(Removal::Slow, partitions);
         tracing::warn!(
             broker = beat.broker,
             partitions,
@@ -71,15 +79,19 @@ fn replace(broker: &Broker, leaders: &BTreeMap<i32, BTreeSet<i32>>) {
         std::iter::repeat_with(|| commit(broker, &|image| step_down::without_unreachable(image, leaders, defaults)));
     let partitions: usize = batches.take_while(|count| *count > 0).sum();
     if partitions > 0 {
-        let (catalog, mut reports) = (broker.topics.quorum().catalog(), broker.members.delays.lock());
-        leaders.keys().for_each(|id| reports.note_replaced(catalog.image(), *id, broker.clock.monotonic()));
+        broker.topics.changes().count_removals(Removal::Unreachable, partitions);
+        let (catalog, now) = (broker.topics.quorum().catalog(), broker.clock.monotonic());
+        for (id, known) in leaders.keys().filter_map(|id| Some((*id, catalog.image().brokers.get(id)?))) {
+            broker.members.liveness.lock().backoffs().note_unreachable(now, (id, known.registration.epoch));
+        }
         tracing::warn!(?leaders, partitions, "replaced leaders that their followers cannot reach (leader: followers)");
     }
 }
 
 /// The brokers that were replaced as leaders, and may still be unreachable.
 pub(crate) fn recently_unreachable(broker: &Broker, image: &Image) -> BTreeSet<i32> {
-    broker.members.delays.lock().recently_replaced(image, broker.clock.monotonic())
+    let replaced = broker.members.liveness.lock().backoffs().unreachable(broker.clock.monotonic());
+    broker.members.delays.lock().still_unreachable(image, &replaced)
 }
 
 /// The brokers that automatic elections skip. A degraded one is in the ISRs that are too small without it.

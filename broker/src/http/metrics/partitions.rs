@@ -148,6 +148,8 @@ fn collect_totals(scrape: &mut Scrape, broker: &Broker, rows: &Rows<'_>) {
     ] {
         scrape.counter(name, help, counter.load(Ordering::Relaxed));
     }
+    let mut series = scrape.counters("jackdaw_isr_removals_total", "Replicas that have left an ISR, by reason");
+    changes.removals().for_each(|(reason, count)| series.add(&Labels::new(&[("reason", &reason)]), count));
 }
 
 /// Covers the first [`limits::METRIC_TOPICS`] topics by name.

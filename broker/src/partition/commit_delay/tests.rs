@@ -27,3 +27,14 @@ fn neither_an_empty_sync_nor_a_fast_one_hides_blocked_appends() {
     syncs.end(ms(201), Some(ms(1)));
     assert_eq!(syncs.sample(ms(400), ms(300)), Some(ms(300)));
 }
+
+#[test]
+fn background_work_pauses_for_as_long_as_a_slow_commit_during_its_step() {
+    let mut syncs = CommitSyncs::default();
+    for (ended_at, duration) in [(100, 80), (110, 10)] {
+        syncs.begin(ms(ended_at - duration));
+        syncs.end(ms(ended_at), Some(ms(duration)));
+    }
+    assert_eq!([0, 105].map(|since| syncs.pause_for("a move", ms(since), ms(120))), [ms(80), ms(0)]);
+    assert_eq!([120, 121].map(|since| syncs.background_work_since(ms(since))), [Some("a move"), None]);
+}

@@ -22,9 +22,9 @@ pub(super) struct Handover {
 pub(crate) enum HandoverState {
     /// Each has all acknowledged records.
     Complete,
-    /// One that lacks some is making progress.
+    /// One that lacks some is still sending requests.
     CatchingUp,
-    /// Those that lack some make no progress, or are behind by `replica.lag.time.max.ms`.
+    /// Those that lack some are silent, or are behind by `replica.lag.time.max.ms`.
     Failed,
 }
 
@@ -43,8 +43,8 @@ impl Leader {
         self.handover = Some(Handover { offset, began_at, expires_at: now + EXPIRY });
 
         let lacks_records = |it: &&Follower| self.counts(it.id) && it.end < Some(offset);
-        let progressed_at = |it: &Follower| it.progressed_at().max(began_at);
-        match self.followers.iter().filter(lacks_records).map(progressed_at).max() {
+        let silent_since = |it: &Follower| it.silent_since().max(began_at);
+        match self.followers.iter().filter(lacks_records).map(silent_since).max() {
             None => HandoverState::Complete,
             Some(at) if now < at + limits::HANDOVER_SILENCE && now < began_at + lag_max => HandoverState::CatchingUp,
             Some(_) => HandoverState::Failed,

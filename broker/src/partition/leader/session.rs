@@ -24,8 +24,6 @@ pub(crate) struct SessionActivity {
     pub(super) fetched_at: Stamp,
     /// The follower still followed this leader at this time or later.
     pub(super) followed_at: Stamp,
-    /// When a fetch offset last advanced.
-    pub(super) progressed_at: Stamp,
 }
 
 impl SessionActivity {
@@ -34,12 +32,9 @@ impl SessionActivity {
     ///
     /// An incremental request was sent after the previous response, so it proves that the follower still followed when the
     /// previous request arrived. Its own arrival proves nothing: a process that was paused finds old requests.
-    pub(crate) fn fetched(&self, now: Duration, is_incremental: bool, has_progressed: bool) {
+    pub(crate) fn fetched(&self, now: Duration, is_incremental: bool) {
         if is_incremental {
             self.followed_at.set(self.fetched_at.get());
-        }
-        if has_progressed {
-            self.progressed_at.set(now);
         }
         self.fetched_at.set(now);
     }

@@ -439,44 +439,32 @@ fn leader_with_session() -> (Leader, Arc<SessionActivity>) {
 #[test]
 fn a_follower_of_an_idle_partition_stays_caught_up_through_its_session() {
     let (mut leader, session) = leader_with_session();
-    session.fetched(at(1_000), true, false);
+    session.fetched(at(1_000), true);
     assert_eq!(leader.clone().propose(&around(1_001, 120, 100)).unwrap().removed, [2], "only 3 has kept fetching");
     // Once it lacks records, the session's requests no longer count.
     fetch(&mut leader, 3, 100, 120, 1_001);
-    session.fetched(at(2_000), true, false);
+    session.fetched(at(2_000), true);
     assert_eq!(leader.followers()[1].caught_up_at(), Some(at(1_000)));
 }
 
 #[test]
 fn a_session_confirms_the_leadership_only_while_it_has_the_partition() {
     let (mut leader, session) = leader_with_session();
-    session.fetched(at(10), false, false);
+    session.fetched(at(10), false);
     assert!(!leader.is_followed_since(at(10)), "a request may be old when it arrives");
-    session.fetched(at(11), true, false);
+    session.fetched(at(11), true);
     assert!(leader.is_followed_since(at(10)) && !leader.is_followed_since(at(11)));
     leader.leave_session(&session);
-    session.fetched(at(12), true, false);
+    session.fetched(at(12), true);
     assert!(leader.is_followed_since(at(10)) && !leader.is_followed_since(at(11)));
 }
 
 #[test]
-fn a_follower_that_makes_progress_on_other_partitions_is_not_stalled() {
-    let (mut leader, session) = leader_with_session();
-    fetch(&mut leader, 2, 120, 120, 2);
-    for second in 2..8 {
-        session.fetched(at(second), true, true);
-        assert_eq!(look(&mut leader, second * 1000, second * 1000 + 800, 100), None);
-    }
-    session.fetched(at(8), true, false);
-    assert_eq!(look(&mut leader, 8000, 20_000, 100).unwrap().0, 8200);
-}
-
-#[test]
-fn a_follower_that_is_receiving_a_long_response_is_not_stalled() {
+fn follower_whose_broker_sends_requests_is_not_stalled_without_any_progress() {
     let (mut leader, _) = leader_with_session();
     fetch(&mut leader, 2, 120, 120, 2);
     for second in 2..8 {
-        leader.note_transfers(|_| Some(at(second)));
+        leader.note_requests(|_| Some(at(second)));
         assert_eq!(look(&mut leader, second * 1000, second * 1000 + 800, 100), None);
     }
     assert_eq!(look(&mut leader, 8000, 20_000, 100).unwrap().0, 8200);
@@ -532,6 +520,7 @@ fn stalled_follower_outside_the_isr_holds_up_commits_only_for_the_stall_time() {
     let mut leader = leader(&[1, 2]);
     fetch(&mut leader, 3, 100, 100, 1);
     fetch(&mut leader, 2, 120, 120, 2);
+    leader.note_requests(|_| Some(at(3)));
     look(&mut leader, 2000, 3000, 100);
     assert_eq!(leader.high_watermark(&around(3, 120, 100)), Some(100), "it is about to join");
     look(&mut leader, 3200, 3200, 100);
@@ -612,12 +601,12 @@ fn handover_waits_for_a_follower_that_makes_progress_until_it_has_reached_the_fi
 }
 
 #[test]
-fn handover_fails_only_without_any_progress_or_at_the_lag_limit() {
-    for (last_transfer, fails_at) in [(0, 10), (7, 17), (100, 30)] {
+fn handover_fails_only_after_silence_or_at_the_lag_limit() {
+    for (last_request, fails_at) in [(0, 10), (7, 17), (100, 30)] {
         let mut leader = leader(&[1, 2]);
         fetch(&mut leader, 2, 100, 100, 0);
         let has_failed = |now: &u64| {
-            leader.note_transfers(|_| Some(at(last_transfer.min(*now))));
+            leader.note_requests(|_| Some(at(last_request.min(*now))));
             hand_over(&mut leader, 120, *now) == HandoverState::Failed
         };
         assert_eq!((0..60).find(has_failed), Some(fails_at));

@@ -24,7 +24,8 @@ async fn a_change_that_a_controller_of_before_knows_nothing_of_is_asked_of_the_n
         let mut waiting = Waiting::from([(key, (partition.clone(), proposal.clone()))]);
         let data = told::PartitionData::default().with_error_code(error.code());
         let topic = told::TopicData::default().with_topic_id(key.0).with_partitions(vec![data]);
-        answer(&mut waiting, &AlterPartitionResponse::default().with_topics(vec![topic]));
+        let response = AlterPartitionResponse::default().with_topics(vec![topic]);
+        answer(broker.broker(), &mut waiting, &response, &mut Summary::default());
         assert_eq!(waiting.contains_key(&key), is_left, "{error}");
     }
 }

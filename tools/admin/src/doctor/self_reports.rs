@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use jackdaw_client::{ClientError, human};
 use jackdaw_protocol::delay_report::DegradedDirectory;
-use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use jackdaw_protocol::task_report::TaskReport;
 
@@ -15,12 +15,14 @@ use crate::survey::Survey;
 
 /// For how long the failure of a task that has restarted is reported.
 const RECENT_MS: u64 = 24 * 3_600_000;
+/// From these bytes a second on, a broker's load may explain the delay of its disk.
+const HIGH_LOAD: u64 = 5 << 20;
 
 /// The report of one broker. That of an earlier release is empty.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SelfReport {
     pub(super) failed_tasks: Vec<TaskReport>,
-    /// Those of all brokers, because a broker whose disk hangs may not respond.
+    /// Those of all brokers, because a broker whose disk hangs may not respond, and its own that have recovered in the last day.
     pub(super) degraded_dirs: Vec<DegradedDirectory>,
     /// The records that it has acknowledged with acks=1, and discarded.
     pub(super) discarded_acks: u64,
@@ -30,9 +32,10 @@ pub(super) struct SelfReport {
 
 impl SelfReport {
     pub(super) fn of(response: &DescribeNodeResponse) -> SelfReport {
+        let dirs = |field| response.field(field).and_then(|json: Json| json.parse::<Vec<_>>().ok()).unwrap_or_default();
         SelfReport {
             failed_tasks: response.field(fields::FAILED_TASKS).and_then(|json| json.parse().ok()).unwrap_or_default(),
-            degraded_dirs: response.field(fields::DEGRADED_DIRS).and_then(|json| json.parse().ok()).unwrap_or_default(),
+            degraded_dirs: [dirs(fields::DEGRADED_DIRS), dirs(fields::RECOVERED_DIRS)].concat(),
             discarded_acks: response.field(fields::DISCARDED_ACKS).unwrap_or(0),
             is_undeletion_off: response.has_field(fields::UNDELETION_OFF),
             is_healing_off: response.has_field(fields::HEALING_OFF),
@@ -84,22 +87,49 @@ pub(super) fn degraded_dirs(facts: &Facts) -> Vec<Finding> {
 }
 
 fn degraded_dir(dir: &DegradedDirectory) -> Finding {
-    let (cause, fix) = match dir.is_starved {
-        true => ("waits for CPU time", "Raise the node's CPU limit, or move other work off its host."),
-        false => ("syncs and appends", "Check the volume's throttling and the kernel's log, or replace the disk."),
+    let duration = |ms: u64| human::duration(i64::try_from(ms).unwrap_or(i64::MAX));
+    let (subject, remedy) = (format!("log directory {} of broker {}", dir.path, dir.broker), remedy(dir));
+    let finding = match dir.ended_ms_ago {
+        Some(ms) => {
+            let summary = format!("{subject} was degraded until {} ago", duration(ms));
+            Finding::new(Severity::Advice, "recovered-log-directory", summary)
+                .with_consequence("Its replicas left their ISRs, and its leaders handed over. They may rejoin now.")
+                .with_fix(remedy)
+        }
+        None => Finding::new(Severity::Warning, "degraded-log-directory", format!("{subject} is degraded"))
+            .with_consequence(
+                "Its replicas have left the ISRs that keep two others, and its leaders have handed over. Those partitions have \
+                 one copy less.",
+            )
+            .with_fix(format!(
+                "{remedy} The replicas rejoin after another {} without such delays, or at once with \
+                 replica.slow.removal.enable=false.",
+                duration(dir.rejoins_in_ms)
+            )),
     };
-    let rejoins_in = human::duration(i64::try_from(dir.rejoins_in_ms).unwrap_or(i64::MAX));
-    let summary = format!("log directory {} of broker {} is degraded", dir.path, dir.broker);
-    Finding::new(Severity::Warning, "degraded-log-directory", summary)
-        .with_evidence(format!(
-            "its {cause} took {} ms, and the slowest other broker needed {} ms",
-            dir.delay_ms, dir.peers_delay_ms
-        ))
-        .with_consequence(
-            "Its replicas have left the ISRs that keep two others, and its leaders have handed over. Those partitions have one \
-             copy less.",
-        )
-        .with_fix(format!("{fix} The replicas rejoin by themselves after another {rejoins_in} without such delays."))
+    let cause = if dir.is_starved { "waits for CPU time" } else { "syncs and appends" };
+    finding.with_evidence(format!(
+        "its {cause} took {} ms, and the slowest other broker needed {} ms",
+        dir.delay_ms, dir.peers_delay_ms
+    ))
+}
+
+/// The broker's own work comes before its hardware.
+fn remedy(dir: &DegradedDirectory) -> String {
+    let mut steps = Vec::new();
+    if let Some(work) = &dir.background_work {
+        steps.push(format!("The directory was busy with {work}: throttle that."));
+    }
+    if dir.bytes_per_second >= HIGH_LOAD {
+        let rate = dir.bytes_per_second >> 20;
+        steps.push(format!("The broker was writing {rate} MiB/s: if that is near its limit, spread the load."));
+    }
+    steps.push(match (dir.is_starved, steps.is_empty()) {
+        (true, _) => "Raise the node's CPU limit, or move other work off its host.".to_owned(),
+        (false, true) => "Check the volume's throttling and the kernel's log, or replace the disk.".to_owned(),
+        (false, false) => "Otherwise check the volume's throttling and the kernel's log.".to_owned(),
+    });
+    steps.join(" ")
 }
 
 /// Only advice, because these defaults keep the behavior of the cluster's earlier release.

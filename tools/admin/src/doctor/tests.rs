@@ -426,6 +426,21 @@ fn a_degraded_directory_is_found_once_with_its_delay_however_many_brokers_report
 }
 
 #[test]
+fn recovered_directory_is_advice_that_names_the_catch_up_and_the_load_instead_of_a_new_disk() {
+    let dir = DegradedDirectory {
+        bytes_per_second: 90 << 20,
+        background_work: Some("a catch-up".to_owned()),
+        ended_ms_ago: Some(7_200_000),
+        ..Default::default()
+    };
+    let report = SelfReport::of(&DescribeNodeResponse::default().with_field(fields::RECOVERED_DIRS, Json::of(&[dir])));
+    let findings = examine(&Facts { self_reports: [(0, report)].into(), ..healthy() }).findings;
+    let text = format!("{findings:?}");
+    assert!(["Advice", "until 2h ago", "a catch-up", "90 MiB/s"].iter().all(|it| text.contains(it)), "{text}");
+    assert!(!text.contains("replace the disk"), "{text}");
+}
+
+#[test]
 fn a_full_disk_gives_up_deleted_topics_before_live_records() {
     let mut facts = healthy();
     disk(&mut facts).usable_bytes = Some(4 * GIB);

@@ -331,7 +331,7 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Some("true"),
         Check::Any,
         Medium,
-        ReadOnly,
+        ClusterWide,
         "Jackdaw only. Whether a replica that alone delays commits leaves the ISR, and a leader that does hands over: \
          see replica.stall.time.max.ms. If false, a follower leaves only after replica.lag.time.max.ms, as in Kafka.",
     ),
@@ -341,9 +341,9 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         Some("1200"),
         Check::Range(200, MAX_LONG),
         Medium,
-        ReadOnly,
-        "Jackdaw only. How long a replica may alone delay commits before it leaves the ISR: a follower that makes no \
-         progress, or a log directory that is much slower than those of all other brokers. It applies only if at \
+        ClusterWide,
+        "Jackdaw only. How long a replica may alone delay commits before it leaves the ISR: a follower that sends no \
+         request, or a log directory that is much slower than those of all other brokers. It applies only if at \
          least two replicas, and min.insync.replicas, remain in the ISR; otherwise replica.lag.time.max.ms does.",
     ),
     row(

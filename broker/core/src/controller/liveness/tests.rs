@@ -285,8 +285,8 @@ fn deadline_of_a_wrongly_suspected_broker_doubles_up_to_its_session_until_it_res
     assert_eq!(time_until_fenced(&mut liveness, 0, 100), 0);
     let later = [10_000, 20_000, 30_000, 45_000].map(|from| time_until_fenced(&mut liveness, from, 100));
     assert_eq!(later, [1500, 4500, 7500, 7500]);
-    assert_eq!(time_until_fenced(&mut liveness, 400_000, 100), 0);
-    assert_eq!(time_until_fenced(&mut liveness, 410_000, 101), 0);
+    assert_eq!(time_until_fenced(&mut liveness, 700_000, 100), 0);
+    assert_eq!(time_until_fenced(&mut liveness, 710_000, 101), 0);
 }
 
 #[test]
