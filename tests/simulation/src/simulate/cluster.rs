@@ -1,6 +1,6 @@
 //! The processes and disks of a run, and the faults that they can have.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -32,6 +32,14 @@ const REMOVAL: &str = "whose records it may have lost broker=";
 const LOSS_ALARM: &str = "serving what is left";
 /// Why a log is suspect whose torn end looks like corruption.
 const AMBIGUOUS_END: &str = "recovery truncates it";
+/// What a node logs of a verdict against itself, and of one against the brokers whose ids follow the second text.
+const OWN_VERDICTS: [&str; 4] =
+    ["alone delays commits", "a disk operation hangs", "has stopped applying metadata", "much slower than the others"];
+const VERDICTS: [(&str, &str); 3] = [
+    ("shrinking the ISR", "follower="),
+    ("fenced brokers that have crashed", "brokers="),
+    ("cannot reach (leader", "leaders="),
+];
 const UNOPENED_DIR: &str = "cannot open a log directory";
 
 pub(crate) fn real_dir(node: usize, disk: usize) -> PathBuf {
@@ -64,6 +72,8 @@ pub(crate) struct Cluster<'a> {
     pub(crate) is_victim_degraded: bool,
     /// One of those faults could lose data.
     may_victim_be_suspect: bool,
+    /// The nodes that have had a fault.
+    pub(crate) faulty: BTreeSet<usize>,
 }
 
 impl<'a> Cluster<'a> {
@@ -85,6 +95,7 @@ impl<'a> Cluster<'a> {
             power_cuts: Default::default(),
             is_victim_degraded: false,
             may_victim_be_suspect: false,
+            faulty: BTreeSet::new(),
         };
         for node in cluster.nodes() {
             let settings = [settings::of(setup, node), common.clone()].concat();
@@ -279,17 +290,35 @@ impl<'a> Cluster<'a> {
             !self.power_cuts[node].is_empty() && UNSYNCED_WRITES.iter().any(|it| logs[node - 1].contains(it))
         };
         let may_be_suspect = |node| is_torn(node) || (node == self.setup.victim && self.may_victim_be_suspect);
-        let is_false = |line: &&str| {
+        let is_false = |node: usize, line: &str| {
             let suspect = line.split_once(REMOVAL).and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
-            line.contains(LOSS_ALARM) || suspect.is_some_and(|node| !may_be_suspect(node))
+            line.contains(LOSS_ALARM)
+                || suspect.is_some_and(|node| !may_be_suspect(node))
+                || blamed(node, line).iter().any(|node| !self.faulty.contains(node))
         };
         let mut findings = Vec::new();
         for (node, log) in self.nodes().zip(&logs) {
             findings.extend(external::findings_in_log(&log_of(node), node, &self.power_cuts[node]));
-            findings.extend(log.lines().find(is_false).map(|line| format!("false alarm on node {node}: {line}")));
+            findings.extend(
+                log.lines().find(|line| is_false(node, line)).map(|line| format!("false alarm on node {node}: {line}")),
+            );
         }
         Ok(findings)
     }
+}
+
+/// The nodes against which this line of `node`'s log reports a verdict.
+fn blamed(node: usize, line: &str) -> Vec<usize> {
+    if OWN_VERDICTS.iter().any(|text| line.contains(text)) {
+        return vec![node];
+    }
+    let field = VERDICTS.iter().find(|(text, _)| line.contains(text)).and_then(|(_, name)| line.split_once(name));
+    // One id, a list of them, or a map from the first one.
+    let ids = field.and_then(|(_, rest)| rest.split(|it: char| it == ':' || it.is_alphabetic()).next());
+    ids.into_iter()
+        .flat_map(|ids| ids.split(|it: char| !it.is_ascii_digit()))
+        .filter_map(|id| id.parse().ok())
+        .collect()
 }
 
 impl Drop for Cluster<'_> {

@@ -60,6 +60,7 @@ impl Harness<'_, '_> {
     async fn perform(&mut self, step: &Step) -> Result {
         let (began, all) = (self.clients.mark_fault(&format!("{step:?}")), self.nodes_without(None));
         let cluster = &mut *self.cluster;
+        cluster.faulty.extend(step.faulty_nodes(self.setup));
         match step {
             Step::Sleep(duration) => sleep(*duration).await,
             Step::Await(trigger) => await_event(*trigger).await,

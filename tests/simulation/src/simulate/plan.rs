@@ -101,6 +101,23 @@ pub(crate) enum Step {
     ExpectRecovery,
 }
 
+impl Step {
+    /// The nodes against which a verdict is right after this step. A link belongs to both of its nodes, and a shutdown without a
+    /// quorum is like a crash.
+    pub(crate) fn faulty_nodes(&self, setup: &Setup) -> Vec<usize> {
+        match self {
+            Step::ShutDown(node) | Step::Pause(node) | Step::ExpectRebuildWithout(node) => vec![*node],
+            Step::Kill(nodes) | Step::CutPower(nodes) => nodes.clone(),
+            Step::Partition(node, others) => [&[*node], &others[..]].concat(),
+            Step::Degrade { .. } | Step::SwapDisk { .. } | Step::ReplaceDisk { .. } | Step::LoseLog { .. } => {
+                vec![setup.victim]
+            }
+            Step::RunAlone(broker) => (1..=setup.brokers).filter(|other| other != broker).collect(),
+            _ => Vec::new(),
+        }
+    }
+}
+
 #[derive(Clone, Copy, PartialEq)]
 enum Fault {
     Kill,
