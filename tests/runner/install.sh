@@ -40,7 +40,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   esac
   if [[ $1 == extended || $1 == cargo || " ${*:2} " == *" cluster "* ]]; then wanted+=(prometheus); fi
   if [[ $1 == soak || " ${*:2} " == *" availability "* ]]; then wanted+=(rsync mkfs.ext4 unshare); fi
-  [[ ${*:2} != *gray-failures* ]] || wanted+=(ip unshare mkfs.ext4)
+  [[ ${*:2} != *gray-failures* && ${*:2} != *production-day* ]] || wanted+=(ip unshare mkfs.ext4)
   for program in "${wanted[@]}"; do command -v "$program" >/dev/null || missing+=("${package[$program]:-$program}"); done
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   ((${#missing[@]})) || return 0
@@ -110,6 +110,7 @@ scenario_installers() { # NAME
     migration-from-2.8) printf '%s\n' 'benches/peers/kafka install '{4.3.1,2.8.2} ;;
     client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
     gray-failures*) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka kafkajs ;;
+    production-day*) installers clients confluent-kafka ;;
     handover) printf 'tests/clients/%s/defaults install\n' sarama-1.61.1 kafka-python-{1.4.7,3.0.12} ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
     emulated-tools | tiered-history | undelete) echo 'tests/clients/java/tool 4.3.1 install' ;;

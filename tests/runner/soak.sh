@@ -3,7 +3,7 @@
 
 soak_stages=(faults availability simulation operator clients kubernetes profiles kafka) # one at a time, because clients and Kafka's tests have short timeouts
 mapfile -t soak_clients < <(names_in soak clients)
-mapfile -t soak_scenarios < <(names_in soak scenarios | except gray-failures) # the availability stage runs it
+mapfile -t soak_scenarios < <(names_in soak scenarios | except gray-failures production-day) # the availability stage runs them
 mapfile -t soak_suites < <(names_in soak suites)
 mapfile -t soak_examples < <(names_in soak examples)
 
@@ -30,6 +30,7 @@ soak_availability_stage() {
   within 900 programs starvation
   mapfile -t rows < <(tests/scenarios/gray-failures --list)
   on_release scenarios "${rows[@]/#/gray-failures+}" # each row has its own time limit and retry
+  on_release scenarios production-day production-day+--large
 }
 soak_simulation_stage() { within $((2 * 3600)) on_release simulate 0 2000; }
 soak_operator_stage() { on_release operator {0..180..20}+20; }

@@ -1,0 +1,148 @@
+"""The nodes of `production-day`, Jackdaw or Apache Kafka, and what changes in their metadata."""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from collections import Counter
+from contextlib import ExitStack
+from pathlib import Path
+
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient
+from node_faults import Failure, compile_shim, create_network, wait_until
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "benches/shared"))
+
+import node_disks  # noqa: E402
+
+KAFKA = ROOT / "benches/peers/kafka"
+CLUSTER_ID = "productionDayCluster0A"
+BROKER_PORT, CONTROLLER_PORT = 9092, 9093
+
+
+class Cluster(ExitStack):
+    """Three combined nodes, or five brokers with two log directories each and three dedicated controllers."""
+
+    def __init__(self, scratch, is_kafka, is_large):
+        super().__init__()
+        self.scratch, self.is_kafka = scratch, is_kafka
+        self.brokers, self.controllers = ([1, 2, 3, 4, 5], [6, 7, 8]) if is_large else ([1, 2, 3], [1, 2, 3])
+        self.hosts = {node: f"10.98.{node}.2" for node in self.brokers + self.controllers}
+        self.bootstrap = ",".join(f"{self.hosts[it]}:{BROKER_PORT}" for it in self.brokers)
+        self.dirs_per_broker, self.min_isr = (2, 1) if is_large else (1, 2)
+        self.nodes = {}
+
+    def start(self):
+        compile_shim(self.scratch)
+        create_network(self.scratch, self.hosts, self)
+        parent = Path(self.enter_context(tempfile.TemporaryDirectory(dir=node_disks.default_parent())))
+        count = len(self.brokers) * self.dirs_per_broker
+        self.disks = self.enter_context(node_disks.mounted("cloud", parent / "disks", range(count)))
+        self.enter_context(node_disks.usual_writeback(self.disks))
+        for node in self.hosts:
+            own = self.disks.directories[(node - 1) * self.dirs_per_broker :][: self.dirs_per_broker]
+            self.configure(node, [it / "data" for it in own] or [parent / str(node)])
+            self.start_node(node)
+        self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0})
+        self.callback(delattr, self, "admin")
+        wait_until("all brokers run", lambda: len(self.admin.list_topics(timeout=120).brokers) == len(self.brokers))
+
+    def configure(self, node, directories):
+        host, path = self.hosts[node], self.scratch / f"node-{node}.properties"
+        roles = {"broker": f"PLAINTEXT://{host}:{BROKER_PORT}"} if node in self.brokers else {}
+        roles |= {"controller": f"CONTROLLER://{host}:{CONTROLLER_PORT}"} if node in self.controllers else {}
+        settings = {
+            "node.id": node,
+            "process.roles": ",".join(roles),
+            "listeners": ",".join(roles.values()),
+            "controller.listener.names": "CONTROLLER",
+            "controller.quorum.voters": ",".join(f"{it}@{self.hosts[it]}:{CONTROLLER_PORT}" for it in self.controllers),
+            "log.dirs": ",".join(map(str, directories)),
+            "min.insync.replicas": self.min_isr,
+        }
+        path.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+        if self.is_kafka:
+            command = [KAFKA, "run", "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", path]
+            subprocess.run(command, check=True, capture_output=True)
+
+    def spawn(self, name, *command):
+        with open(self.scratch / f"{name}.out", "a") as out, open(self.scratch / f"{name}.log", "a") as log:
+            process = subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, stdout=out, stderr=log)
+        self.callback(process.wait)
+        self.callback(process.kill)
+        return process
+
+    def start_node(self, node):
+        jackdaw = [os.environ["JACKDAW_BIN"], "serve", "--config"]
+        program = ["KAFKA_TOOL_HEAP=1G", KAFKA, "run", "kafka.Kafka"] if self.is_kafka else jackdaw
+        command = ["nsenter", f"--net={self.scratch}/net-{node}", "env", f"LD_PRELOAD={self.scratch}/shim.so"]
+        command += [f"SYNC_DELAY={self.delay_file(node)}", *program, self.scratch / f"node-{node}.properties"]
+        self.nodes[node] = self.spawn(f"node-{node}", *command)
+
+    def stop_node(self, node):
+        self.nodes[node].send_signal(signal.SIGTERM)
+        self.nodes[node].wait(300)
+
+    def delay_file(self, node):
+        return self.scratch / f"node-{node}.delay"
+
+    def jackdaw(self, arguments, must_succeed=True):
+        command = [os.environ["JACKDAW_BIN"], *arguments.split(), "--bootstrap-server", self.bootstrap]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=600)
+        if result.returncode and must_succeed:
+            raise Failure(f"jackdaw {arguments}: {result.stderr}")
+        return result.stdout
+
+    def partitions(self):
+        """The leader, the replicas and the ISR of each partition."""
+        topics = self.admin.list_topics(timeout=60).topics
+        found = ((name, it) for name, topic in topics.items() for it in topic.partitions.values())
+        return {(name, it.id): (it.leader, it.replicas, set(it.isrs)) for name, it in found}
+
+    def warnings(self):
+        files = [self.scratch / f"node-{node}.{suffix}" for node in self.hosts for suffix in ("log", "out")]
+        lines = ((it.stem, line) for it in files for line in it.read_text(errors="replace").splitlines())
+        return {f"{node}: {line}" for node, line in lines if re.search(r"\b(WARN|ERROR)\b", line)}
+
+
+class Changes:
+    """Polls the metadata, and counts the ISR shrinks and leader changes that no restart explains."""
+
+    def __init__(self, cluster):
+        self.cluster, self.counts, self.restarting = cluster, Counter(), set()
+        self.partitions, self.polls, self.ended = cluster.partitions(), 0, threading.Event()
+        thread = threading.Thread(target=self.poll)
+        thread.start()
+        cluster.callback(thread.join)
+        cluster.callback(self.ended.set)
+
+    def poll(self):
+        # Brokers apply a change at different moments, so the responses can go back to an earlier state.
+        seen = {}
+        while not self.ended.wait(0.5):
+            try:
+                current = self.cluster.partitions()
+            except KafkaException:
+                continue
+            for key, (leader, replicas, isr) in current.items():
+                old_leader, _, old_isr = self.partitions.get(key, (-1, [], set()))
+                if old_leader < 0 or leader < 0 or seen.get(key) == (leader, isr):
+                    continue
+                self.counts["shrinks"] += bool(old_isr.intersection(replicas) - isr - self.restarting)
+                self.counts["leaders"] += leader not in (old_leader, replicas[0]) and old_leader not in self.restarting
+            seen = {key: (leader, isr) for key, (leader, _, isr) in self.partitions.items()}
+            self.partitions, self.polls = current, self.polls + 1
+
+    def await_full_isrs(self):
+        polls = self.polls
+
+        def are_full():
+            is_full = (leader > 0 and isr == set(replicas) for leader, replicas, isr in self.partitions.values())
+            return self.polls > polls + 1 and all(is_full)
+
+        wait_until("all ISRs are full", are_full, 600)
