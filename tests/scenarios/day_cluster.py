@@ -32,7 +32,7 @@ class Cluster(ExitStack):
         super().__init__()
         self.scratch, self.is_kafka = scratch, is_kafka
         self.brokers, self.controllers = ([1, 2, 3, 4, 5], [6, 7, 8]) if is_large else ([1, 2, 3], [1, 2, 3])
-        self.hosts = {node: f"10.98.{node}.2" for node in self.brokers + self.controllers}
+        self.hosts = {node: f"10.99.{node}.2" for node in self.brokers + self.controllers}
         self.bootstrap = ",".join(f"{self.hosts[it]}:{BROKER_PORT}" for it in self.brokers)
         self.dirs_per_broker, self.min_isr = (2, 1) if is_large else (1, 2)
         self.nodes = {}

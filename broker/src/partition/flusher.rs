@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use jackdaw_balancer::disks::Space;
 use jackdaw_broker_core::clock::Clock;
-use jackdaw_broker_core::health::directory::Sample;
+use jackdaw_broker_core::health::directory::{Sample, TOLERANCE};
 use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Mutex, MutexGuard};
@@ -158,10 +158,12 @@ impl Flusher {
         self.dir.is_online() && !self.is_hung()
     }
 
-    /// What the directory has done since the last call. Takes no lock that is held during IO.
-    pub(crate) fn sample(&self, scheduling: Duration) -> Sample {
+    /// What the directory has done since the last call. `is_outrun` is called only after a delay. Takes no lock that is held during IO.
+    pub(crate) fn sample(&self, scheduling: Duration, is_outrun: impl FnOnce() -> bool) -> Sample {
+        let disk = self.commit_syncs.lock().sample(self.clock.monotonic(), self.queue.blocked_appends());
         Sample {
-            disk: self.commit_syncs.lock().sample(self.clock.monotonic(), self.queue.blocked_appends()),
+            disk,
+            is_outrun: disk.is_some_and(|delay| delay > TOLERANCE) && is_outrun(),
             scheduling,
             have_operations_ended: self.dir.poll_operations(),
             have_bulk_operations_ended: self.dir.poll_bulk_operations(),

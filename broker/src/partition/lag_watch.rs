@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::role::Leading;
-use super::{Partition, View};
+use super::{Flusher, Partition, View};
 
 impl Partition {
     /// Includes this partition in the next check. Must follow each change of its log or of its leader state.
@@ -34,6 +34,16 @@ impl View {
     pub(crate) fn unsettled_partitions(&self) -> Vec<Arc<Partition>> {
         let watched = self.lag_watched.lock().clone();
         watched.iter().filter_map(|partition| partition.upgrade()).filter(|partition| !partition.is_settled()).collect()
+    }
+
+    /// Whether the producers of a partition in this directory outrun all of its followers.
+    pub(crate) fn is_outrun(&self, directory: &Arc<Flusher>) -> bool {
+        let (watched, now) = (self.lag_watched.lock().clone(), self.now());
+        watched.iter().filter_map(|partition| partition.upgrade()).any(|partition| {
+            let end = partition.log().log_end_offset();
+            partition.with_leader(|leader| leader.is_outrun(end, now)) == Some(true)
+                && Arc::ptr_eq(&partition.flusher(), directory)
+        })
     }
 
     /// Proposes ISR changes for the partitions that have changed since the last call, or that were not settled then. Returns

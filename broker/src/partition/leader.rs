@@ -20,7 +20,7 @@ mod session;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::health::TICK;
+use jackdaw_broker_core::health::{SILENCE, TICK};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 
 use super::throttle::Allowance;
@@ -614,6 +614,16 @@ impl Leader {
         // Below the minimum nothing is committed any more: it would join again at once, and leave again, without end.
         self.set_stuck(&removed);
         self.propose_change(around, added, removed)
+    }
+
+    /// Whether the ISR has followers, and all of them advance, but have been behind the log's `end` for a while.
+    pub(super) fn is_outrun(&self, end: i64, now: Duration) -> bool {
+        let is_outrun = |f: &Follower| {
+            f.end < Some(end)
+                && f.caught_up_at().is_none_or(|at| at + SILENCE < now)
+                && f.stands_since.is_some_and(|at| now < at + 2 * SILENCE)
+        };
+        self.has_successor() && self.followers.iter().filter(|f| self.counts(f.id)).all(is_outrun)
     }
 
     /// `last_request` returns when the last request of a broker arrived.

@@ -7,6 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::controller::log_election::locate;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
@@ -40,8 +41,9 @@ struct Fetchers {
 /// How often it is looked whether there shall be more fetchers, or fewer.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// A move interrupts both fetchers, so the replicas that catch up within this time return together.
-const RETURN_DELAY: Duration = Duration::from_secs(1);
+/// A move interrupts both fetchers, so the replicas that catch up within this time return together. Until then, their commits wait
+/// for the catch-up of the others.
+const RETURN_DELAY: Duration = Duration::from_millis(50);
 
 /// Runs until its task is dropped, and all fetchers with it.
 pub(super) async fn run(broker: Arc<Broker>) {
@@ -94,6 +96,19 @@ impl Fetchers {
         keys.into_iter().for_each(|key| self.relocate(key, Move::Reconfigured));
     }
 
+    /// A replica outside the ISR may be far behind, and even its first response must not delay the others.
+    fn first_traffic(&self, partition: &Partition) -> Traffic {
+        // The published image follows the roles.
+        let catalog = self.broker.topics.quorum().catalog();
+        let state = locate(catalog.image(), (partition.topic_id(), partition.index()));
+        match Traffic::InSync.of(partition) {
+            Traffic::InSync if state.is_some_and(|(_, it)| !it.isr.contains(&self.broker.node_id())) => {
+                Traffic::CatchUp
+            }
+            traffic => traffic,
+        }
+    }
+
     fn note_move(&mut self, key: Key, cause: Move) {
         if cause == Move::To(Traffic::CatchUp) {
             self.caught_up.remove(&key);
@@ -133,7 +148,7 @@ impl Fetchers {
         let key = (partition.topic_id(), partition.index());
         let place = match task {
             RoleTask::Follow { leader, .. } => {
-                Some((leader, dir_of(&partition), self.index_of(&key), Traffic::InSync.of(&partition)))
+                Some((leader, dir_of(&partition), self.index_of(&key), self.first_traffic(&partition)))
             }
             RoleTask::Lead | RoleTask::Wait => None,
         };

@@ -60,14 +60,15 @@ impl Backoffs {
         self.add(now, broker, |it| it.was_unreachable = true);
     }
 
-    /// A heartbeat has reported whether the broker has a degraded directory.
-    pub fn note_heartbeat(&mut self, now: Duration, broker: BrokerAndEpoch, is_degraded: bool) {
+    /// A heartbeat has reported whether the broker has a degraded directory. Returns whether that is a new verdict.
+    pub fn note_heartbeat(&mut self, now: Duration, broker: BrokerAndEpoch, is_degraded: bool) -> bool {
         let history = self.history(now, broker);
         if is_degraded && !history.is_degraded {
             self.add(now, broker, |it| it.is_degraded = true);
         } else if history.is_degraded {
             self.0.insert(broker.0, History { is_degraded, expires_at: now + EXPIRY, ..history });
         }
+        is_degraded && !history.is_degraded
     }
 
     /// Whether the backoff of this controller's own broker has passed since its last resignation.

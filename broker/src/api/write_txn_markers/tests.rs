@@ -55,7 +55,7 @@ async fn a_marker_ends_the_transaction_in_each_partition_that_is_named() {
     let codes = end(&test, marker(3, 1), &[("t", &[1, 0, 1, 2]), ("nowhere", &[0])]).await;
     assert_eq!(codes, [vec![0, 0, Code::UnknownTopicOrPartition.code()], vec![Code::UnknownTopicOrPartition.code()]]);
     assert_eq!((stable(&test, 0), stable(&test, 1)), (2, 2));
-    let log = test.broker().topics.find("t", 0).unwrap().log().flushed_offset();
+    let log = test.broker().topics.find("t", 0).unwrap().log().durable_offset();
     assert_eq!(log, 2, "the marker is on the disk when it is answered");
 }
 

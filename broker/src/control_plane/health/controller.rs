@@ -24,11 +24,11 @@ pub(crate) fn receive(
     leaving: &[PartitionId],
 ) -> DelayReport {
     let (now, sender) = (broker.clock.monotonic(), (beat.broker, beat.epoch));
-    let verdicts = {
-        let mut liveness = broker.members.liveness.lock();
-        liveness.backoffs().note_heartbeat(now, sender, delays.as_ref().is_some_and(|it| !it.degraded.is_empty()));
-        liveness.backoffs().verdicts(now, sender)
-    };
+    let is_degraded = delays.as_ref().is_some_and(|it| !it.degraded.is_empty());
+    if broker.members.liveness.lock().backoffs().note_heartbeat(now, sender, is_degraded) {
+        tracing::warn!(broker = beat.broker, "removing the replicas of a degraded log directory from their ISRs");
+    }
+    let verdicts = broker.members.liveness.lock().backoffs().verdicts(now, sender);
     let (response, degraded) = {
         let (catalog, mut reports) = (broker.topics.quorum().catalog(), broker.members.delays.lock());
         reports.add(now, sender, delays, &beat.missed);
@@ -42,14 +42,7 @@ pub(crate) fn receive(
         Some(_) if !leaving.is_empty() => step_down::without_degraded(image, beat.broker, leaving, &degraded, defaults),
         _ => Vec::new(),
     });
-    if partitions > 0 {
-        broker.topics.changes().count_removals(Removal::Slow, partitions);
-        tracing::warn!(
-            broker = beat.broker,
-            partitions,
-            "removed the replicas of a degraded log directory from their ISRs"
-        );
-    }
+    broker.topics.changes().count_removals(Removal::Slow, partitions);
     response
 }
 

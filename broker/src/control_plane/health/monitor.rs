@@ -58,7 +58,8 @@ fn sample(broker: &Broker, scheduling: Duration) {
         (broker.flushers(), Settings::of(&broker.config()), broker.lifecycle.delays.lock().peers);
     broker.topics.view().set_stall_max(settings.stall_max);
     let mut health = broker.lifecycle.health.lock();
-    let samples = Vec::from_iter(flushers.iter().map(|flusher| flusher.sample(scheduling)));
+    let samples =
+        Vec::from_iter(flushers.iter().map(|it| it.sample(scheduling, || broker.topics.view().is_outrun(it))));
     let can_leave = |at: usize| !replicas_that_can_leave(broker, |it| std::ptr::eq(it, &*flushers[at])).is_empty();
     health.check_directories(broker.clock.monotonic(), &samples, (settings, peers), can_leave);
 }

@@ -18,8 +18,8 @@ fn verdicts_of_all_kinds_add_up_until_a_restart_or_ten_healthy_minutes() {
     let mut backoffs = Backoffs::default();
     backoffs.note_fenced(at(0), BROKER);
     backoffs.note_unreachable(at(1), BROKER);
-    (2..2_000).for_each(|second| backoffs.note_heartbeat(at(second), BROKER, true));
-    (2_000..2_500).for_each(|second| backoffs.note_heartbeat(at(second), BROKER, false));
+    (2..2_000).for_each(|second| _ = backoffs.note_heartbeat(at(second), BROKER, true));
+    (2_000..2_500).for_each(|second| _ = backoffs.note_heartbeat(at(second), BROKER, false));
     assert_eq!([2_599, 2_600].map(|second| backoffs.verdicts(at(second), BROKER)), [3, 0]);
     assert_eq!(backoffs.verdicts(at(2_500), (1, 8)), 0);
 }

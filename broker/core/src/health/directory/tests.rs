@@ -7,8 +7,13 @@ const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
 }
 
-const IDLE: Sample =
-    Sample { disk: None, scheduling: ms(1), have_operations_ended: true, have_bulk_operations_ended: true };
+const IDLE: Sample = Sample {
+    disk: None,
+    is_outrun: false,
+    scheduling: ms(1),
+    have_operations_ended: true,
+    have_bulk_operations_ended: true,
+};
 const FAST: Sample = syncs(2);
 const SLOW: Sample = syncs(200);
 const BLOCKED: Sample = Sample { have_operations_ended: false, ..IDLE };
@@ -82,6 +87,13 @@ fn equally_slow_brokers_and_small_differences_degrade_nothing() {
         broker.run(syncs(own), 60_000);
         assert_eq!(broker.ejections, 0, "{own} ms against {peers} ms");
     }
+}
+
+#[test]
+fn burst_that_outruns_the_followers_too_degrades_nothing() {
+    let mut broker = Broker::beside(2);
+    broker.run(Sample { is_outrun: true, ..syncs(2_000) }, 60_000);
+    assert_eq!(broker.ejections, 0);
 }
 
 #[test]
