@@ -67,13 +67,13 @@ fn starved_controller_hands_over_the_quorum_and_its_partitions_until_it_is_healt
 #[test]
 fn disabling_the_rule_readmits_a_starved_replica_and_doctor_remembers_it() {
     let cluster = ClusterOptions::nodes(3).set("replica.lag.time.max.ms", 3_600_000).start();
-    cluster.create_topic("orders", 1, 3, &[]);
+    cluster.create_topic("orders", 1, 3, &[("min.insync.replicas", "2")]);
     let starved = cluster.controller() % 3 + 1;
     while_starved(&cluster, starved, || cluster.wait_isr("orders", 0, &others(&cluster, starved)));
     cluster.jackdaw(&["config", "set", "--all-brokers", "replica.slow.removal.enable=false"]);
     cluster.wait_isr("orders", 0, &cluster.ids());
     let summary = format!("of broker {starved} was degraded");
-    cluster.wait_for("the finding", |it| it.try_jackdaw(&["doctor"]).ok().filter(|it| it.contains(&summary)));
+    cluster.wait_for("the finding", |it| it.try_jackdaw(&["doctor"]).unwrap_or_else(|it| it).find(&summary));
 }
 
 #[test]

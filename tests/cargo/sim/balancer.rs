@@ -233,6 +233,18 @@ fn heal_fills_a_new_broker_across_a_failover_but_not_one_that_was_drained() {
 }
 
 #[test]
+fn degraded_broker_gets_neither_replicas_nor_leaders_until_it_has_recovered() {
+    let mut cluster = healed(&[ON]);
+    cluster.start(6);
+    cluster.balancer.observe_degraded([6].into(), cluster.now);
+    cluster.run(3);
+    assert_eq!(replicas_on(&cluster.image(), 6), 0);
+    cluster.balancer.observe_degraded([].into(), cluster.now);
+    cluster.run(3);
+    assert!(replicas_on(&cluster.image(), 6) > 10);
+}
+
+#[test]
 fn wider_tolerance_causes_fewer_moves() {
     let [narrow, wide] = ["5", "100"].map(|percent| {
         let mut cluster = healed(&[HEAL]);

@@ -69,7 +69,9 @@ fn a_frozen_follower_still_leaves_the_isr_and_returns() {
     fixture.cluster.pause(frozen);
     let id = send(&mut client, TOPIC, -1, [fixture.next()]);
     acknowledged(&mut client, id);
-    assert!(fixture.cluster.said(leader).contains("stalled followers are blocking acks=all"));
+    fixture
+        .cluster
+        .wait_for("the warning", |it| it.said(leader).contains("a follower sends no requests").then_some(()));
     fixture.cluster.resume(frozen);
     fixture.wait_for_pointers();
     fixture.assert_replicas();
