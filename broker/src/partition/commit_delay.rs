@@ -7,6 +7,9 @@ use jackdaw_broker_core::health::SILENCE;
 use jackdaw_broker_core::health::directory::TOLERANCE;
 use jackdaw_broker_core::limits::SLOW_APPEND;
 
+/// For each sample.
+const USUAL_RISE: Duration = Duration::from_micros(250);
+
 #[derive(Default)]
 pub(super) struct CommitSyncs {
     in_flight: usize,
@@ -14,6 +17,8 @@ pub(super) struct CommitSyncs {
     progressed_at: Duration,
     /// Since the last sample. One long flush beside fast syncs is no slow disk.
     fastest: Option<Duration>,
+    /// What the disk takes when nothing competes: it follows a faster sample at once, and a slower one within some seconds.
+    usual: Duration,
     /// When the last slow one ended, and its duration.
     last_slow: (Duration, Duration),
     /// When background work last ended a step, and its name.
@@ -33,10 +38,16 @@ impl CommitSyncs {
         self.in_flight -= 1;
         if let Some(duration) = duration {
             (self.progressed_at, self.fastest) = (now, Some(self.fastest.map_or(duration, |it| it.min(duration))));
-            if duration > SLOW_APPEND {
+            if duration > SLOW_APPEND + 2 * self.usual {
                 self.last_slow = (now, duration);
             }
         }
+    }
+
+    /// Ends an operation that is more than a sync, so its duration is no sample.
+    pub(super) fn end_unmeasured(&mut self, now: Duration) {
+        self.in_flight -= 1;
+        self.progressed_at = now;
     }
 
     /// The pause of background `work` after a step that began at `since`.
@@ -54,6 +65,9 @@ impl CommitSyncs {
     pub(super) fn sample(&mut self, now: Duration, blocked_appends: Duration) -> Option<Duration> {
         let blocked_syncs = if self.in_flight > 0 { now.saturating_sub(self.progressed_at) } else { Duration::ZERO };
         let if_long = |time: Duration| (time > TOLERANCE).then_some(time);
+        if let Some(fastest) = self.fastest {
+            self.usual = fastest.min(self.usual + USUAL_RISE);
+        }
         self.fastest.take().or(if_long(blocked_syncs)).max(if_long(blocked_appends))
     }
 }

@@ -616,13 +616,9 @@ impl Leader {
         self.propose_change(around, added, removed)
     }
 
-    /// Whether the ISR has followers, and all of them advance, but have been behind the log's `end` for a while.
+    /// Whether the ISR has followers, and all of them have been behind the log's `end` for a while.
     pub(super) fn is_outrun(&self, end: i64, now: Duration) -> bool {
-        let is_outrun = |f: &Follower| {
-            f.end < Some(end)
-                && f.caught_up_at().is_none_or(|at| at + SILENCE < now)
-                && f.stands_since.is_some_and(|at| now < at + 2 * SILENCE)
-        };
+        let is_outrun = |f: &Follower| f.end < Some(end) && f.caught_up_at().is_none_or(|at| at + SILENCE < now);
         self.has_successor() && self.followers.iter().filter(|f| self.counts(f.id)).all(is_outrun)
     }
 

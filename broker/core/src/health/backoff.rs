@@ -1,7 +1,8 @@
 //! The one backoff of each broker, which the controller keeps. Every verdict against the broker doubles it.
 //!
 //! Removing a broker that is only busy makes it and the others busier. So the backoff lengthens the deadline of its next probe, the
-//! time until its degraded directories rejoin, and the time between its resignations. A restart resets it.
+//! time until its degraded directories rejoin, and the time between its resignations. A restart resets it, and
+//! so does a new active controller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,15 +1,16 @@
 //! Whether a log directory is degraded, or hangs.
 //!
 //! A sample is slow if it is far above what every other broker has had in the last minute, so a delay that equal nodes have in turn
-//! blames none. Nor does a burst that its followers cannot keep up with either. The delays of slow samples add up, and healthy time is subtracted. A sum of `replica.stall.time.max.ms` degrades the
-//! directory, and restarts the time for which it must be healthy. So a shorter delay must last longer.
+//! blames none. Nor does a burst that its followers cannot keep up with either. The delays of slow samples add up, and healthy time is
+//! subtracted. A sum of `replica.stall.time.max.ms` degrades the directory, and restarts the time for which it must be healthy. So a
+//! shorter delay must last longer.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::TICK;
 use super::node::{Peers, Settings};
 use super::timer::Timer;
+use super::{SILENCE, TICK};
 
 /// A sample is slow above this many times the delay of the others, plus the tolerance.
 const FACTOR: u32 = 3;
@@ -111,11 +112,11 @@ impl Directory {
     }
 
     /// What the other brokers are compared with: the longest delay that has lasted a second in the last minute, or that is under a
-    /// second old.
+    /// second old. A past delay counts only up to [`SILENCE`], so one broker's hang does not hide the next one's.
     pub(super) fn recent_delay(&self) -> Duration {
         let second_from = |at: usize| self.delays.range(at..).take(SECOND).copied();
         let last_second = self.delays.len().saturating_sub(SECOND);
-        let sustained = (0..last_second).filter_map(|at| second_from(at).min());
+        let sustained = (0..last_second).filter_map(|at| second_from(at).min()).map(|it| it.min(SILENCE));
         sustained.chain(second_from(last_second)).max().unwrap_or_default()
     }
 

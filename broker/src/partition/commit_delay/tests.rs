@@ -38,3 +38,24 @@ fn background_work_pauses_for_as_long_as_a_slow_commit_during_its_step() {
     assert_eq!([0, 105].map(|since| syncs.pause_for("a move", ms(since), ms(120))), [ms(80), ms(0)]);
     assert_eq!([120, 121].map(|since| syncs.background_work_since(ms(since))), [Some("a move"), None]);
 }
+
+#[test]
+fn background_work_does_not_pause_for_what_the_disk_always_takes() {
+    let mut syncs = CommitSyncs::default();
+    let pauses = Vec::from_iter((0..50).map(|tick| ms(tick * 200)).map(|began| {
+        syncs.begin(began);
+        syncs.end(began + ms(30), Some(ms(30)));
+        syncs.sample(began + ms(100), ms(0));
+        syncs.pause_for("a move", began, began + ms(100))
+    }));
+    assert_eq!((pauses[0], pauses[49]), (ms(30), ms(0)));
+}
+
+#[test]
+fn truncation_counts_only_while_it_is_blocked() {
+    let mut syncs = CommitSyncs::default();
+    syncs.begin(ms(0));
+    syncs.begin(ms(0));
+    syncs.end_unmeasured(ms(190));
+    assert_eq!([200, 400].map(|now| syncs.sample(ms(now), ms(0))), [None, Some(ms(210))]);
+}

@@ -471,14 +471,15 @@ fn follower_whose_broker_sends_requests_is_not_stalled_without_any_progress() {
 }
 
 #[test]
-fn producers_outrun_a_leader_only_while_all_followers_advance_and_stay_behind() {
+fn producers_outrun_a_leader_only_while_all_followers_stay_behind() {
     let mut leader = leader(&[1, 2, 3]);
     fetch(&mut leader, 2, 100, 100, 1);
     fetch(&mut leader, 3, 100, 100, 1);
     assert!(!leader.is_outrun(900, at(2)), "the records have only just arrived");
     fetch(&mut leader, 2, 200, 900, 2);
     fetch(&mut leader, 3, 200, 900, 2);
-    assert_eq!([2, 4].map(|now| leader.is_outrun(900, at(now))), [true, false]);
+    assert!(leader.is_outrun(900, at(2)));
+    assert!(leader.is_outrun(900, at(6)), "a large record on a slow link moves no offset for seconds");
     fetch(&mut leader, 3, 900, 900, 2);
     assert!(!leader.is_outrun(900, at(2)));
 }
