@@ -351,14 +351,6 @@ impl Flusher {
         (result, ended - began)
     }
 
-    /// Runs the truncation of a follower's log. Its leader's commits wait for that, and on an idle disk nothing else would show a hang.
-    pub(crate) fn measure_truncation<T>(&self, truncate: impl FnOnce() -> T) -> T {
-        self.commit_syncs.lock().begin(self.clock.monotonic());
-        let result = truncate();
-        self.commit_syncs.lock().end_unmeasured(self.clock.monotonic());
-        result
-    }
-
     /// Runs a flush of logs in this directory, and records its duration.
     pub(super) fn timed<T>(&self, flush: impl FnOnce() -> T) -> T {
         let stopwatch = self.clock.stopwatch();
