@@ -80,6 +80,8 @@ enum Calls {
     ShareState,
     /// Registration and heartbeats, which must not wait for other requests or for the runtime that serves them.
     Heartbeats,
+    /// A follower's signs of life, which must not wait behind a request that waits for this follower.
+    Presence,
     /// Changes of mirrors, which may wait for a source cluster.
     Mirrors,
     /// Commits of uploads, which wait for the object store.
@@ -258,6 +260,11 @@ impl Channel {
     /// The connection for requests to a share coordinator.
     pub(crate) fn broker_for_share_state(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
         self.to_broker(image, broker, Calls::ShareState)
+    }
+
+    /// The connection on which a busy follower shows its leader that it is alive.
+    pub(crate) fn broker_for_presence(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
+        self.to_broker(image, broker, Calls::Presence)
     }
 
     /// The connection on which the metrics read high watermarks.

@@ -27,8 +27,8 @@ pub(super) fn empty_request(broker: &Broker) -> FetchRequest {
 
 /// Sends an empty request to `leader`, without waiting for the response.
 pub(crate) fn report_presence(broker: &Broker, leader: i32) {
-    if let Some(peer) = broker.channel.broker(&broker.topics.image(), leader) {
-        // A timeout closes the connection, which other requests share.
+    if let Some(peer) = broker.channel.broker_for_presence(&broker.topics.image(), leader) {
+        // A timeout closes the connection, which later reports share.
         let (request, timeout) =
             (empty_request(broker), Duration::from_millis(broker.config().broker_session_timeout_ms));
         spawn::task(async move { drop(peer.call(&request, FETCH_VERSION, timeout).await) });
