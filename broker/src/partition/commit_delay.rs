@@ -44,12 +44,6 @@ impl CommitSyncs {
         }
     }
 
-    /// Ends an operation that is more than a sync, so its duration is no sample.
-    pub(super) fn end_unmeasured(&mut self, now: Duration) {
-        self.in_flight -= 1;
-        self.progressed_at = now;
-    }
-
     /// The pause of background `work` after a step that began at `since`.
     pub(super) fn pause_for(&mut self, work: &'static str, since: Duration, now: Duration) -> Duration {
         self.last_work = Some((now, work));

@@ -50,12 +50,3 @@ fn background_work_does_not_pause_for_what_the_disk_always_takes() {
     }));
     assert_eq!((pauses[0], pauses[49]), (ms(30), ms(0)));
 }
-
-#[test]
-fn truncation_counts_only_while_it_is_blocked() {
-    let mut syncs = CommitSyncs::default();
-    syncs.begin(ms(0));
-    syncs.begin(ms(0));
-    syncs.end_unmeasured(ms(190));
-    assert_eq!([200, 400].map(|now| syncs.sample(ms(now), ms(0))), [None, Some(ms(210))]);
-}
