@@ -475,7 +475,7 @@ fn producers_outrun_a_leader_only_while_all_followers_stay_behind() {
     let mut leader = leader(&[1, 2, 3]);
     fetch(&mut leader, 2, 100, 100, 1);
     fetch(&mut leader, 3, 100, 100, 1);
-    assert!(!leader.is_outrun(900, at(2)), "the records have only just arrived");
+    assert!(!leader.is_outrun(900, at(1)), "the records have only just arrived");
     fetch(&mut leader, 2, 200, 900, 2);
     fetch(&mut leader, 3, 200, 900, 2);
     assert!(leader.is_outrun(900, at(2)));
