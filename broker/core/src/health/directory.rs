@@ -8,9 +8,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use super::TICK;
 use super::node::{Peers, Settings};
 use super::timer::Timer;
-use super::{SILENCE, TICK};
 
 /// A sample is slow above this many times the delay of the others, plus the tolerance.
 const FACTOR: u32 = 3;
@@ -112,11 +112,11 @@ impl Directory {
     }
 
     /// What the other brokers are compared with: the longest delay that has lasted a second in the last minute, or that is under a
-    /// second old. A past delay counts only up to [`SILENCE`], so one broker's hang does not hide the next one's.
+    /// second old.
     pub(super) fn recent_delay(&self) -> Duration {
         let second_from = |at: usize| self.delays.range(at..).take(SECOND).copied();
         let last_second = self.delays.len().saturating_sub(SECOND);
-        let sustained = (0..last_second).filter_map(|at| second_from(at).min()).map(|it| it.min(SILENCE));
+        let sustained = (0..last_second).filter_map(|at| second_from(at).min());
         sustained.chain(second_from(last_second)).max().unwrap_or_default()
     }
 

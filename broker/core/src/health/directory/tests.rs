@@ -123,16 +123,6 @@ fn delay_counts_for_a_minute_only_if_it_has_lasted_a_second() {
 }
 
 #[test]
-fn hang_that_is_over_does_not_hide_that_of_another_broker() {
-    let [mut first, mut second] = [(); 2].map(|()| Broker::beside(2));
-    (1..100).for_each(|tick| first.add(TICK, syncs(tick * 200)));
-    first.run(FAST, 1_000);
-    second.peers_delay = first.node.recent_delay();
-    (1..15).for_each(|tick| second.add(TICK, syncs(tick * 200)));
-    assert!(second.node.has_degraded());
-}
-
-#[test]
 fn directory_whose_replicas_must_stay_is_neither_degraded_nor_a_reason_to_resign() {
     let mut broker = Broker { can_leave: false, ..Broker::beside(2) };
     broker.run(SLOW, 60_000);
