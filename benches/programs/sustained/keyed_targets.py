@@ -156,7 +156,9 @@ def verdict(target: Target, values: Sequence[float]) -> str:
     return f"{with_range(values)}: {'met' if target.row.is_met(median(values)) else 'missed'}"
 
 
-def tables(targets: Sequence[Target], binaries: Sequence[str], samples: Samples, kinds: Iterable[type] = COLUMNS) -> str:
+def tables(
+    targets: Sequence[Target], binaries: Sequence[str], samples: Samples, kinds: Iterable[type] = COLUMNS
+) -> str:
     """The steps of these `kinds`, and the targets."""
     lines = [line for kind in kinds for line in step_table(kind, steps_of(targets), binaries, samples)]
     lines += head("result", *binaries, "target")
