@@ -137,6 +137,8 @@ pub struct Members {
     pub(crate) leaders_missed: Notify,
     pub(crate) news: Notify,
     pub(crate) log_elections: Mutex<LogElections>,
+    /// Differs after a restart, which loses those reports, and in which the only voter keeps its term.
+    pub(crate) log_reports_id: u64,
     /// Notified with each report for `log_elections`.
     pub(crate) logs_reported: Condvar,
     /// A report or a change of the metadata may allow an election.
@@ -191,6 +193,7 @@ impl Members {
             is_first_controller: AtomicBool::new(false),
             leaders_missed: Notify::new(),
             log_elections: Mutex::default(),
+            log_reports_id: rand::random(),
             logs_reported: Condvar::new(),
             elections_due: Arc::default(),
             write_times: Mutex::default(),

@@ -29,7 +29,7 @@ pub(crate) fn lock(broker: &Broker) -> MutexGuard<'_, LogElections> {
     elections
 }
 
-/// Stores a broker's reports, and returns the controller's term.
+/// Stores a broker's reports, and returns a number that changes whenever the controller may have lost the earlier ones.
 ///
 /// # Errors
 /// Outside: this is not the active controller. Inside: the broker epoch is stale.
@@ -45,7 +45,7 @@ pub(crate) fn report(
         members.logs_reported.notify_all();
         members.elections_due.notify_one();
     }
-    Ok(stored.map(|()| term))
+    Ok(stored.map(|()| term.wrapping_add(members.log_reports_id)))
 }
 
 /// The state of the elections of the partitions that `is_wanted` selects, listing at most `limit` of them.
@@ -144,3 +144,6 @@ fn log_wait(overview: &Overview, now: Duration, logged: &mut Option<(Duration, B
          --unclean` elects without them, and loses the records that only they have"
     );
 }
+
+#[cfg(test)]
+mod tests;

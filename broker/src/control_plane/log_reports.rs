@@ -41,7 +41,7 @@ struct Reporter {
     broker: Arc<Broker>,
     /// What the controller has accepted.
     sent: Leaderless<Option<ReplicaState>>,
-    /// The broker epoch and the controller's term of those reports.
+    /// The broker epoch of those reports, and the number with which the controller has accepted them.
     session: Option<(i64, u64)>,
 }
 

@@ -57,7 +57,7 @@ tagged_fields! {
         LOAD_REPORT: Json<1_048_576> = FIRST + 4, "Instead of topics: the disks and the changed loads (`loads::Report`).";
     }
     AlterPartitionResponse in AlterPartition Response {
-        LOG_REPORTS_TERM: u64 = FIRST + 1, "The term of the controller that has stored the `LOG_REPORTS`.";
+        LOG_REPORTS_TERM: u64 = FIRST + 1, "Changes when the controller may have lost earlier `LOG_REPORTS`.";
         COPY_IDS_VERSION: u64 = FIRST + 3, "The version of the metadata that has the `COPY_IDS`.";
         LOAD_IS_STORED: bool = FIRST + 4, "Whether the controller has stored the `LOAD_REPORT`. If not, it needs a full one.";
     }
