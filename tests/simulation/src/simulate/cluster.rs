@@ -314,7 +314,7 @@ fn blamed(node: usize, line: &str) -> Vec<usize> {
     }
     let field = VERDICTS.iter().find(|(text, _)| line.contains(text)).and_then(|(_, name)| line.split_once(name));
     // One id, a list of them, or a map from the first one.
-    let ids = field.and_then(|(_, rest)| rest.split(|it: char| it == ':' || it.is_alphabetic()).next());
+    let ids = field.and_then(|(_, rest)| rest.split(|it: char| ":(".contains(it) || it.is_alphabetic()).next());
     ids.into_iter()
         .flat_map(|ids| ids.split(|it: char| !it.is_ascii_digit()))
         .filter_map(|id| id.parse().ok())
