@@ -21,6 +21,10 @@ impl Log {
     /// A full disk fails it if the start is within a segment, and removing the deleted segments frees no block for it.
     #[doc(hidden)]
     pub fn sync_log_start(&self) -> Result<(), StorageError> {
+        // Before its first flush, a power failure can take the whole directory, and the journal restores only the records.
+        if self.durable_log_start() < self.log_start_offset() && self.writer.lock().fresh {
+            self.flush()?;
+        }
         let _flushing = self.flush_lock.lock();
         let start = self.log_start_offset();
         if self.durable_log_start() >= start {

@@ -272,6 +272,16 @@ fn first_records_of_a_hundred_new_logs_take_one_sync_and_outlast_a_power_cut() {
 }
 
 #[test]
+fn deleted_records_of_a_new_log_stay_deleted_after_a_power_cut() {
+    let (machine, logs) = with_new_logs(1);
+    logs[0].set_high_watermark(1);
+    assert!(journal(&machine.dir, &logs[0], "second"));
+    logs[0].delete_records_before(1).unwrap();
+    logs[0].sync_log_start().unwrap();
+    machine.after_cuts(|left| assert_eq!(only_log(&open(left, &machine.config)).log_start_offset(), 1));
+}
+
+#[test]
 fn power_cut_while_replay_recreates_a_log_loses_no_record() {
     for operations in 0.. {
         let (machine, _) = with_new_logs(1);
