@@ -108,6 +108,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
 const MEANWHILE: &[(&str, &str, &str)] = &[
     ("README.md", "Kill the broker (`kill -9`", "again jackdaw-data"),
     ("docs/reference/data-formats.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
+    ("docs/reference/failover.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/compaction.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/topic-backups.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/durability.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),

@@ -145,12 +145,12 @@ impl Nodes {
         }
         let before = self.cluster.said(1).len();
         self.cluster.start_node(2);
-        let joined = |line: &str| match line.split_once(" updated=") {
-            Some((_, count)) => count.split(' ').next().unwrap().parse().unwrap(),
-            None => i32::from(line.contains("joined=[2]")),
+        let joined = |line: &str| {
+            let (_, count) = line.split_once("has caught up follower=2 partitions=")?;
+            count.split(' ').next()?.parse::<i32>().ok()
         };
         self.cluster.wait_for("the ISR", |it| {
-            (it.said(1)[before..].lines().map(joined).sum::<i32>() >= partitions).then_some(())
+            (it.said(1)[before..].lines().filter_map(joined).sum::<i32>() >= partitions).then_some(())
         });
     }
 

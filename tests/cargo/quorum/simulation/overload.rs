@@ -80,8 +80,8 @@ async fn leader_stays_while_a_large_command_crosses_slow_links() {
     let world = World::of(3, 4).await;
     let (leader, before) = (world.leader().await.1, term(&world).await);
     world.net.lock().time_per_byte = Duration::from_micros(10);
-    let proposal = leader.propose(command(0, &"x".repeat(500_000)));
-    let reply = tokio::time::timeout(Duration::from_secs(60), proposal).await.unwrap();
+    // 2.5 s: longer than an election timeout, and shorter than the request timeout.
+    let reply = leader.propose(command(0, &"x".repeat(250_000))).await;
     assert!(reply.is_ok(), "{reply:?}");
     assert_eq!(term(&world).await, before);
 }
