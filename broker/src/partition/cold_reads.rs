@@ -1,4 +1,6 @@
 //! Loads records that are not in the page cache, on a bounded number of threads for each log directory.
+//!
+//! Consumers' loads yield to the commits on their disk, which a backfill would otherwise delay until the directory is degraded.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,12 +21,13 @@ const RESERVED_FOR_FOLLOWERS: usize = 2;
 pub(crate) struct Permits {
     shared: Arc<Semaphore>,
     reserved: Arc<Semaphore>,
+    dir: Option<Arc<Flusher>>,
 }
 
 impl Permits {
-    fn new() -> Permits {
+    pub(super) fn new(dir: Option<Arc<Flusher>>) -> Permits {
         let shared = Arc::new(Semaphore::new(limits::COLD_READERS - RESERVED_FOR_FOLLOWERS));
-        Permits { shared, reserved: Arc::new(Semaphore::new(RESERVED_FOR_FOLLOWERS)) }
+        Permits { shared, reserved: Arc::new(Semaphore::new(RESERVED_FOR_FOLLOWERS)), dir }
     }
 
     fn try_acquire(&self, reader: Reader) -> Option<OwnedSemaphorePermit> {
@@ -32,31 +35,41 @@ impl Permits {
         reserved.or_else(|| self.shared.clone().try_acquire_owned().ok())
     }
 
-    async fn acquire(self, reader: Reader) -> Option<OwnedSemaphorePermit> {
+    async fn acquire(&self, reader: Reader) -> Option<OwnedSemaphorePermit> {
         tokio::select! {
             biased;
-            permit = self.reserved.acquire_owned(), if reader == Reader::Replica => permit.ok(),
-            permit = self.shared.acquire_owned() => permit.ok(),
+            permit = self.reserved.clone().acquire_owned(), if reader == Reader::Replica => permit.ok(),
+            permit = self.shared.clone().acquire_owned() => permit.ok(),
         }
     }
 
     /// Runs `work` on a thread that may block, once a permit is free.
     pub(crate) async fn run(self, reader: Reader, work: impl FnOnce() + Send + 'static) {
-        let _ = spawn(self.acquire(reader).await, work).await;
+        let permit = self.acquire(reader).await;
+        let _ = self.spawn(permit, reader, work).await;
     }
-}
 
-/// Runs `work` even if the handle is dropped, so the thread holds the permit. The panic hook logs a panic.
-fn spawn(permit: Option<OwnedSemaphorePermit>, work: impl FnOnce() + Send + 'static) -> JoinHandle<()> {
-    spawn::blocking(move || {
-        work();
-        drop(permit);
-    })
+    /// Runs `work` even if the handle is dropped, so the thread holds the permit. The panic hook logs a panic.
+    fn spawn(
+        &self,
+        permit: Option<OwnedSemaphorePermit>,
+        reader: Reader,
+        work: impl FnOnce() + Send + 'static,
+    ) -> JoinHandle<()> {
+        let yields_on = self.dir.clone().filter(|_| reader == Reader::Consumer);
+        spawn::blocking(move || {
+            match yields_on {
+                Some(dir) => dir.run_and_yield("consumers' reads from the disk", work),
+                None => work(),
+            }
+            drop(permit);
+        })
+    }
 }
 
 /// The permits of all log directories, and the reader of the object store.
 pub(crate) struct ColdReads {
-    dirs: Vec<(Arc<Flusher>, Permits)>,
+    dirs: Vec<Permits>,
     /// For work that names no directory.
     other: Permits,
     pub(crate) tiered: Arc<TieredReads>,
@@ -64,13 +77,13 @@ pub(crate) struct ColdReads {
 
 impl ColdReads {
     pub(crate) fn new(dirs: &[Arc<Flusher>], tiered: Arc<TieredReads>) -> ColdReads {
-        let dirs = dirs.iter().map(|dir| (dir.clone(), Permits::new())).collect();
-        ColdReads { dirs, other: Permits::new(), tiered }
+        let dirs = dirs.iter().map(|dir| Permits::new(Some(dir.clone()))).collect();
+        ColdReads { dirs, other: Permits::new(None), tiered }
     }
 
     pub(crate) fn permits(&self, dir: Option<&Arc<Flusher>>) -> Permits {
-        let own = self.dirs.iter().find(|(known, _)| dir.is_some_and(|dir| Arc::ptr_eq(known, dir)));
-        own.map_or(&self.other, |(_, permits)| permits).clone()
+        let is_own = |it: &&Permits| it.dir.as_ref().zip(dir).is_some_and(|(known, dir)| Arc::ptr_eq(known, dir));
+        self.dirs.iter().find(is_own).unwrap_or(&self.other).clone()
     }
 }
 
@@ -95,7 +108,7 @@ impl Load {
         let done = is_done.clone();
         // Not left to the task: the response may be sent, and this load dropped, before the task is first polled.
         let started = match permits.try_acquire(reader) {
-            Some(permit) => Ok(spawn(Some(permit), work)),
+            Some(permit) => Ok(permits.spawn(Some(permit), reader, work)),
             None => Err(work),
         };
         let task = spawn::task(async move {

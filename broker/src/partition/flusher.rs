@@ -179,6 +179,13 @@ impl Flusher {
         pause
     }
 
+    /// Runs one `step` of `work`, and then blocks for its [pause](Flusher::pause_for_commits).
+    pub(crate) fn run_and_yield(&self, work: &'static str, step: impl FnOnce()) {
+        let mut began = self.clock.monotonic();
+        step();
+        std::thread::sleep(self.pause_for_commits(work, &mut began));
+    }
+
     /// The background work that has run since then.
     pub(crate) fn background_work_since(&self, since: Duration) -> Option<&'static str> {
         self.commit_syncs.lock().background_work_since(since)

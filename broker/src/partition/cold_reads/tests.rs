@@ -18,7 +18,7 @@ async fn consumers_that_fill_a_directory_block_neither_its_followers_nor_other_r
 #[tokio::test]
 async fn a_dropped_load_runs_unless_it_waits_for_a_permit() {
     for is_queued in [false, true] {
-        let permits = Permits::new();
+        let permits = Permits::new(None);
         let _taken = is_queued.then(|| permits.take_shared());
         let (sender, has_run) = tokio::sync::oneshot::channel();
         drop(Load::start(permits, Reader::Consumer, 0, FetchWaiter::new(0), move || sender.send(()).unwrap()));

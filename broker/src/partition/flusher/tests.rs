@@ -7,6 +7,8 @@ use jackdaw_storage::{Append, LogDirOptions, Origin};
 use uuid::Uuid;
 
 use super::*;
+use crate::partition::Reader;
+use crate::partition::cold_reads::Permits;
 
 fn append(partition: &Partition) {
     let mut builder = BatchBuilder::new(Codec::None);
@@ -130,4 +132,22 @@ fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_
             assert_eq!((partition.log().durable_offset(), partition.log().log_end_offset()), (5, 5));
         }
     }
+}
+
+#[tokio::test]
+async fn consumers_read_from_the_disk_yields_to_a_slow_commit_and_a_followers_does_not() {
+    let dir = tempfile::tempdir().unwrap();
+    let (flusher, delay) = (partition_with(dir.path(), &[]).flusher(), Duration::from_millis(80));
+    let read_during_a_commit = async |reader| {
+        let (began, disk) = (flusher.clock.monotonic(), flusher.clone());
+        let commit = move || {
+            disk.commit_syncs.lock().begin(disk.clock.monotonic());
+            disk.commit_syncs.lock().end(disk.clock.monotonic(), Some(delay));
+        };
+        Permits::new(Some(flusher.clone())).run(reader, commit).await;
+        (flusher.clock.monotonic() - began, flusher.background_work_since(began))
+    };
+    assert_eq!(read_during_a_commit(Reader::Replica).await.1, None);
+    let (duration, work) = read_during_a_commit(Reader::Consumer).await;
+    assert!(duration >= delay && work.is_some(), "{duration:?}, {work:?}");
 }
