@@ -112,10 +112,8 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
             return;
         }
     };
-    let Ok(local) = stream.local_addr() else {
-        broker.connections.leave(id);
-        return;
-    };
+    let registration = Registration { broker: broker.clone(), id };
+    let Ok(local) = stream.local_addr() else { return };
     // Answers are small and complete: waiting for more to fill a packet only delays them.
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
@@ -124,8 +122,8 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
     let (local, listener, authenticated) = (plain(local), listener.clone(), OnceLock::new());
     let (login, worked) = (broker.authentication.login(&listener), Worked::default());
     let info = Arc::new(ConnectionInfo { id, peer, local, listener, serving, authenticated, login, worked });
-    let broker = broker.clone();
     spawn::task(async move {
+        let broker = &registration.broker;
         let deadline = tokio::time::sleep(limits::LOGIN).deadline();
         let admitted = tokio::select! {
             admitted = broker.tls.admit(stream, peer, &info.listener, deadline) => admitted,
@@ -141,12 +139,24 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
             let monitor = Box::new(Monitor::new(id, vitals.clone(), broker.clients.clone(), locality).into());
             monitor::scope(monitor, connection::run(stream, info, vitals, broker.clone(), deadline)).await;
         }
+    });
+}
+
+/// Releases what a connection holds, also if its task is dropped: those of a controller listener end with the quorum's runtime.
+struct Registration {
+    broker: Arc<Broker>,
+    id: u64,
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        let (broker, id) = (&self.broker, self.id);
         broker.retained_fetches.take(id);
         broker.fetch_sessions.connection_closed(id);
         broker.share_leader.connection_closed(id);
         broker.connections.leave(id);
         broker.members.connection_closed(broker.clock.monotonic(), id);
-    });
+    }
 }
 
 #[cfg(test)]

@@ -44,3 +44,18 @@ async fn several_acceptors_serve_a_listener_and_end_with_it() {
         tokio::task::yield_now().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn connection_whose_runtime_ends_does_not_delay_the_shutdown() {
+    let test = TestBroker::start(&[]).await;
+    let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let (stream, peer) = listener.accept().await.unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let entered = runtime.enter();
+    admit(stream, peer, &"PLAINTEXT".into(), test.broker());
+    drop(entered);
+    assert_eq!(test.broker().connections.count(), 1);
+    runtime.shutdown_background();
+    assert_eq!(test.broker().connections.count(), 0);
+}
