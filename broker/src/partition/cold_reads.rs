@@ -1,6 +1,4 @@
 //! Loads records that are not in the page cache, on a bounded number of threads for each log directory.
-//!
-//! Consumers' loads yield to the commits on their disk, which a backfill would otherwise delay until the directory is degraded.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,6 +19,7 @@ const RESERVED_FOR_FOLLOWERS: usize = 2;
 pub(crate) struct Permits {
     shared: Arc<Semaphore>,
     reserved: Arc<Semaphore>,
+    /// It is told of consumers' reads, which explain its slow commits.
     dir: Option<Arc<Flusher>>,
 }
 
@@ -56,12 +55,10 @@ impl Permits {
         reader: Reader,
         work: impl FnOnce() + Send + 'static,
     ) -> JoinHandle<()> {
-        let yields_on = self.dir.clone().filter(|_| reader == Reader::Consumer);
+        let dir = self.dir.clone().filter(|_| reader == Reader::Consumer);
         spawn::blocking(move || {
-            match yields_on {
-                Some(dir) => dir.run_and_yield("consumers' reads from the disk", work),
-                None => work(),
-            }
+            work();
+            dir.inspect(|dir| dir.note_consumer_read());
             drop(permit);
         })
     }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use jackdaw_balancer::disks::Space;
 use jackdaw_broker_core::clock::Clock;
+use jackdaw_broker_core::health::SILENCE;
 use jackdaw_broker_core::health::directory::{Sample, TOLERANCE};
 use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
@@ -61,6 +62,7 @@ pub struct Flusher {
     queue: DiskQueue,
     is_hung: AtomicBool,
     commit_syncs: Mutex<CommitSyncs>,
+    consumer_read_at: Mutex<Option<Duration>>,
     is_degraded: AtomicBool,
     space: Mutex<Option<Space>>,
     asked: Mutex<Asked>,
@@ -121,6 +123,7 @@ impl Flusher {
             supervisor,
             is_hung: AtomicBool::new(false),
             commit_syncs: Mutex::default(),
+            consumer_read_at: Mutex::default(),
             is_degraded: AtomicBool::new(false),
             space: Mutex::default(),
             asked: Mutex::default(),
@@ -160,10 +163,13 @@ impl Flusher {
 
     /// What the directory has done since the last call. `is_outrun` is called only after a delay. Takes no lock that is held during IO.
     pub(crate) fn sample(&self, scheduling: Duration, is_outrun: impl FnOnce() -> bool) -> Sample {
-        let disk = self.commit_syncs.lock().sample(self.clock.monotonic(), self.queue.blocked_appends());
+        let now = self.clock.monotonic();
+        let disk = self.commit_syncs.lock().sample(now, self.queue.blocked_appends());
+        // A backfill cannot yield as background work does, because the kernel's readahead fills the disk's queue.
+        let has_backfill = self.consumer_read_at.lock().is_some_and(|at| now < at + SILENCE);
         Sample {
             disk,
-            is_outrun: disk.is_some_and(|delay| delay > TOLERANCE) && is_outrun(),
+            is_overloaded: disk.is_some_and(|delay| delay > TOLERANCE) && (has_backfill || is_outrun()),
             scheduling,
             have_operations_ended: self.dir.poll_operations(),
             have_bulk_operations_ended: self.dir.poll_bulk_operations(),
@@ -179,11 +185,9 @@ impl Flusher {
         pause
     }
 
-    /// Runs one `step` of `work`, and then blocks for its [pause](Flusher::pause_for_commits).
-    pub(crate) fn run_and_yield(&self, work: &'static str, step: impl FnOnce()) {
-        let mut began = self.clock.monotonic();
-        step();
-        std::thread::sleep(self.pause_for_commits(work, &mut began));
+    /// A consumer's read from the disk has ended.
+    pub(crate) fn note_consumer_read(&self) {
+        *self.consumer_read_at.lock() = Some(self.clock.monotonic());
     }
 
     /// The background work that has run since then.

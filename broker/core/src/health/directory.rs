@@ -1,9 +1,9 @@
 //! Whether a log directory is degraded, or hangs.
 //!
 //! A sample is slow if it is far above what every other broker has had in the last minute, so a delay that equal nodes have in turn
-//! blames none. Nor does a burst that its followers cannot keep up with either. The delays of slow samples add up, and healthy time is
-//! subtracted. A sum of `replica.stall.time.max.ms` degrades the directory, and restarts the time for which it must be healthy. So a
-//! shorter delay must last longer.
+//! blames none. Nor does a backfill, or a burst that its followers cannot keep up with either. The delays of slow samples add up, and
+//! healthy time is subtracted. A sum of `replica.stall.time.max.ms` degrades the directory, and restarts the time for which it must be
+//! healthy. So a shorter delay must last longer.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -26,8 +26,8 @@ const BULK_FACTOR: u32 = 10;
 pub struct Sample {
     /// The fastest sync of a commit, or the age of a sync or append that is blocked; `None` if the directory was idle.
     pub disk: Option<Duration>,
-    /// Producers outrun all followers of a partition too, so the load explains that delay.
-    pub is_outrun: bool,
+    /// The load explains that delay: producers outrun all followers of a partition too, or consumers read from the disk.
+    pub is_overloaded: bool,
     /// How late the process has woken up.
     pub scheduling: Duration,
     /// Whether all operations on one file have ended that began before this was last true.
@@ -82,7 +82,7 @@ impl Directory {
         };
         let Some((peers_delay, received_at)) = peers.delay else { return };
         let limit = peers_delay * FACTOR + TOLERANCE;
-        if delay > limit && (!sample.is_outrun || sample.scheduling > limit) {
+        if delay > limit && (!sample.is_overloaded || sample.scheduling > limit) {
             self.slow_time = (self.slow_time + delay.min(elapsed)).min(stall_max);
             self.evidence = Evidence { delay, peers_delay, is_starved: sample.scheduling > limit };
         } else {

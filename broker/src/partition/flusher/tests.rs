@@ -135,19 +135,13 @@ fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_
 }
 
 #[tokio::test]
-async fn consumers_read_from_the_disk_yields_to_a_slow_commit_and_a_followers_does_not() {
+async fn consumers_read_from_the_disk_explains_a_slow_commit_and_a_followers_does_not() {
     let dir = tempfile::tempdir().unwrap();
-    let (flusher, delay) = (partition_with(dir.path(), &[]).flusher(), Duration::from_millis(80));
-    let read_during_a_commit = async |reader| {
-        let (began, disk) = (flusher.clock.monotonic(), flusher.clone());
-        let commit = move || {
-            disk.commit_syncs.lock().begin(disk.clock.monotonic());
-            disk.commit_syncs.lock().end(disk.clock.monotonic(), Some(delay));
-        };
-        Permits::new(Some(flusher.clone())).run(reader, commit).await;
-        (flusher.clock.monotonic() - began, flusher.background_work_since(began))
-    };
-    assert_eq!(read_during_a_commit(Reader::Replica).await.1, None);
-    let (duration, work) = read_during_a_commit(Reader::Consumer).await;
-    assert!(duration >= delay && work.is_some(), "{duration:?}, {work:?}");
+    let flusher = partition_with(dir.path(), &[]).flusher();
+    for (reader, is_overloaded) in [(Reader::Replica, false), (Reader::Consumer, true)] {
+        flusher.commit_syncs.lock().begin(Duration::ZERO);
+        flusher.commit_syncs.lock().end(Duration::ZERO, Some(Duration::from_millis(300)));
+        Permits::new(Some(flusher.clone())).run(reader, || {}).await;
+        assert_eq!(flusher.sample(Duration::ZERO, || false).is_overloaded, is_overloaded);
+    }
 }

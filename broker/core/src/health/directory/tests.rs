@@ -9,7 +9,7 @@ const fn ms(count: u64) -> Duration {
 
 const IDLE: Sample = Sample {
     disk: None,
-    is_outrun: false,
+    is_overloaded: false,
     scheduling: ms(1),
     have_operations_ended: true,
     have_bulk_operations_ended: true,
@@ -92,7 +92,7 @@ fn equally_slow_brokers_and_small_differences_degrade_nothing() {
 #[test]
 fn burst_that_outruns_the_followers_too_degrades_nothing() {
     let mut broker = Broker::beside(2);
-    broker.run(Sample { is_outrun: true, ..syncs(2_000) }, 60_000);
+    broker.run(Sample { is_overloaded: true, ..syncs(2_000) }, 60_000);
     assert_eq!(broker.ejections, 0);
 }
 
