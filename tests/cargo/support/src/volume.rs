@@ -105,12 +105,16 @@ impl Volume {
         images.any(|image| Path::new(image.trim_end()) == self.image)
     }
 
-    /// Evicts `file` from the page cache, and shrinks the device to nothing, so that every read and write fails with EIO.
+    /// Shrinks the device to nothing, and evicts `file` from the page cache, so that every read and write fails with EIO.
     pub fn fail_device(&self, file: &Path) {
         run("sync", &["--file-system"], &[&self.mount]);
+        let image = std::fs::File::options().write(true).open(&self.image).unwrap();
+        // A write between the two steps extends the image again, and the device then returns zeros.
+        while image.metadata().unwrap().len() > 0 {
+            image.set_len(0).unwrap();
+            run("losetup", &["--set-capacity", &self.device()], &[]);
+        }
         run("dd", &["iflag=nocache", "count=0", &format!("if={}", file.display())], &[]);
-        std::fs::File::options().write(true).open(&self.image).unwrap().set_len(0).unwrap();
-        run("losetup", &["--set-capacity", &self.device()], &[]);
     }
 
     fn device(&self) -> String {
