@@ -55,6 +55,7 @@ fn metadata_can_be_changed_when_the_active_controller_was_killed() {
     let controller = cluster.controller();
     cluster.kill(controller);
     cluster.wait_for("another active controller", |cluster| (cluster.controller() != controller).then_some(()));
+    cluster.wait_for("the killed node to be fenced", |it| (it.metadata(None)?.brokers.len() == 2).then_some(()));
     cluster.create_topic("made-later", 1, 2, &[]);
     cluster.start_node(controller);
     cluster.wait_for("the killed node to know what was made without it", |cluster| {
