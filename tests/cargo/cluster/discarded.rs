@@ -24,6 +24,8 @@ fn start(options: impl FnOnce(ClusterOptions) -> ClusterOptions, configs: &[(&st
     let mut cluster = options(ClusterOptions::nodes(1).and_brokers(2).set(LISTENER.0, LISTENER.1)).start();
     cluster.start_node(2);
     cluster.start_node(3);
+    let is_listed = |cluster: &Cluster| Some(cluster.metadata(None)?.brokers.iter().any(|it| it.node_id.0 == 2));
+    cluster.wait_for("broker 2 to be unfenced", |cluster| is_listed(cluster)?.then_some(()));
     let mut create = requests::create_request(TOPIC, -1, configs);
     create.topics[0].replication_factor = -1;
     create.topics[0].assignments =
