@@ -19,7 +19,7 @@ const RESERVED_FOR_FOLLOWERS: usize = 2;
 pub(crate) struct Permits {
     shared: Arc<Semaphore>,
     reserved: Arc<Semaphore>,
-    /// It is told of consumers' reads, which explain its slow commits.
+    /// Records consumers' reads, which explain its slow commits.
     dir: Option<Arc<Flusher>>,
 }
 
