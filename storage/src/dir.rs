@@ -85,7 +85,7 @@ pub struct LogDir {
     closed: AtomicBool,
     interrupted: future::InterruptedMoves,
     has_quarantined: AtomicBool,
-    /// The stray directories that may be taken back, by topic id and partition.
+    /// The stray partition directories that can be restored as logs, by topic id and partition.
     strays: Mutex<BTreeMap<(Uuid, i32), Vec<PathBuf>>>,
     has_warned_of_files: AtomicBool,
     write_time: WriteTime,
@@ -120,7 +120,7 @@ impl LogDir {
         let synced_logs = SyncedLogs::default();
         replay(&disk, clean, &suspects, &synced_logs)?;
         if clean {
-            // Before anything is loaded, so that a later crash is not mistaken for a clean shutdown (KAFKA-10471).
+            // Remove the marker before loading any log, so that a later crash is not mistaken for a clean shutdown (KAFKA-10471).
             if previous_epoch < 0 || !unless_full(disk.rename(&clean_marker, &kept_marker))? {
                 disk.remove_file(&kept_marker)?;
                 disk.remove_file(&clean_marker)?;
@@ -157,7 +157,7 @@ impl LogDir {
         shared.report_damage()?;
         // Startup continues on a full disk: the previous checkpoints are still valid.
         if !unless_full(shared.checkpoint_if_due())? {
-            // They may list deleted logs, whose names a new log may reuse.
+            // The previous checkpoints may list deleted logs, whose names a new log may reuse.
             shared.checkpointing.lock().extend(startup::checkpointed_logs(&shared.disk)?);
         }
         let has_quarantined = shared.logs.lock().values().any(|log| log.quarantine().is_some());
@@ -184,7 +184,7 @@ impl LogDir {
     }
 
     /// Syncs the data that recovery found above the recovery points, with one sync of the file system, so that the next recovery
-    /// need not check it again. May have to write all that the crashed broker had not synced. Appends and reads continue, but
+    /// need not check it again. This may write everything that the crashed broker had not synced. Appends and reads continue, but
     /// other syncs wait.
     pub fn finish_recovery(&self) -> Result<(), StorageError> {
         let dirty: Vec<_> =
@@ -207,7 +207,7 @@ impl LogDir {
 
     fn release_blocks(&self, release: fn(&Log) -> Result<(), StorageError>) {
         for log in self.logs() {
-            // A failed disk reports itself; otherwise the next call retries.
+            // A disk failure is reported where it is detected. After any other error, the next call retries.
             if let Err(error) = release(&log) {
                 tracing::debug!(path = %log.path().display(), %error, "cannot free preallocated blocks");
             }
@@ -223,8 +223,8 @@ impl LogDir {
         }
     }
 
-    /// Sets the time of a monotonic clock, by which [`Log::probably_cold`] knows the records of the last few seconds. To be
-    /// called about once a second; never blocks. Without it, all records appended since startup count as cached.
+    /// Sets the time of a monotonic clock, which [`Log::probably_cold`] uses to recognize the records of the last few seconds. To
+    /// be called about once a second; never blocks. Without it, all records appended since startup count as cached.
     pub fn set_time(&self, now: Duration) {
         self.shared.disk.period.store(period_at(now), Ordering::Relaxed);
     }
@@ -262,7 +262,8 @@ impl LogDir {
         self.shared.synced_logs.rewrite(&self.shared.disk, synced)
     }
 
-    /// What [`LogDir::set_missing_disks`] has stored; `unknown` replaces ids that it could not store. Internal to Jackdaw.
+    /// The directory ids that [`LogDir::set_missing_disks`] has stored, or `unknown` if it could not store them. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn missing_disks(&self) -> Vec<String> {
         match self.shared.disk.read_file(&self.path().join(MISSING_DISK)) {
@@ -284,19 +285,19 @@ impl LogDir {
         disk.sync_dir(self.path())
     }
 
-    /// What [`LogDir::write_suspensions`] stored, unless all logs were marked as suspect since. Internal to Jackdaw.
+    /// The list that [`LogDir::write_suspensions`] stored, unless all logs were marked as suspect since. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn read_suspensions(&self) -> Result<Option<Vec<u8>>, StorageError> {
         self.shared.disk.read_file(&self.path().join(SUSPENDED_REPLICAS))
     }
 
-    /// Stores or removes the list of replicas that wait after a crash. Internal to Jackdaw.
+    /// Stores or removes the list of the replicas that are suspended after a crash. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn write_suspensions(&self, content: Option<&[u8]>) -> Result<(), StorageError> {
         write_suspensions(&self.shared.disk, content)
     }
 
-    /// What [`LogDir::write_loss_report`] stored, unless an operator has deleted it. Internal to Jackdaw.
+    /// The report that [`LogDir::write_loss_report`] stored, unless an operator has deleted it. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn read_loss_report(&self) -> Result<Option<Vec<u8>>, StorageError> {
         self.shared.disk.read_file(&self.path().join(POSSIBLE_LOSS))
@@ -309,13 +310,13 @@ impl LogDir {
         write_loss_report(&self.shared.disk, content)
     }
 
-    /// What [`LogDir::write_log_ends`] stored. Internal to Jackdaw.
+    /// The log end offsets that [`LogDir::write_log_ends`] stored. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn read_log_ends(&self) -> Result<Option<Vec<u8>>, StorageError> {
         self.shared.disk.read_file(&self.path().join(LOG_ENDS))
     }
 
-    /// Durably stores where the logs of all directories end. May follow [`LogDir::close`]. Internal to Jackdaw.
+    /// Durably stores the end offsets of the logs of all directories. May be called after [`LogDir::close`]. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn write_log_ends(&self, content: &[u8]) -> Result<(), StorageError> {
         self.shared.disk.replace_file(&self.path().join(LOG_ENDS), content)?;
@@ -327,7 +328,7 @@ impl LogDir {
         self.shared.damaged_ranges()
     }
 
-    /// How many partitions have such a range. Costs nothing if none has. Internal to Jackdaw.
+    /// The number of partitions with a corrupt range. Costs nothing if there is none. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn corrupt_partitions(&self) -> usize {
         if !self.has_quarantined_logs() && !self.shared.has_found_corruption() {
@@ -418,14 +419,14 @@ impl LogDir {
     }
 
     /// Flushes all logs, writes the files that speed up the next startup, and then the clean shutdown marker. Appends and
-    /// truncations are rejected from its beginning; reads continue. If those files do not fit on the disk, the records are still
-    /// synced, an error is returned, and the next startup runs recovery.
+    /// truncations are rejected as soon as this is called; reads continue. If those files do not fit on the disk, the records are
+    /// still synced, an error is returned, and the next startup runs recovery.
     pub fn close(&self) -> Result<(), StorageError> {
         if self.closed.swap(true, Ordering::AcqRel) {
             return Ok(());
         }
         self.shared.disk.check_online()?;
-        self.shared.disk.empty_trash(None); // otherwise it delays the next startup
+        self.shared.disk.empty_trash(None); // otherwise removing these files delays the next startup
         self.shared.disk.begin_close();
         let logs: Vec<_> =
             self.logs().into_iter().filter(|log| log.quarantine().is_none() && !log.is_moved()).collect();
@@ -451,7 +452,7 @@ impl LogDir {
             no_space.get_or_insert_with(|| StorageError::io("write all of", disk.root(), full));
         }
         if disk.syncs_together(dirty.len(), SYNC_TOGETHER_MIN) {
-            // The sync of the file system has covered these.
+            // The flush above has synced the whole file system, including the `unsynced` files.
         } else if disk.syncs_together(unsynced.len(), SYNC_TOGETHER_MIN) {
             self.shared.disk.sync_file_system()?;
         } else {
@@ -466,7 +467,7 @@ impl LogDir {
         }
         let unknown_damage = |log: &Arc<Log>| log.quarantine().cloned().filter(|_| !is_quarantine_kept(log));
         if let Some(error) = self.logs().iter().find_map(unknown_damage) {
-            return Err(error); // the clean shutdown marker would hide it
+            return Err(error); // a clean shutdown marker would hide this corruption from the next startup
         }
         let root = self.shared.disk.root();
         // If the cluster refused this startup, the marker keeps the previous broker epoch.
@@ -479,8 +480,8 @@ impl LogDir {
         self.shared.disk.sync_dir(root)
     }
 
-    /// A log with sealed segments that may lack their key sketch, for [`Log::make_sketches`]. It is not returned again until it
-    /// changes.
+    /// Dequeues a log with sealed segments that may lack their key sketch, for [`Log::make_sketches`]. The log is not returned
+    /// again until it changes.
     pub fn take_unsketched(&self) -> Option<Arc<Log>> {
         loop {
             let key = self.shared.unsketched.lock().pop_first()?;
@@ -505,9 +506,9 @@ impl LogDir {
         self.previous_epoch.load(Ordering::Relaxed)
     }
 
-    /// Stores the id with which this process is about to register. If the `registered` one is that of an earlier startup here,
-    /// which ended before it knew its broker epoch, that counts as a crash, and not as an old copy of the directory. Internal to
-    /// Jackdaw.
+    /// Stores the incarnation id with which this process is about to register. If `registered` is the id of an earlier startup in
+    /// this directory, which ended before it learned its broker epoch, that counts as a crash and not as an old copy of the
+    /// directory. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn set_incarnation(&self, incarnation: Uuid, registered: Option<Uuid>) -> Result<(), StorageError> {
         let (disk, path, epoch) = (&self.shared.disk, self.path().join(PREVIOUS_EPOCH), self.previous_broker_epoch());
@@ -536,7 +537,7 @@ impl LogDir {
         }
     }
 
-    /// Whether this open has initialized an empty directory.
+    /// Whether the directory was new, and was initialized when it was opened.
     pub fn is_fresh(&self) -> bool {
         self.is_fresh
     }
@@ -546,7 +547,7 @@ impl LogDir {
         self.shared.disk.root()
     }
 
-    /// The total and the usable bytes of its file system.
+    /// The total and the usable bytes of the directory's file system.
     pub fn total_and_usable_bytes(&self) -> Result<(u64, u64), StorageError> {
         self.shared.disk.total_and_usable()
     }
@@ -571,7 +572,7 @@ impl LogDir {
         self.shared.disk.check_place();
     }
 
-    /// Whether no IO error has taken it offline. A full directory is online.
+    /// Whether the directory is online, which it is until an IO error occurs. A full directory is online.
     pub fn is_online(&self) -> bool {
         self.shared.disk.failure().is_none()
     }
@@ -582,7 +583,7 @@ impl LogDir {
         self.shared.disk.check_open().is_err()
     }
 
-    /// The failure that took it offline.
+    /// The failure that took the directory offline.
     pub fn offline_reason(&self) -> Option<StorageError> {
         self.shared.disk.failure().cloned()
     }

@@ -1,15 +1,16 @@
 //! The journal of a log directory: one sync makes small appends to many logs durable.
 //!
-//! A frame has the new bytes of all waiting logs, each with its segment and position. Its sync overwrites existing blocks of one
-//! file. Two files alternate: one takes frames, while the [checkpointer](crate::checkpointer) flushes the logs of the other,
-//! which is then reused. After a crash, startup writes the bytes to their segments (`replay`), which are then as if each had been
-//! synced.
+//! A frame holds the new bytes of all logs that wait for a sync, each with its segment and position. Its sync overwrites existing
+//! blocks of one file. Two files alternate: one receives frames, while the [checkpointer](crate::checkpointer) flushes the logs
+//! of the other, which is then reused. After a crash, startup writes the bytes to their segments (`replay`), with the same result
+//! as if each segment had been synced.
 //!
-//! That is correct only while the segment of that name is the one that they belong to. So a log *leaves* the journal before it is
-//! truncated or compacted, and before another log takes its name: it is flushed, and a `Forget` entry voids its earlier ones.
+//! Replay is correct only while the segment file of that name is still the one that the bytes were appended to. So a log *leaves*
+//! the journal before it is truncated or compacted, and before another log takes its name: it is flushed, and a `Forget` entry
+//! voids its earlier entries.
 //!
-//! The files are created at their first use, grow just ahead of their frames, and are removed by a clean shutdown. Without space
-//! in them, each log is synced by itself.
+//! The files are created at their first use, grow just ahead of their frames, and are removed by a clean shutdown. When they have
+//! no space, each log is synced separately.
 //!
 //! # Invariants
 //!
@@ -51,55 +52,55 @@ pub(crate) use rule::ReplayRule;
 pub use scan::JournalFlaw;
 pub(crate) use scan::{FrameId, Scanned, scan};
 
-/// The names of the files.
+/// The names of the two journal files.
 #[doc(hidden)]
 pub const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
-/// An empty file of such a name exists while that journal file may hold frames, so that startup can distinguish a deleted journal
-/// from one that was never created.
+/// Empty marker files. Each exists while its journal file may hold frames, so that startup can distinguish a deleted journal from
+/// one that was never created.
 pub(crate) const JOURNAL_MARKS: [&str; 2] = [".has-journal-a", ".has-journal-b"];
 /// The names under which replay keeps a file with a corrupt frame.
 pub(crate) const CORRUPT_JOURNALS: [&str; 2] = ["journal-a.corrupt", "journal-b.corrupt"];
 /// The names under which replay keeps a file with a frame that may only be torn by a crash.
 pub(crate) const TORN_JOURNALS: [&str; 2] = ["journal-a.torn", "journal-b.torn"];
 
-/// A file grows by this many zeros. Only the sync of such a step changes the file system's metadata.
+/// A journal file grows in steps of this many zero bytes. Only the sync of such a step changes the file system's metadata.
 const GROWTH_STEP: u64 = 256 << 10;
-/// A file takes at most this fraction of the free disk space.
+/// A journal file takes at most 1/`SPACE_SHARE` of the free disk space.
 const SPACE_SHARE: u64 = 64;
-/// The largest frame.
+/// The maximum size of a frame in bytes.
 const FRAME_MAX: u64 = 4 << 20;
 /// The most `Forget` entries in one frame.
 const FORGETS_MAX: usize = 4096;
 
 /// Topic and partition.
 pub(crate) type Key = (Arc<str>, i32);
-/// Flushes those of these logs that still exist, and whose recovery point is below the offset.
+/// A callback that flushes each listed log, if it still exists and its recovery point is below the offset listed with it.
 pub(crate) type FlushLogs<'a> = &'a dyn Fn(&[(Key, i64)]) -> Result<(), StorageError>;
 
-/// What a file has of one log.
+/// The range of one log that a journal file holds, and the number of the log's last frame.
 struct Held {
-    /// From the base offset of its first segment to the end of its last record.
+    /// From the base offset of the first journaled segment to the offset after the last journaled record.
     offsets: Range<i64>,
     last_frame: u64,
 }
 
-/// One of the two files, and its content.
+/// The state of one of the two journal files.
 #[derive(Default)]
 struct Half {
-    /// `None` until it is created, and if the disk had no space for it.
+    /// `None` until the file is created, and if the disk had no space for it.
     file: Option<Arc<JournalFile>>,
     len: u64,
-    /// The length that it may grow to.
+    /// The maximum length of the file.
     limit: u64,
     salt: u64,
     sequence: u64,
     /// Where the next frame begins.
     position: u64,
-    /// The logs of which it may have entries that are not void.
+    /// The logs that may have valid entries in this file.
     logs: HashMap<Key, Held>,
-    /// The period of its first frame, if it has one.
+    /// The clock period in which the file got its first frame; `None` if it has no frames.
     first_period: Option<u32>,
-    /// It takes no frames before it is reused.
+    /// The file accepts no more frames until it is reused.
     is_closed: bool,
 }
 
@@ -121,7 +122,7 @@ impl Half {
         self.position as f64 / self.limit as f64
     }
 
-    /// Writes a frame, and returns the number of the last write.
+    /// Writes a frame, and returns the write number to pass to `JournalFile::sync`.
     fn append(&mut self, disk: &Disk, file: &JournalFile, frame: &[u8]) -> Result<u64, StorageError> {
         self.first_period.get_or_insert_with(|| disk.period.load(Ordering::Relaxed));
         let start = self.position;
@@ -146,7 +147,7 @@ struct State {
 }
 
 impl State {
-    /// The index of the earliest file that matches.
+    /// The index of the matching file with the lowest sequence number.
     fn earliest(&self, matches: impl Fn(&Half) -> bool) -> Option<usize> {
         (0..2).filter(|at| matches(&self.halves[*at])).min_by_key(|at| self.halves[*at].sequence)
     }
@@ -157,7 +158,7 @@ impl State {
 }
 
 pub(crate) struct Journal {
-    /// The limit of each file. Less than two blocks disable the journal.
+    /// The maximum length of each file. A value below two blocks disables the journal.
     max_len: u64,
     /// Held from the write of a frame to the end of its sync.
     in_flight: Mutex<()>,
@@ -165,14 +166,14 @@ pub(crate) struct Journal {
     state: Mutex<State>,
     /// Held while files are created, reused or removed.
     tending: Mutex<()>,
-    /// Changes under the lock of `state`.
+    /// The number of frames written. Changes only under the `state` lock.
     frames: AtomicU64,
     untended: AtomicBool,
     pub(crate) load: Load,
 }
 
 impl Journal {
-    /// A journal without files yet, which take at most `max_bytes` together.
+    /// Creates a journal without files. Its two files will take at most `max_bytes` together.
     pub(crate) fn new(max_bytes: u64) -> Journal {
         Journal {
             max_len: whole_blocks(max_bytes / 2),
@@ -185,7 +186,8 @@ impl Journal {
         }
     }
 
-    /// The most bytes of entries that a frame may have now. Requests the files that are missing.
+    /// The most bytes of entries that the next frame may have. Also requests the creation or reuse of the files that are not
+    /// open.
     pub(crate) fn frame_capacity(&self) -> usize {
         let state = self.state.lock();
         if self.max_len > BLOCK as u64 && !state.halves.iter().all(Half::is_open) {
@@ -195,7 +197,7 @@ impl Journal {
         len.map_or(0, |len| (len - BLOCK as u64).min(FRAME_MAX) as usize - FRAME_HEAD)
     }
 
-    /// Writes and syncs a frame with these offsets of these logs. Returns false if no file has space for it.
+    /// Writes and syncs a frame; `logs` lists the offsets that it holds of each log. Returns false if no file has space for it.
     pub(crate) fn commit(
         &self,
         disk: &Disk,
@@ -218,13 +220,13 @@ impl Journal {
         let Some(half) = self.half_for(&mut state, frame.len() as u64) else { return Ok(false) };
         let Some(file) = half.file.clone() else { return Ok(false) };
         let last_frame = self.frames.fetch_add(1, Ordering::Relaxed) + 1;
-        // Before the write, because one that fails may leave the whole frame.
+        // Record the logs before the write, because even a failed write may leave the whole frame in the file.
         for (key, offsets) in logs {
             let held = half.logs.entry(key).or_insert(Held { offsets: offsets.clone(), last_frame });
             (held.offsets.end, held.last_frame) = (offsets.end, last_frame);
         }
         let written = half.append(disk, &file, frame.salted(half.salt));
-        // Replay would report the gap as corruption.
+        // No frame may follow a failed write, because replay would report the gap as corruption.
         half.is_closed = written.is_err();
         drop(state);
         match written {
@@ -235,7 +237,7 @@ impl Journal {
         }
     }
 
-    /// The file for a frame of `len` bytes. Closes those that lack the space.
+    /// Selects the file for a frame of `len` bytes, and closes each file that has no space for it.
     fn half_for<'a>(&self, state: &'a mut State, len: u64) -> Option<&'a mut Half> {
         loop {
             let at = state.earliest(Half::is_open)?;
@@ -247,8 +249,9 @@ impl Journal {
         }
     }
 
-    /// Flushes those of `logs` that have entries of a segment which begins below the offset, and voids all of their entries. A
-    /// name that gets another frame meanwhile keeps them: it belongs to a new log, for which this was done before its creation.
+    /// Flushes each of `logs` that has entries for a segment with a base offset less than `below`, and voids all of its entries.
+    /// If a log's name gets another frame concurrently, nothing is voided: that frame belongs to a new log of the same name,
+    /// whose creation has already voided the old entries.
     pub(crate) fn forget(
         &self,
         disk: &Disk,
@@ -270,7 +273,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Returns false if no file has space for the frame.
+    /// Writes and syncs `Forget` entries for the logs without a frame after `last_frame`. Returns false if no file has space.
     fn commit_forgets(&self, disk: &Disk, logs: &[(Key, i64)], last_frame: u64) -> Result<bool, StorageError> {
         let (in_flight, state) = (self.in_flight.lock(), self.state.lock());
         let is_unchanged =
@@ -296,12 +299,12 @@ impl Journal {
         self.untended.load(Ordering::Relaxed)
     }
 
-    /// The same, but true only once for each cause.
+    /// Like `is_untended`, but clears the flag, so it returns true only once for each request.
     pub(crate) fn needs_tending(&self) -> bool {
         self.is_untended() && self.untended.swap(false, Ordering::AcqRel)
     }
 
-    /// Whether it has frames, and has taken none since the last call.
+    /// Whether the journal has frames, but has received none since the last call.
     pub(crate) fn is_idle(&self) -> bool {
         let mut state = self.state.lock();
         !std::mem::take(&mut state.is_used) && state.halves.iter().any(Half::has_frames)
@@ -312,14 +315,14 @@ impl Journal {
         self.frames.load(Ordering::Relaxed)
     }
 
-    /// The size of its frames, and that of its files.
+    /// The total size of the journal's frames, and that of its files.
     pub(crate) fn used_and_total_bytes(&self) -> (u64, u64) {
         let halves = &self.state.lock().halves;
         let used = halves.iter().map(|half| half.position.saturating_sub(BLOCK as u64)).sum();
         (used, halves.iter().map(|half| half.len).sum())
     }
 
-    /// Closes the only file with frames, if `is_due` accepts the period of its first one.
+    /// Closes a file to new frames if it is the only one with frames, and `is_due` accepts the clock period of its first frame.
     pub(crate) fn close_file_if(&self, is_due: impl FnOnce(u32) -> bool) {
         let [a, b] = &mut self.state.lock().halves;
         let (half, first_period) = match (a.first_period, b.first_period) {
@@ -346,17 +349,18 @@ impl Journal {
         self.renew_where(disk, flush, |half| !half.is_open())
     }
 
-    /// Reuses the files that have frames.
+    /// Flushes the logs of every file that has frames, and resets those files for reuse.
     pub(crate) fn empty(&self, disk: &Disk, flush: FlushLogs<'_>) -> Result<(), StorageError> {
         self.renew_where(disk, flush, Half::has_frames)
     }
 
-    /// Flushes its logs and removes the files. None is created while the directory is being closed.
+    /// Flushes the journaled logs and removes the files. No file is created while the directory is closing.
     pub(crate) fn close(&self, disk: &Disk, flush: FlushLogs<'_>) -> Result<(), StorageError> {
         self.renew_where(disk, flush, Half::has_traces)
     }
 
-    /// If `matches` accepts the later of two files with frames, it must accept the earlier one too.
+    /// Renews the files that `matches` accepts, the earlier one first. If `matches` accepts the later of two files with frames,
+    /// it must accept the earlier one too.
     fn renew_where(&self, disk: &Disk, flush: FlushLogs<'_>, matches: fn(&Half) -> bool) -> Result<(), StorageError> {
         let (_tending, state) = (self.tending.lock(), self.state.lock());
         let Some(at) = state.earliest(matches) else { return Ok(()) };
@@ -406,7 +410,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Removes a file. Its logs count as being in it until the removal is durable.
+    /// Removes a journal file. Its logs count as journaled until the removal is durable.
     fn remove(&self, disk: &Disk, at: usize) -> Result<(), StorageError> {
         if self.state.lock().halves[at].has_traces() {
             disk.remove_file(&disk.root().join(JOURNAL_MARKS[at]))?;

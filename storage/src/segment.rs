@@ -1,4 +1,4 @@
-//! One segment: a data file and its indexes. Knows no other segment.
+//! One segment of a log: a data file and its indexes. A segment has no references to other segments.
 //!
 //! A segment's end is one atomic word (relative end offset and size), stored after the bytes below it were written:
 //! a thread that loads it may read everything below, without the append lock: through the map, or from the tail buffer.
@@ -52,7 +52,7 @@ pub use tail_buffer::BufferBudget;
 use tail_buffer::TailBuffer;
 use txns::Txns;
 
-/// The map of a segment, and of its offset index once it is sealed.
+/// The memory map of a segment's data file, and that of its offset index once the segment is sealed.
 pub(crate) struct Mapped {
     data: Bytes,
     map: Map,
@@ -61,7 +61,7 @@ pub(crate) struct Mapped {
 }
 
 enum MappedIndex {
-    /// Mapped while the index was in memory; to be mapped again now that it is not.
+    /// The segment was mapped while its index was in memory. It must be mapped again once the index is only in its file.
     InMemory,
     /// The segment is so small that its index has no entry.
     Empty,
@@ -72,34 +72,33 @@ enum MappedIndex {
 pub(crate) struct Found {
     pub(crate) bytes: Bytes,
     pub(crate) first_offset: i64,
-    /// Where the bytes begin in the file.
+    /// The position of `bytes` in the segment file.
     position: u32,
-    /// The bytes are a slice of the map, and no copy.
+    /// Whether `bytes` is a slice of the memory map rather than a copy.
     is_mapped: bool,
 }
 
-/// One segment.
 pub(crate) struct Segment {
     base: i64,
     dir: Arc<Path>,
     disk: Arc<Disk>,
-    /// The length of the map while the segment is active. Appends never go beyond it.
+    /// The length of the memory map while the segment is active. Appends never exceed it.
     capacity: AtomicU32,
     end: Published,
     readers: Readers,
-    /// These three come with the first use: most partitions are idle.
+    /// `mapped`, `file` and `buffer` are allocated at first use, because most partitions are idle.
     mapped: OnceLock<Arc<Slot<Mapped>>>,
     file: OnceLock<Arc<Slot<DataFile>>>,
     buffer: OnceLock<Arc<TailBuffer>>,
-    /// While the segment is active. Sealed segments have theirs in the file.
+    /// The offset index of an active segment. A sealed segment normally has it only in the `.index` file.
     index: ArcSwapOption<OffsetIndex>,
-    /// Loaded on demand if the segment is sealed.
+    /// The time index of an active segment. That of a sealed segment is loaded on demand.
     times: Mutex<Option<TimeIndex>>,
-    /// The time index lacks no batch.
+    /// Whether the time index is known to cover every batch.
     knows_times: AtomicBool,
     /// Held while the time index is checked for completeness.
     finding_times: Mutex<()>,
-    /// The time index was completed in memory, and its file is still incomplete. Changes under the lock of the index.
+    /// The time index was completed in memory, and its file is still incomplete. Changes only under the `times` lock.
     completed_in_memory: AtomicBool,
     /// The aborted transactions whose marker is in this segment.
     txns: Mutex<Txns>,
@@ -107,11 +106,11 @@ pub(crate) struct Segment {
     /// The index files were written or checked since startup.
     indexes_checked: AtomicBool,
     age: Mutex<Age>,
-    /// Its files were replaced or removed: nothing may be opened by their names any more.
+    /// The segment's files were replaced or removed, so it must not open any file by name.
     gone: AtomicBool,
-    /// Held while it becomes `gone`, and while its index files are rebuilt.
+    /// Held while `gone` is set, and while the index files are rebuilt.
     names: Mutex<()>,
-    /// Its key sketch file exists.
+    /// Whether the segment's key sketch file exists.
     sketched: AtomicBool,
 }
 
@@ -122,7 +121,7 @@ fn clear<T>(place: &OnceLock<Arc<Slot<T>>>) {
 }
 
 impl Segment {
-    /// An active segment, indexes in memory.
+    /// Creates an active segment, whose indexes are in memory.
     pub(crate) fn active(
         disk: Arc<Disk>,
         dir: Arc<Path>,
@@ -168,7 +167,7 @@ impl Segment {
         segment
     }
 
-    /// The same segment once its directory has another name.
+    /// Returns a copy of this segment for use after its partition directory was renamed to `dir`.
     pub(crate) fn in_directory(&self, dir: Arc<Path>) -> Result<Segment, StorageError> {
         let (disk, end) = (Arc::clone(&self.disk), self.end());
         let knows_times = self.leaves_complete_times();
@@ -205,7 +204,7 @@ impl Segment {
         self.end.load(self.base)
     }
 
-    /// Lets readers see what was written below `end`.
+    /// Publishes a new segment end, which makes the batches below it visible to readers.
     pub(crate) fn publish(&self, end: End) {
         self.end.store(self.base, end);
     }
@@ -214,7 +213,7 @@ impl Segment {
         self.dir.join(file_name(self.base, suffix))
     }
 
-    /// The data file, open for appends and syncs; opened by name if it is not.
+    /// Returns the data file for appends and syncs, and opens it if necessary.
     pub(crate) fn data_file(&self) -> Result<Arc<DataFile>, StorageError> {
         if let Some(file) = self.file.get().and_then(|slot| slot.get()) {
             return Ok(file);
@@ -226,12 +225,12 @@ impl Segment {
         Ok(self.disk.files.admit(self.file.get_or_init(Slot::empty), Arc::new(file)))
     }
 
-    /// The open data file, or else a descriptor that the segment does not keep: it may have rolled.
+    /// Returns the open data file, or else a temporary descriptor. That one is not cached, because the segment may have rolled.
     pub(crate) fn borrow_file(&self) -> Result<Arc<DataFile>, StorageError> {
         self.file.get().and_then(|slot| slot.get()).map_or_else(|| self.open_file().map(Arc::new), Ok)
     }
 
-    /// Takes in the data file just created.
+    /// Caches the descriptor of a newly created data file.
     pub(crate) fn adopt_file(&self, file: DataFile) {
         self.disk.files.admit(self.file.get_or_init(Slot::empty), Arc::new(file));
     }
@@ -247,7 +246,7 @@ impl Segment {
         self.file.get().filter(|slot| slot.is_pinned())?.get()
     }
 
-    /// All bytes of the data file are synced, so it may be closed.
+    /// Allows the data file to be closed. To be called once all of its bytes are synced.
     pub(crate) fn unpin_file(&self) {
         self.file.get().into_iter().for_each(|slot| slot.pin(false));
     }
@@ -256,7 +255,7 @@ impl Segment {
         clear(&self.file);
     }
 
-    /// A descriptor of its own for reading with `pread`. Its reads include the buffered batches.
+    /// Opens a separate descriptor of the data file for `pread`. Its reads include the batches in the tail buffer.
     pub(crate) fn open_read(&self) -> Result<DataFile, StorageError> {
         let file = self.open_file()?;
         let may_be_buffered = !self.is_sealed() && self.disk.buffer_budget.get().is_some();
@@ -265,15 +264,15 @@ impl Segment {
 
     fn open_file(&self) -> Result<DataFile, StorageError> {
         let file = self.disk.open_read(&self.path("log"))?;
-        // If this is still false, the file was opened before its name was reused, because `retire` comes first.
+        // If `gone` is still false, the file was opened before its name was reused, because `retire` precedes any reuse.
         if self.gone.load(Ordering::SeqCst) {
             return Err(self.gone_error());
         }
         Ok(file)
     }
 
-    /// Must precede the replacement or removal of this segment's files. Existing slices stay readable, because their map outlives
-    /// the name. Waits for [`Segment::while_named`].
+    /// Marks the segment as gone, which must precede the replacement or removal of its files. Existing slices stay readable,
+    /// because their map outlives the file name. Waits for [`Segment::while_named`].
     pub(crate) fn retire(&self) {
         let names = self.names.lock();
         self.gone.store(true, Ordering::SeqCst);
@@ -298,7 +297,8 @@ impl Segment {
         self.gone.load(Ordering::SeqCst)
     }
 
-    /// Runs `write` while this segment owns its file names; `None` if it is retired. Must be short: appends may wait for it.
+    /// Runs `write` while this segment owns its file names; `None` if it is retired. `write` must be short, because appends may
+    /// wait for it.
     fn while_named<T>(&self, write: impl FnOnce() -> T) -> Option<T> {
         let _names = self.names.lock();
         (!self.is_gone()).then(write)
@@ -308,7 +308,8 @@ impl Segment {
         StorageError::io("open", &self.path("log"), std::io::ErrorKind::NotFound.into())
     }
 
-    /// Fails if the directory is offline. What is read through the map counts only after [`Disk::check_maps`].
+    /// Maps the segment; fails if the directory is offline. Bytes read through the map are valid only if [`Disk::check_maps`]
+    /// succeeds afterwards.
     fn map(&self) -> Result<Arc<Mapped>, StorageError> {
         self.disk.check_online()?;
         if let Some(mapped) = self.mapped.get().and_then(|slot| slot.get()) {
@@ -325,7 +326,7 @@ impl Segment {
         Ok(self.disk.maps.admit(self.mapped.get_or_init(Slot::empty), Arc::new(mapped)))
     }
 
-    /// [`Segment::read`] of the part below `end`, which the file has.
+    /// [`Segment::read`] through the memory map. The data file must contain everything below `end`.
     #[inline]
     fn read_mapped(
         &self,
@@ -353,7 +354,7 @@ impl Segment {
             let header = match header {
                 Ok(header) => header,
                 Err(error) => {
-                    // After corruption, the batch with the offset may be the next intact one.
+                    // The batch that holds the offset may be the first intact one after the corrupt bytes.
                     start = self.place_behind(&mapped, start, target, end).ok_or(error)?;
                     continue;
                 }
@@ -437,7 +438,7 @@ impl Segment {
         StorageError::Corrupt { path: Arc::from(self.path("log")), position, reason: Arc::from(reason) }
     }
 
-    /// Notes one appended batch in the indexes; the caller decides whether it is time for an entry.
+    /// Records an appended batch in the indexes. The caller decides whether an index entry is due.
     pub(crate) fn note(&self, times: &mut TimeIndex, place: Place, max_timestamp: i64, add_entry: bool) {
         times.observe(max_timestamp, place.relative_offset);
         if add_entry {
@@ -455,7 +456,7 @@ impl Segment {
         self.index.load().as_ref().map_or(0, |index| index.len() * 8)
     }
 
-    /// The index files of an active segment in which no transaction was aborted.
+    /// Encodes the offset index and the time index; `None` if the segment is sealed or has aborted transactions.
     pub(crate) fn encoded_indexes(&self) -> Option<(Vec<u8>, Vec<u8>)> {
         let index = self.index.load();
         let times = self.times.lock();
@@ -465,7 +466,7 @@ impl Segment {
         Some((index.as_ref()?.encode(), times.as_ref()?.encode()))
     }
 
-    /// Writes the index files and frees the blocks beyond the end, without a sync.
+    /// Writes the index files and frees the preallocated blocks beyond the segment's end, without a sync.
     pub(crate) fn write_indexes(&self) -> Result<(), StorageError> {
         self.write_index_files()?;
         self.data_file()?.set_len(&self.disk, u64::from(self.end().size))
@@ -485,12 +486,12 @@ impl Segment {
         Ok(())
     }
 
-    /// Whether its index files are written: until then, it is not to be replaced by another segment of its names.
+    /// Whether the index files are written. Until then, no other segment with the same file names may replace this one.
     pub(crate) fn is_sealed(&self) -> bool {
         self.sealed.load(Ordering::Acquire)
     }
 
-    /// No more appends: indexes go to their files and leave memory.
+    /// Seals the segment after its last append: writes the indexes to their files, and frees their memory.
     pub(crate) fn seal(&self) -> Result<(), StorageError> {
         self.write_indexes()?;
         self.mark_sealed();
@@ -501,13 +502,13 @@ impl Segment {
     pub(crate) fn mark_sealed(&self) {
         self.indexes_checked.store(true, Ordering::Release);
         self.sealed.store(true, Ordering::Release);
-        clear(&self.mapped); // the next one is as long as the file, and has the index
+        clear(&self.mapped); // the next map has the file's length, and includes the index
         self.index.store(None);
         self.release_txns();
         let mut times = self.times.lock();
         let largest = times.take().and_then(|times| times.largest());
         if self.completed_in_memory.swap(false, Ordering::AcqRel) {
-            self.knows_times.store(false, Ordering::Release); // the files were written before
+            self.knows_times.store(false, Ordering::Release); // the index file predates the completion
         } else {
             self.age.lock().last_entry = largest.map(Some);
         }
@@ -523,14 +524,14 @@ impl Segment {
         self.disk.sync_path(&self.path("txnindex"))
     }
 
-    /// Removes its files because another segment replaces it. The data file is first, because startup ignores the others without
-    /// it. They are unlinked later, as after [`Segment::remove`].
+    /// Removes the segment's files because another segment replaces it. The data file is removed first, because startup ignores
+    /// the other files without it. They are unlinked later, as after [`Segment::remove`].
     pub(crate) fn remove_replaced(&self, keep_snapshot: bool, delay_ms: i64) -> Result<(), StorageError> {
         self.retire();
         for suffix in SEGMENT_FILES.into_iter().filter(|suffix| *suffix != "snapshot" || !keep_snapshot) {
             let path = self.path(suffix);
             let waiting = self.disk.set_deleted(&path, &deleted_path(&self.dir, self.base, suffix));
-            // Without the delay if the rename failed.
+            // If the rename failed, unlink the file at once.
             waiting.or_else(|_| self.disk.remove_file(&path))?;
         }
         self.disk.remove_file(&self.path("keys"))?;
@@ -539,19 +540,19 @@ impl Segment {
         Ok(())
     }
 
-    /// The size of one of its files; 0 if it is missing.
+    /// The size of the segment's file with this suffix; 0 if the file is missing.
     pub(crate) fn file_len(&self, suffix: &str) -> u64 {
         self.disk.open_read(&self.path(suffix)).and_then(|file| file.len()).unwrap_or(0)
     }
 
-    /// Renames its files to `.deleted`; [`crate::LogDir::purge`] unlinks them after `delay_ms`.
+    /// Renames the segment's files to `.deleted`; [`crate::LogDir::purge`] unlinks them after `delay_ms`.
     pub(crate) fn remove(&self, delay_ms: i64) -> Result<(), StorageError> {
         self.retire();
-        // The data file first, because startup ignores the others without it.
+        // The data file is renamed first, because startup ignores the other files without it.
         for suffix in SEGMENT_FILES {
             self.disk.set_deleted(&self.path(suffix), &deleted_path(&self.dir, self.base, suffix))?;
         }
-        // Files that can be rebuilt need no delay.
+        // These files can be rebuilt, so they are unlinked without the delay.
         self.disk.remove_file(&self.path("keys"))?;
         self.disk.remove_file(&self.path(ABORT_FLAG))?;
         self.disk.trash.add(What::Segment { dir: Arc::clone(&self.dir), base: self.base }, delay_ms);

@@ -15,13 +15,14 @@ use crate::log::{Log, Scope};
 
 /// The checkpoint is written after this many flushed bytes.
 const CHECKPOINT_BYTES: u64 = 128 << 20;
-/// It also waits for this many bytes per log, because it has a line for each.
+/// The minimum of flushed bytes per log between checkpoints, because a checkpoint's cost grows with the number of logs.
 const CHECKPOINT_BYTES_PER_LOG: u64 = 16 << 10;
-/// A file of the journal takes frames for this many periods of 2 s, so that it grows only with the rate of writes.
+/// A journal file receives frames for at most this many periods of 2 s, so that its size depends only on the write rate.
 const JOURNAL_PERIODS: u32 = 15;
 
 impl LogDir {
-    /// Sets what is called when [`LogDir::run_checkpointer`] is due, perhaps under a log's lock. Internal to Jackdaw.
+    /// Sets the callback that signals that [`LogDir::run_checkpointer`] is due. It may run under a log's lock. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn set_checkpointer_waker(&self, wake: impl Fn() + Send + Sync + 'static) {
         self.shared.checkpointer.waker.get_or_init(|| Box::new(wake));
@@ -39,7 +40,7 @@ impl LogDir {
             shared.disk.check_open()?;
             self.close_excess_files();
             let period = shared.disk.period.load(Ordering::Relaxed);
-            // A journal that cannot be reused must not stop the flushes.
+            // A failure to reuse a journal file must not stop the flushes.
             let tended = self.reuse_journal(progress, period);
             let (mark, urgency) = progress.journal_mark.zip(shared.journal.urgency()).unwrap_or((0, Urgency::Low));
             let Some(group) = queue.lock().take_group(period, mark, urgency) else { break tended };
@@ -50,8 +51,8 @@ impl LogDir {
         tended.map(|()| is_waiting || shared.journal.used_and_total_bytes().0 > 0)
     }
 
-    /// Closes a file of the journal for its age, and reuses a closed one once the queue has passed its logs. That flushes the
-    /// logs which the queue has missed, so no record depends on the queue.
+    /// Closes a journal file that is old enough, and reuses a closed one once the flush queue has processed its logs. Reuse also
+    /// flushes any log that the queue has missed, so durability does not depend on the queue.
     fn reuse_journal(&self, progress: &mut Progress, period: u32) -> Result<(), StorageError> {
         let (journal, queue) = (&self.shared.journal, &self.shared.checkpointer.queue);
         let is_idle = queue.lock().numbers().is_empty();
@@ -108,7 +109,7 @@ impl LogDir {
         keys.iter().filter_map(|key| all.get(key).cloned()).collect()
     }
 
-    /// If too many descriptors are open, closes those of synced files, and if that is not enough, flushes the logs of the others.
+    /// If too many descriptors are open, closes the synced files. If that is not enough, flushes the logs with unsynced files.
     pub(super) fn close_excess_files(&self) {
         let files = &self.shared.disk.files;
         if files.is_over() {
@@ -125,7 +126,7 @@ impl LogDir {
                  allows; raise the hard limit (LimitNOFILE, ulimit -Hn)"
             );
         }
-        // A failed disk reports itself, and the logs stay in the queue.
+        // A disk failure is reported where it is detected, and the logs stay in the flush queue.
         drop(flush_in_groups(&dirty));
         files.shrink();
     }

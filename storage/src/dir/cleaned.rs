@@ -1,14 +1,14 @@
-//! What compaction stores for each log, in Kafka's text format for offsets.
+//! The checkpoint files of compaction, in Kafka's text format for offsets.
 //!
-//! `cleaner-offset-checkpoint` has how far each log has been compacted. Losing it costs one compaction of everything; an
-//! offset too high in it would leave duplicates of keys for ever. So a log that is truncated or deleted is corrected here
-//! at once, and a file that cannot be parsed counts as missing.
+//! `cleaner-offset-checkpoint` stores how far each log has been compacted. Losing it costs one full compaction, but an offset
+//! that is too high would leave duplicate keys forever. So the entry of a truncated or deleted log is corrected at once, and a
+//! file that cannot be parsed counts as missing.
 //!
-//! `removal-offset-checkpoint` has the [removal offsets](Log::removal_offset) of replicated logs, which only rise. Losing
-//! it can make a follower start over without need.
+//! `removal-offset-checkpoint` stores the [removal offsets](Log::removal_offset) of replicated logs, which only increase. Losing
+//! it can make a follower copy its log again unnecessarily.
 //!
-//! Each write costs as much as the directory has compacted logs, so a batch of compactions shares its writes. Only a pass that
-//! removes a tombstone or a marker from a replicated log needs one of its own, before readers can see the removal.
+//! The cost of a write grows with the number of compacted logs, so a batch of compactions shares its writes. Only a pass that
+//! removes a tombstone or a marker from a replicated log needs its own write, before readers can see the removal.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,7 +22,7 @@ use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::log::Log;
 
-/// What is known of the logs of one directory.
+/// The cleaned offsets and the removal offsets of one directory's logs.
 pub(super) struct Cleaned {
     cleaned: OffsetFile,
     removal: OffsetFile,
@@ -43,12 +43,13 @@ impl Cleaned {
         self.removal.get(log)
     }
 
-    /// Leaves the write to the end of the batch. Returns `false`, and changes nothing, if the offset would fall.
+    /// Raises a log's cleaned offset in memory; the file is written at the end of the batch of compactions. Returns `false`, and
+    /// changes nothing, if the offset would decrease.
     pub(super) fn raise_in_memory(&self, log: &Log, offset: i64) -> bool {
         self.cleaned.raise_in_memory(log, offset)
     }
 
-    /// The same for the log's removal offset.
+    /// Raises a log's removal offset in memory; the file is written later.
     pub(super) fn raise_removal_in_memory(&self, log: &Log) {
         self.removal.raise_in_memory(log, log.removal_offset());
     }
@@ -64,7 +65,7 @@ struct OffsetFile {
     offsets: Mutex<Offsets>,
     /// Held while the file is written, so that the newest state is written last.
     writing: Mutex<()>,
-    /// The file may list logs that are gone, or lack a change.
+    /// The file is stale: it may list removed logs, or lack a change.
     is_behind: AtomicBool,
 }
 
@@ -82,7 +83,7 @@ impl OffsetFile {
     }
 
     fn raise_in_memory(&self, log: &Log, offset: i64) -> bool {
-        let _writing = self.writing.lock(); // a write in progress would clear `is_behind`
+        let _writing = self.writing.lock(); // a write in flight would clear `is_behind`
         let (mut offsets, key) = (self.offsets.lock(), key_of(log));
         let before = offsets.get(&key).copied();
         if before < Some(offset) && !log.is_deleted() {
@@ -138,7 +139,7 @@ fn read_file(disk: &Disk, name: &str) -> Result<Offsets, StorageError> {
 }
 
 impl Shared {
-    /// Reads the files once the logs are loaded.
+    /// Reads both compaction checkpoint files. To be called after the logs are loaded.
     pub(super) fn read_cleaned(&self) -> Result<(), StorageError> {
         for file in self.cleaned.files() {
             let mut offsets = read_file(&self.disk, file.name)?;
@@ -146,7 +147,7 @@ impl Shared {
             let logs = self.logs.lock();
             offsets.retain(|(topic, partition), _| logs.contains_key(&(Arc::from(topic.as_str()), *partition)));
             drop(logs);
-            // A crash came between the deletion of a log and that of its line.
+            // The file lists a log that does not exist if a crash came between the log's deletion and the rewrite of the file.
             file.is_behind.store(offsets.len() < before, Ordering::SeqCst);
             *file.offsets.lock() = offsets;
         }
@@ -172,12 +173,12 @@ impl Shared {
         })
     }
 
-    /// Brings the files up to date, as before a new log may get the name of a deleted one.
+    /// Writes the compaction checkpoint files if they are stale, for example before a new log may reuse a deleted log's name.
     pub(super) fn settle_cleaned(&self) -> Result<(), StorageError> {
         self.cleaned.files().into_iter().try_for_each(|file| file.write_if_behind(&self.disk, file.writing.lock()))
     }
 
-    /// The logs are gone, or belong elsewhere from now on.
+    /// Removes deleted or moved logs from both compaction checkpoint files.
     pub(super) fn forget_cleaned(&self, logs: &[Arc<Log>]) -> Result<(), StorageError> {
         let [cleaned, removal] = self.cleaned.files().map(|file| file.forget(&self.disk, logs));
         cleaned.and(removal)

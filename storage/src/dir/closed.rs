@@ -1,4 +1,4 @@
-//! Writes the index of a clean shutdown, and loads logs from it at startup.
+//! Writes an index of all logs at a clean shutdown, and loads the logs from it at the next startup.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -15,12 +15,12 @@ use crate::log::{Directory, Log};
 use crate::names::file_name;
 use crate::recovery::{Shares, from_closed};
 
-/// Stamps of one log's directory and active data file.
+/// The file metadata stamps of a log's directory and of its active segment, which reveal changes since the shutdown.
 type Stamps = Option<(Stamp, Stamp)>;
 /// How many logs a thread takes at once.
 const CHUNK: usize = 256;
 
-/// Writes the index. It is valid only with the current clean shutdown marker, so this must be the last step.
+/// Writes the shutdown index. It is valid only with the current clean shutdown marker, so the marker must be written first.
 pub(super) fn write_closed_index(shared: &Shared, logs: &[Arc<Log>], threads: usize) -> Result<(), StorageError> {
     let disk = &shared.disk;
     let Some(mark) = disk.stamp(&disk.root().join(CLEAN_SHUTDOWN)) else { return Ok(()) };
@@ -40,8 +40,8 @@ fn stamps_of(disk: &Disk, dir: &Path, data: &Path) -> Stamps {
     Some((disk.stamp(dir)?, disk.stamp(data)?))
 }
 
-/// Reads the index and removes its file, because it is valid for one startup. An index that is corrupt or from another shutdown
-/// is ignored.
+/// Reads the shutdown index and removes its file, because it is valid for only one startup. An index that is corrupt or from
+/// another shutdown is ignored.
 pub(super) fn take_closed_index(disk: &Disk, clean: bool) -> Result<Option<(Stamp, Vec<u8>)>, StorageError> {
     let path = disk.root().join(CLOSED_INDEX);
     let mark = disk.stamp(&disk.root().join(CLEAN_SHUTDOWN)).filter(|_| clean);
@@ -52,7 +52,7 @@ pub(super) fn take_closed_index(disk: &Disk, clean: bool) -> Result<Option<(Stam
     Ok(mark.zip(bytes))
 }
 
-/// The loaded partitions by topic, and whether they are all that the index lists.
+/// The partitions loaded from the shutdown index, by topic, and whether every log in the index was loaded.
 #[derive(Default)]
 pub(super) struct LoadedPartitions {
     by_topic: HashMap<String, HashSet<i32>>,
@@ -69,7 +69,7 @@ impl LoadedPartitions {
     }
 }
 
-/// Loads the logs whose files match the index.
+/// Loads the logs whose files still match the shutdown index.
 pub(super) fn load_closed(
     shared: &Arc<Shared>,
     index: Option<(Stamp, Vec<u8>)>,

@@ -7,14 +7,15 @@ use crate::error::StorageError;
 use crate::log::Log;
 
 impl LogDir {
-    /// Writes once what [`Log::compact_in_batch`] would otherwise write for each of these logs. Internal to Jackdaw.
+    /// Flushes the logs and writes the checkpoint files once, which [`Log::compact_in_batch`] would otherwise do for each log.
+    /// Internal to Jackdaw.
     #[doc(hidden)]
     pub fn begin_compactions(&self, logs: &[Arc<Log>], is_replica: &dyn Fn(&Log) -> bool) -> Result<(), StorageError> {
         for log in logs {
             if is_replica(log) {
                 self.shared.cleaned.raise_removal_in_memory(log);
             }
-            // The pass retries a failed flush, and reports it.
+            // The compaction pass retries a failed flush, and reports the error.
             if log.needs_flush() {
                 let _ = log.flush();
             }
@@ -23,7 +24,8 @@ impl LogDir {
         self.shared.checkpoint_if_due()
     }
 
-    /// Stores the cleaned offsets of a batch. A crash before that repeats its passes. Internal to Jackdaw.
+    /// Stores the cleaned offsets of a batch of compactions. After a crash before this call, they are repeated. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn end_compactions(&self) -> Result<(), StorageError> {
         self.shared.settle_cleaned()

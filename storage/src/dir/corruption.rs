@@ -16,9 +16,9 @@ use crate::error::StorageError;
 use crate::journal::CORRUPT_JOURNALS;
 use crate::log::Log;
 
-/// The file, in the root of the directory; there is none while nothing is known to be damaged.
+/// The name of the corruption report, in the root of the log directory. The file exists only while corruption is known.
 pub const DAMAGE_REPORT: &str = "damage-report.txt";
-/// As many places found by reads are kept.
+/// The maximum number of corrupt positions found by reads that are remembered.
 const MAX_FOUND: usize = 1000;
 
 /// Offsets of a partition that cannot be read.
@@ -28,33 +28,33 @@ pub struct DamagedRange {
     pub topic: Arc<str>,
     /// The partition.
     pub partition: i32,
-    /// The first of the offsets.
+    /// The first unreadable offset.
     pub from: i64,
-    /// The next one that can be read, as far as it is known.
+    /// The next readable offset, if it is known.
     pub to: Option<i64>,
-    /// Whether the partition takes no records because of it.
+    /// Whether the partition rejects appends because of this range.
     pub quarantined: bool,
     /// File, position and reason.
     pub error: StorageError,
 }
 
-/// Damage that reads have met.
+/// The corruption that reads have found since startup.
 #[derive(Default)]
 pub(super) struct FoundDamage {
-    /// By file and position.
+    /// The corrupt ranges, by file and position.
     ranges: Mutex<BTreeMap<(Arc<Path>, u64), DamagedRange>>,
-    /// Held while the report is written. Of two threads that replace one file at once, the second finds its own new file
-    /// gone, and a rename that fails takes the directory offline.
+    /// Held while the report is written. If two threads replaced the file concurrently, the second would find its temporary file
+    /// missing, and the failed rename would take the directory offline.
     report: Mutex<()>,
 }
 
 impl Shared {
-    /// Whether a read has met corruption since startup.
+    /// Whether a read has found corruption since startup.
     pub(super) fn has_found_corruption(&self) -> bool {
         !self.found_damage.ranges.lock().is_empty()
     }
 
-    /// What is known, by topic and partition.
+    /// All known corrupt ranges, sorted by topic, partition and offset.
     pub(super) fn damaged_ranges(&self) -> Vec<DamagedRange> {
         let mut ranges: Vec<_> = self.found_damage.ranges.lock().values().cloned().collect();
         let logs = self.logs.lock();
@@ -75,7 +75,7 @@ impl Shared {
         ranges
     }
 
-    /// Writes the file, or removes it where nothing is damaged.
+    /// Writes the corruption report, or removes it if no corruption is known.
     pub(super) fn report_damage(&self) -> Result<(), StorageError> {
         let _one_by_one = self.found_damage.report.lock();
         let path = self.disk.root().join(DAMAGE_REPORT);
@@ -92,7 +92,7 @@ impl Shared {
         unless_full(self.disk.replace_file(&path, text.as_bytes())).map(drop)
     }
 
-    /// Of a place where a read met damage. The first time, it is told.
+    /// Records corruption that a read has found. A new position is logged and added to the report.
     pub(super) fn add_damage(&self, log: &Log, offset: i64, error: &StorageError) {
         let StorageError::Corrupt { path, position, .. } = error else { return };
         {

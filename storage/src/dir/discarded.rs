@@ -28,7 +28,8 @@ impl LogDir {
         self.shared.discarded.list()
     }
 
-    /// The size of the held entries, and of the others that are selected. Never waits for the disk.
+    /// The total size of the held entries of discarded records, and of the others that match `is_selected`. Never waits for the
+    /// disk.
     #[doc(hidden)]
     pub fn discarded_bytes(&self, is_selected: fn(&Kept) -> bool) -> u64 {
         self.shared.discarded.bytes(is_selected)
@@ -40,13 +41,13 @@ impl LogDir {
         self.shared.discarded.deleted_topic_bytes()
     }
 
-    /// Whether the disk is so full that it keeps only small deleted topics.
+    /// Whether the disk is so full that only small deleted topics are kept for undeletion.
     #[doc(hidden)]
     pub fn is_short_of_space(&self) -> Result<bool, StorageError> {
         is_short_of_space(&self.shared.disk)
     }
 
-    /// The largest timestamp of an entry's first batch, if it has one and can be read.
+    /// The largest timestamp of the first batch in an entry of discarded records, if it has one and can be read.
     #[doc(hidden)]
     pub fn first_discarded_timestamp(&self, kept: &Kept) -> Option<i64> {
         let (disk, path, start) = (&self.shared.disk, self.path().join(&*kept.name), kept.entry.kept_from);
@@ -63,13 +64,14 @@ impl LogDir {
         None
     }
 
-    /// Holds the logs of a topic while it can be undeleted, so that they cost no periodic work. They can still be evicted.
+    /// Marks a deleted topic's logs as held while it can be undeleted, so that periodic work skips them. They can still be
+    /// evicted.
     #[doc(hidden)]
     pub fn hold_soft_deleted(&self, topic_id: Uuid, is_held: bool) {
         self.shared.discarded.hold(topic_id, is_held);
     }
 
-    /// Whether an entry has all the segments that it describes: an operator may have deleted some.
+    /// Whether an entry of discarded records still has all of its segments: an operator may have deleted some.
     #[doc(hidden)]
     pub fn has_discarded(&self, kept: &Kept) -> Result<bool, StorageError> {
         let (disk, path) = (&self.shared.disk, self.path().join(&*kept.name));
@@ -77,7 +79,7 @@ impl LogDir {
         Ok(disk.exists(&path)? && log_bytes(disk, &path)? >= kept.entry.log_bytes)
     }
 
-    /// What can return of a soft-deleted log: none if it lacks other segments than its first ones.
+    /// Describes the part of a soft-deleted log that can be restored; `None` if segments other than its first ones are missing.
     #[doc(hidden)]
     pub fn verify_soft_deleted(&self, kept: &Kept) -> Result<Option<Entry>, StorageError> {
         if self.has_discarded(kept)? {

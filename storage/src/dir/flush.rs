@@ -12,17 +12,17 @@ use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::log::{EpochFile, FlushJob, Log, Scope};
 
-/// The syncs of single files that go to the disk concurrently.
+/// The number of file syncs that run concurrently.
 pub(super) const SYNCS_AT_ONCE: usize = 8;
 /// Above this many dirty logs, syncing the file system is cheaper than syncing their files.
 pub(super) const SYNC_TOGETHER_MIN: usize = 16;
 
-/// The result for each index into the logs, in any order.
+/// The result of each log's flush, with the log's index in the input, in any order.
 type Flushed = Vec<(usize, Result<i64, StorageError>)>;
-/// The flush of the log with this index, whose files are written.
+/// A log's index in the input, and its flush job, whose files are written but not synced yet.
 type Staged<'a> = (usize, FlushJob<'a>, EpochFile);
 
-/// A deleted log needs no flush, and a moved one was flushed in its new directory.
+/// Ignores the flush errors of deleted logs, which need no flush, and of moved logs, which were flushed in their new directory.
 pub(super) fn unless_gone(flushed: Result<i64, StorageError>) -> Result<(), StorageError> {
     match flushed {
         Ok(_) | Err(StorageError::Deleted { .. } | StorageError::Moved { .. }) => Ok(()),
@@ -68,7 +68,7 @@ pub(super) fn flush_many(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     flush_together(disk, logs)
 }
 
-/// Flushes the logs with one sync of the file system, unless such a sync does not report errors.
+/// Flushes the logs with one `syncfs`, or in groups if this kernel's `syncfs` does not report errors.
 pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     if !disk.syncs_together(logs.len(), 0) {
         return flush_in_groups(logs);
@@ -89,7 +89,7 @@ fn flush_with(
     sync: impl FnOnce(&[Staged<'_>]) -> Result<(), StorageError>,
 ) -> Flushed {
     let (mut results, mut staged) = (Vec::with_capacity(logs.len()), Vec::with_capacity(logs.len()));
-    let mut busy = Vec::new(); // another thread is flushing them, or they are listed twice
+    let mut busy = Vec::new(); // logs that another thread is flushing, or that are listed twice
     for (at, log) in logs {
         match log.try_flush_job(scope) {
             None => busy.push((at, log)),
@@ -109,7 +109,7 @@ fn flush_with(
     results
 }
 
-/// Renames the epoch files, which must be synced. Returns whether there were any.
+/// Renames the new leader epoch files into place; they must be synced already. Returns whether there were any.
 fn commit_epochs(staged: &[Staged<'_>]) -> Result<bool, StorageError> {
     staged.iter().try_fold(false, |renamed, (_, job, epochs)| Ok(job.commit_epochs(*epochs)? || renamed))
 }

@@ -1,18 +1,18 @@
-//! Directories that look like ours and are not ready to be served: Apache Kafka's, whose metadata is in another form, and
-//! those into which an import was interrupted. Found before anything in them is changed.
+//! Detects log directories that must not be served: those of Apache Kafka, whose metadata has another format, and those with an
+//! interrupted import. The check runs before anything in the directory is changed.
 
 use crate::disk::Disk;
 use crate::error::OpenError;
 
-/// Apache Kafka's metadata logs: since 3.0 under the name that ours has, in the preview of 2.8 under one of its own.
+/// The directory of Apache Kafka's metadata log. Since 3.0 it has the same name as Jackdaw's; the 2.8 preview used another.
 const KAFKA_3: &str = "__cluster_metadata-0";
 const KAFKA_2_8: &str = "@metadata-0";
-/// Kafka's quorum keeps its vote here; ours has no such file.
+/// The file in which Kafka's quorum stores its vote. Jackdaw has no such file.
 const QUORUM_STATE: &str = "quorum-state";
-/// The file that is there while an import brings partitions and metadata together: no broker opens the directory then.
+/// A marker file that exists while an import assembles partitions and metadata. No broker opens a directory that has it.
 pub const UNFINISHED_IMPORT: &str = "import-unfinished";
 
-/// Refuses what must not be loaded as it is. `importing`: the caller is the import itself.
+/// Fails if the directory has Kafka's metadata or an unfinished import. With `importing`, the caller is the import itself.
 pub(super) fn check(disk: &Disk, importing: bool) -> Result<(), OpenError> {
     let path = disk.root().to_path_buf();
     if !importing && disk.exists(&path.join(UNFINISHED_IMPORT))? {
@@ -31,7 +31,7 @@ pub(super) fn check(disk: &Disk, importing: bool) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// Internal. Whether a restore has marked the directory. Its marker is empty, unlike that of `log import`.
+/// Whether the directory has the marker of an unfinished restore. That marker is empty, unlike that of `log import`. Internal.
 #[doc(hidden)]
 pub fn has_unfinished_restore(path: &std::path::Path) -> bool {
     path.join(UNFINISHED_IMPORT).metadata().is_ok_and(|marker| marker.len() == 0)

@@ -28,7 +28,7 @@ use crate::suspects::read_copy_id;
 use super::shared::Shared;
 
 const FUTURE: &str = "-future";
-/// The bytes per step of the copy while syncs wait.
+/// The bytes copied in each step of the final catch-up, during which syncs of the source wait.
 const CHUNK: usize = 1 << 20;
 
 /// The copy that will replace a log. If it is dropped without [`FutureLog::take_over`] or [`FutureLog::cancel`], the next startup
@@ -101,7 +101,7 @@ impl LogDir {
 }
 
 impl FutureLog {
-    /// The log that it is a copy of.
+    /// The log that is being copied.
     pub fn source(&self) -> &Arc<Log> {
         &self.source
     }
@@ -152,7 +152,7 @@ impl FutureLog {
     /// the old one are blocked, and before any of them is rejected. The old one can be read until the caller deletes it
     /// ([`LogDir::detach`]).
     ///
-    /// To be called when [`FutureLog::lag`] is small: syncs of the source wait meanwhile, appends only for the last of it.
+    /// To be called when [`FutureLog::lag`] is small: syncs of the source wait for the whole call, and appends for its last step.
     ///
     /// # Errors
     /// One of the disks failed, or the source was truncated since the copy began. The source then stays in service.
@@ -169,20 +169,20 @@ impl FutureLog {
         self.log.sync_log_start()?;
         check_free(&self.to, source)?;
         if self.to.checkpointing.lock().contains(&(Arc::clone(source.topic_arc()), source.partition())) {
-            // The entries of a former log of this name would be taken for the new one's.
+            // The checkpoint entries of a former log of this name would be mistaken for the new log's.
             self.to.checkpoint()?;
         }
         self.to.disk.rename_deleted_logs(source.topic(), source.partition())?;
         let path: Arc<Path> = Arc::from(self.to.disk.root().join(format!("{}-{}", source.topic(), source.partition())));
         self.to.disk.rename(self.log.path(), &path)?;
         let log = self.named(&path).inspect_err(|_| {
-            // It is not a log of this directory. If its removal fails too, the next startup finds that it is the shorter one.
+            // Remove the renamed copy, which is not in service. If that fails too, the next startup prefers the longer source.
             let _ = self.log.discard_all(Reason::Moved, |permit| permit.remove_directory(&path, 0));
         })?;
         let taken = self.put_in_place(&log, || adopt(&log));
         drop(syncs_wait);
         if let Err(error) = taken {
-            // The same, but the checkpoint files may list it.
+            // Remove the copy with `detach`, because the checkpoint files may already list it.
             let _ = self.to.detach(std::slice::from_ref(&log), Reason::Moved);
             return Err(error);
         }
@@ -197,7 +197,7 @@ impl FutureLog {
     /// Checkpoints the copy before it takes over. Above the recovery point, recovery would mistake a gap that compaction or
     /// retention has left between two segments for a lost tail, and truncate there.
     fn put_in_place(&self, log: &Arc<Log>, adopt: impl FnOnce()) -> Result<(), StorageError> {
-        // First, so that after any failure `detach` finds it and removes its directory.
+        // Register the log first, so that after any failure `detach` finds it and removes its directory.
         self.to.logs.lock().insert((Arc::clone(log.topic_arc()), log.partition()), Arc::clone(log));
         catch_up(log, &self.source)?;
         log.flush()?;

@@ -1,4 +1,4 @@
-//! Log directories before they are opened: whose they are, and whether two are one.
+//! Checks of log directories before they are opened: which cluster they belong to, and whether two paths are the same directory.
 
 use std::path::{Path, PathBuf};
 
@@ -8,10 +8,10 @@ use crate::checkpoint::{META_PROPERTIES, decode_meta};
 use crate::disk::{read_unopened, real_path};
 use crate::error::OpenError;
 
-/// The cluster that a directory belongs to; `None` if it is fresh or not there.
+/// The id of the cluster that a directory belongs to; `None` if the directory is new or missing.
 ///
 /// # Errors
-/// It cannot be read, or its `meta.properties` cannot be understood.
+/// The directory cannot be read, or its `meta.properties` cannot be parsed.
 pub fn cluster_id_of(root: &Path) -> Result<Option<String>, OpenError> {
     let path = root.join(META_PROPERTIES);
     let Some(bytes) = read_unopened(&path)? else { return Ok(None) };
@@ -19,7 +19,7 @@ pub fn cluster_id_of(root: &Path) -> Result<Option<String>, OpenError> {
     Ok(Some(meta.cluster_id))
 }
 
-/// The first two of the paths that name one directory, also through links.
+/// The first two paths that refer to the same directory, after resolving symbolic links.
 pub fn same_directory(paths: &[PathBuf]) -> Option<(PathBuf, PathBuf)> {
     let real: Vec<PathBuf> = paths.iter().map(|path| real_path(path)).collect();
     let twice = |at: &usize| real[..*at].iter().position(|before| *before == real[*at]);

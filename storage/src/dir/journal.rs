@@ -1,4 +1,4 @@
-//! Which logs become durable by the journal.
+//! Makes appends durable through the journal, and decides which logs need a flush instead.
 
 use std::cell::LazyCell;
 use std::sync::Arc;
@@ -15,26 +15,27 @@ use crate::segment::BufferBudget;
 /// The result of [`LogDir::journal`], by the index of each log.
 #[derive(Debug, Default)]
 pub struct Journaled {
-    /// The offset below which that log is on the disk.
+    /// Each journaled log's index, with the offset below which it is durable.
     pub done: Vec<(usize, Result<i64, StorageError>)>,
-    /// These need a flush: they have much to sync or were truncated, the journal is full or missing, or descriptors are short.
+    /// The indexes of the logs that need a flush instead: they have many unsynced bytes or were truncated, the journal is full or
+    /// missing, or too many descriptors are open.
     pub left: Vec<usize>,
 }
 
 impl LogDir {
-    /// Makes the appends to these logs durable through the journal, as far as it takes them: with one sync, unless they exceed a
-    /// frame. [`Log::durable_offset`] moves; the recovery point does not. Never waits for a flush.
+    /// Makes the appends to these logs durable through the journal, where it accepts them. This takes one sync, unless they
+    /// exceed a frame. [`Log::durable_offset`] advances; the recovery point does not. Never waits for a flush.
     pub fn journal(&self, logs: &[Arc<Log>]) -> Journaled {
         let Shared { journal, disk, checkpointer, .. } = &*self.shared;
         let (mut journaled, mut tails) = (Journaled::default(), Vec::new());
         let was_untended = journal.is_untended();
-        // Lazy, because it requests the creation of the files.
+        // Computed lazily, because `frame_capacity` requests the creation of the journal's files.
         let capacity = LazyCell::new(|| journal.frame_capacity());
         let period = disk.period.load(Ordering::Relaxed);
         let is_busy = journal.load.is_busy(period);
         let (mut len, mut waiting) = (0, 0);
         for (at, log) in logs.iter().enumerate() {
-            // Its flush frees a descriptor, and slows the producers that use them up.
+            // Too many files are open. Flushing the log frees its descriptor, and slows the producers that use descriptors up.
             if disk.files.is_over() && log.has_dirty_file() {
                 journaled.left.push(at);
                 continue;
@@ -80,7 +81,7 @@ impl LogDir {
         }
     }
 
-    /// [`LogDir::journal`], and a flush of the logs that it leaves.
+    /// Calls [`LogDir::journal`], and flushes the logs that the journal did not accept.
     pub fn make_durable(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
         let Journaled { mut done, left } = self.journal(logs);
         let rest: Vec<_> = left.iter().map(|at| Arc::clone(&logs[*at])).collect();
@@ -88,7 +89,7 @@ impl LogDir {
         done
     }
 
-    /// [`LogDir::flush_many`] that never waits for the files of other logs. Internal to Jackdaw.
+    /// Like [`LogDir::flush_many`], but never waits for the files of other logs. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn flush_in_groups(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
         flush_in_groups(logs)
@@ -113,24 +114,24 @@ impl LogDir {
         self.shared.disk.buffer_budget.get_or_init(|| budget);
     }
 
-    /// That budget, if it was set. Internal to Jackdaw.
+    /// The memory budget of the tail buffers, if it was set. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn buffer_budget(&self) -> Option<&BufferBudget> {
         self.shared.disk.buffer_budget.get().map(|budget| &**budget)
     }
 
-    /// Whether [`LogDir::tend_journal`] has work. Cheap enough for every sync; `true` once for each cause.
+    /// Whether [`LogDir::tend_journal`] has work. Cheap enough to call after every sync. Returns `true` once for each request.
     pub fn journal_needs_tending(&self) -> bool {
         self.shared.journal.needs_tending()
     }
 
-    /// Creates the journal's files, and reuses one that is full after a flush of its logs. Blocks for the disk, and delays
-    /// neither appends nor the other file. If it is never called, every log is synced by itself.
+    /// Creates the journal's files, and reuses a full one after flushing its logs. Blocks for the disk, but delays neither
+    /// appends nor frames to the other file. If this is never called, every log is synced separately.
     pub fn tend_journal(&self) -> Result<(), StorageError> {
         self.shared.journal.tend(&self.shared.disk, &|logs| self.shared.flush_named(logs))
     }
 
-    /// Whether the journal has frames, and has taken none since the last call.
+    /// Whether the journal has frames, but has received none since the last call.
     pub fn is_journal_idle(&self) -> bool {
         self.shared.journal.is_idle()
     }
@@ -142,7 +143,8 @@ impl LogDir {
 }
 
 impl Shared {
-    /// See [`FlushLogs`](crate::journal::FlushLogs).
+    /// Implements [`FlushLogs`](crate::journal::FlushLogs): flushes each listed log whose recovery point is below the given
+    /// offset.
     pub(super) fn flush_named(&self, logs: &[(Key, i64)]) -> Result<(), StorageError> {
         let all = self.logs.lock();
         let unflushed = |(key, end): &(Key, i64)| all.get(key).filter(|log| log.flushed_offset() < *end).cloned();

@@ -1,6 +1,6 @@
-//! Which time indexes lack no batch, as a clean stop leaves it: `clean-shutdown-times`. Earlier versions left out
-//! batches whose header does not name their largest time. Of a segment of which nothing is known, a lookup looks at all
-//! headers first. After a crash, each log has [its own file](crate::segment_list::COMPLETE_TIMES) for its rolled segments.
+//! The file `clean-shutdown-times`, in which a clean shutdown records which time indexes cover every batch. Earlier releases
+//! omitted the batches whose header lacks the max timestamp, so a lookup in any other segment may have to scan all headers first.
+//! After a crash, each log has [its own file](crate::segment_list::COMPLETE_TIMES) for its rolled segments.
 
 use std::sync::Arc;
 
@@ -10,16 +10,16 @@ use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::log::Log;
 
-/// The file's name.
+/// The name of the file that lists the complete time indexes.
 pub(crate) const KNOWN_TIMES: &str = "clean-shutdown-times";
 
-/// The first line tells the mark of the clean stop that the file goes with; `None` if there is no mark.
+/// The file's first line, which identifies the clean shutdown marker that it belongs to; `None` if there is no marker.
 fn first_line(disk: &Disk) -> Option<String> {
     disk.stamp(&disk.root().join(CLEAN_SHUTDOWN)).map(|mark| format!("{mark:?}\n"))
 }
 
-/// From which offset on the segments of each log are known. To be read while the mark is there; a file of another stop
-/// says nothing.
+/// For each log, the offset from which its segments have complete time indexes. Must be called before the clean shutdown marker
+/// is removed. A file from another shutdown is ignored.
 pub(super) fn read_known_times(disk: &Disk) -> Result<Offsets, StorageError> {
     let Some(first_line) = first_line(disk) else { return Ok(Offsets::new()) };
     let bytes = disk.read_file(&disk.root().join(KNOWN_TIMES))?.unwrap_or_default();
@@ -28,7 +28,7 @@ pub(super) fn read_known_times(disk: &Disk) -> Result<Offsets, StorageError> {
 }
 
 impl Shared {
-    /// Lets the logs know what the last stop has left.
+    /// Marks the time indexes that the last clean shutdown recorded as complete.
     pub(super) fn believe_known_times(&self, known: &Offsets) {
         let logs = self.logs.lock();
         for ((topic, partition), offset) in known {
@@ -38,7 +38,7 @@ impl Shared {
         }
     }
 
-    /// Writes the file for the mark that is there now. Nobody misses it: without it, lookups take longer.
+    /// Writes `clean-shutdown-times` for the current clean shutdown marker. A failure only makes lookups by time slower.
     pub(super) fn write_known_times(&self, logs: &[Arc<Log>]) {
         let Some(first_line) = first_line(&self.disk) else { return };
         let mut lines = OffsetLines::default();

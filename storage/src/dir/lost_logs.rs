@@ -1,8 +1,8 @@
-//! The logs that a directory's checkpoint names and startup did not find, and the opposite: the *gained* logs.
+//! *Lost* logs, which a directory's checkpoint lists but startup did not find, and *gained* logs, which are found but not listed.
 //!
-//! A log that the metadata assigns to the broker is missing either because it was lost, or because it was never created. The
-//! checkpoint shows a loss, and startup rewrites it. So the names are stored in [`LOST_LOGS`] first, until the broker has hosted its
-//! logs. They include logs that were moved just before a crash.
+//! A log that the metadata assigns to the broker is missing either because it was lost, or because it was never created. Only the
+//! checkpoint shows a loss, and startup rewrites it. So the names are first stored in [`LOST_LOGS`], until the broker has opened
+//! its replicas. They include logs that were moved just before a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -16,11 +16,12 @@ use crate::error::StorageError;
 use crate::log::Log;
 use crate::names::deleted_stem;
 
-/// The file, in the root of the directory, in the format of an offset checkpoint. Apache Kafka and earlier releases ignore it.
-/// A lost log has a line with its high watermark, and one with a prefix and its log start offset. A gained one has another prefix.
+/// The file of lost and gained logs, in the root of the directory, in the format of an offset checkpoint. Apache Kafka and
+/// earlier releases ignore it. A lost log has a line with its high watermark, and a `start:` line with its log start offset. A
+/// gained log has a `copied:` or `gained:` line.
 pub(crate) const LOST_LOGS: &str = "lost-logs";
 
-/// The prefixes. No topic name has a colon.
+/// Prefixes of the topic names in the file. They are unambiguous, because no topic name has a colon.
 const START: &str = "start:";
 const COPIED: &str = "copied:";
 const UNKNOWN: &str = "gained:";
@@ -32,15 +33,15 @@ type Name = (String, i32);
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogOrigin {
-    /// An operator has copied or moved it there.
+    /// An operator has copied or moved the log into the directory.
     Copied,
-    /// The same, or the broker created it just before a crash.
+    /// Either an operator has copied the log, or the broker created it just before a crash.
     Unknown,
 }
 
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Changes {
-    /// With their committed offsets, by the last checkpoints.
+    /// The lost logs, each with the range from its last checkpointed log start offset to its high watermark.
     lost: BTreeMap<Name, Range<i64>>,
     gained: BTreeMap<Name, LogOrigin>,
 }
@@ -77,7 +78,7 @@ impl Changes {
     }
 }
 
-/// Loading the logs has reported a corrupt checkpoint.
+/// Reads a checkpoint file. A corrupt one counts as empty; loading the logs has already reported it.
 fn offsets_of(disk: &Disk, file: &str) -> Result<BTreeMap<Name, i64>, StorageError> {
     let bytes = disk.read_file(&disk.root().join(file))?;
     let lines = bytes.and_then(|bytes| decode_offset_lines(&bytes).ok()).unwrap_or_default();
@@ -87,7 +88,8 @@ fn offsets_of(disk: &Disk, file: &str) -> Result<BTreeMap<Name, i64>, StorageErr
 pub(crate) struct LostLogs(Mutex<Changes>);
 
 impl LostLogs {
-    /// Must precede the first checkpoint. `found` is none if the checkpoint names the logs that were found, and no others.
+    /// Finds the lost and gained logs. Must precede the first checkpoint. `found` is `None` if the checkpoint lists exactly the
+    /// logs that startup found.
     pub(crate) fn find(
         disk: &Disk,
         found: Option<BTreeSet<Name>>,
@@ -98,12 +100,12 @@ impl LostLogs {
         let Some(found) = found else { return Ok(LostLogs(Mutex::new(stored))) };
         let (mut changes, mut named) = (stored.clone(), offsets_of(disk, RECOVERY_POINT)?);
         if named.is_empty() {
-            // An operator may have deleted that file.
+            // An operator may have deleted the recovery point checkpoint.
             named = offsets_of(disk, HIGH_WATERMARK)?;
         }
         let mut missing: BTreeSet<&Name> = named.keys().filter(|name| !found.contains(*name)).collect();
         if !missing.is_empty() {
-            // A log that was deleted since the checkpoint may have a successor of its name in the metadata.
+            // A log that was deleted since the checkpoint is not lost, even if the metadata has a new partition of the same name.
             let deleted = disk.deleted_stems()?;
             missing.retain(|(topic, partition)| !deleted.contains(&deleted_stem(topic, *partition)));
             let (starts, high_watermarks) = (offsets_of(disk, LOG_START)?, offsets_of(disk, HIGH_WATERMARK)?);
@@ -113,7 +115,7 @@ impl LostLogs {
             }
         }
         let origin = if is_fresh || was_closed { LogOrigin::Copied } else { LogOrigin::Unknown };
-        // The checkpoint of a fresh directory is a copy too.
+        // In a fresh directory, any checkpoint was copied along with the logs, so all of them count as gained.
         for name in found.into_iter().filter(|name| is_fresh || !named.contains_key(name)) {
             changes.gained.entry(name).or_insert(origin);
         }
@@ -123,7 +125,8 @@ impl LostLogs {
         Ok(LostLogs(Mutex::new(changes)))
     }
 
-    /// Durably, because a gained name that returned after a crash would make its log wait for an absent directory.
+    /// Forgets all lost and gained logs. The removal is synced, because a gained entry that reappeared after a crash would make
+    /// its log wait for a missing directory.
     pub(crate) fn clear(&self, disk: &Disk) -> Result<(), StorageError> {
         if std::mem::take(&mut *self.0.lock()) == Changes::default() {
             return Ok(());
@@ -148,7 +151,7 @@ impl LogDir {
             || self.shared.synced_logs.may_contain(&self.shared.disk, topic, partition)
     }
 
-    /// The checkpointed log start offset and high watermark of that log. Internal to Jackdaw.
+    /// The checkpointed log start offset and high watermark of a lost log. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn lost_offsets(&self, topic: &str, partition: i32) -> Option<Range<i64>> {
         self.lost_logs.0.lock().lost.get(&(topic.to_owned(), partition)).cloned()
@@ -160,7 +163,7 @@ impl LogDir {
         !self.lost_logs.0.lock().gained.is_empty()
     }
 
-    /// The origin of `log`, if it is one of those. Internal to Jackdaw.
+    /// The origin of `log`, if it is a gained log: one that startup found but the checkpoint did not list. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn origin_of(&self, log: &Log) -> Option<LogOrigin> {
         self.lost_logs.0.lock().gained.get(&(log.topic().to_owned(), log.partition())).copied()

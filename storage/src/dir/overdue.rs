@@ -9,7 +9,7 @@ impl LogDir {
     /// Rolls the active segments that are overdue for compaction. May block. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn roll_overdue_segments(&self, now_ms: i64) {
-        // Taken before the checks, so that a later change queues the log again.
+        // Take the queue before the checks, so that a concurrent change queues the log again.
         let keys = std::mem::take(&mut *self.shared.to_roll.lock());
         for key in keys {
             let Some(log) = self.shared.logs.lock().get(&key).cloned() else { continue };

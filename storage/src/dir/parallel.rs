@@ -1,11 +1,11 @@
-//! Work on many logs, on several threads.
+//! Runs work for many logs on several threads.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-/// Runs `work` on pieces of `0..count`, on several threads; its results come in the order of the pieces.
+/// Splits `0..count` into ranges of `piece` items, and runs `work` on them on several threads. Returns the results in order.
 pub(super) fn in_parallel<T: Send>(
     threads: usize,
     count: usize,

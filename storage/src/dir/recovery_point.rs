@@ -16,14 +16,14 @@ pub(super) fn lower_in_place(disk: &Disk, name: &str, log: &Log, offset: i64) ->
     let Ok(text) = String::from_utf8(disk.read_file(&path)?.unwrap_or_default()) else { return Ok(false) };
     let key = format!("\n{} {} ", log.topic(), log.partition());
     let Some(start) = text.find(&key).map(|line| line + key.len()) else {
-        // No checkpoint has fit since the log was created, so there is nothing to lower.
+        // The disk has been too full for a checkpoint since the log was created, so there is nothing to lower.
         return disk.sync_dir(disk.root()).map(|()| true);
     };
     let old = text[start..].lines().next().unwrap_or_default();
     let Ok(stored) = old.parse::<i64>() else { return Ok(false) };
     if stored > offset {
         let new = format!("{offset:0width$}", width = old.len());
-        // Of a number in two sectors, the low digits are zero while the high ones change.
+        // If the number spans two sectors, zero its low digits first, so that no crash leaves a larger value.
         let (high, low) = new.split_at(new.len().min(SECTOR - start % SECTOR));
         let zeros = "0".repeat(low.len());
         let writes = [(zeros.as_str(), start + high.len()), (high, start), (low, start + high.len())];

@@ -20,7 +20,7 @@ type Key = (Arc<str>, i32);
 /// The retention schedule of one directory.
 #[derive(Default)]
 pub(crate) struct Agenda {
-    /// The logs that have changed since their last check. Its lock is held only briefly.
+    /// The logs that have changed since their last check. This lock is held only briefly.
     changed: Mutex<Vec<Key>>,
     plan: Mutex<Plan>,
 }
@@ -39,7 +39,7 @@ fn key_of(log: &Log) -> Key {
 }
 
 impl Agenda {
-    /// A log calls this at most once between two checks.
+    /// Queues a changed log for a retention check. A log calls this at most once between two checks.
     pub(crate) fn add_changed(&self, log: &Log) {
         self.changed.lock().push(key_of(log));
     }
@@ -54,7 +54,7 @@ impl Shared {
             let Some(log) = self.logs.lock().get(&key).cloned() else { continue };
             log.due.begin_retention_check();
             if log.quarantine().is_some() || log.is_moved() {
-                continue; // nothing of it may change
+                continue; // a quarantined or moved log must not be modified
             }
             let outlook = log.retention_outlook(now_ms);
             match &outlook {

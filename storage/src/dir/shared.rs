@@ -1,4 +1,4 @@
-//! What the logs of a directory share: its disk, the map of them all, and the checkpoint files.
+//! The state that the logs of a directory share: the disk, the map of all logs, and the checkpoint files.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -32,15 +32,15 @@ use crate::segment::{End, Segment};
 use crate::suspects::Suspects;
 use crate::synced_logs::SyncedLogs;
 
-/// By topic and partition.
+/// The logs of a directory, by topic and partition.
 pub(super) type Logs = BTreeMap<(Arc<str>, i32), Arc<Log>>;
 
-/// What logs need of their directory.
+/// The state of a log directory that its logs have access to.
 pub(crate) struct Shared {
     pub(super) disk: Arc<Disk>,
     pub(super) logs: Mutex<Logs>,
     pub(super) journal: Journal,
-    /// Held while the checkpoint files are written. The removed logs that those files still list.
+    /// The removed logs that the checkpoint files still list. Locked while those files are written.
     pub(super) checkpointing: Mutex<HashSet<(Arc<str>, i32)>>,
     /// Logs with sealed segments that may lack the sketch of their keys.
     pub(super) unsketched: Mutex<BTreeSet<(Arc<str>, i32)>>,
@@ -68,7 +68,7 @@ impl Shared {
 
     /// The logs with dirty segments. The others leave the queue until they change, so they cost nothing.
     pub(super) fn logs_to_compact(&self) -> Vec<Arc<Log>> {
-        // Taken before the check, so that a concurrent change queues the log again.
+        // Take the queue before the check, so that a concurrent change queues the log again.
         let keys = std::mem::take(&mut *self.to_compact.lock());
         let (mut found, mut kept) = (Vec::new(), BTreeSet::new());
         for key in keys {
@@ -99,7 +99,7 @@ impl Shared {
         self.disk.check_open()?;
         self.disk.check_space()?;
         if self.checkpointing.lock().contains(&key) {
-            // With the recovery point of a deleted log of that name, the new one would seem corrupt.
+            // The checkpoint still lists a deleted log of this name, whose recovery point would make the new log seem corrupt.
             self.checkpoint()?;
         }
         // Replay would write the records of a deleted log of that name into the new one.
@@ -173,31 +173,33 @@ impl Shared {
         self.disk.write_file(&path.join(PARTITION_METADATA), &encode_partition_metadata(topic_id))?;
         let end = End { offset: base, size: 0 };
         let active = Segment::active(Arc::clone(&self.disk), Arc::clone(path), base, capacity, end, Default::default());
-        // Not kept open: most partitions wait long for their first record, and many may be created at once.
+        // The file is not kept open: most partitions wait long for their first record, and many may be created at once.
         self.disk.open_data(&active.path("log"), true)?;
         Ok(active)
     }
 
     pub(super) fn detach(&self, logs: &[Arc<Log>], reason: Reason) -> Result<(), StorageError> {
         if reason == Reason::SoftDeleted {
-            // An undeletion does not check every batch. A directory that is full or has failed keeps nothing.
+            // Flush first, because an undeletion does not check every batch. Errors are ignored: a full or failed directory keeps
+            // no soft-deleted logs.
             drop(flush_many(&self.disk, logs));
         }
         logs.iter().for_each(|log| log.stop_cleaning());
         let keys = Vec::from_iter(logs.iter().map(|log| log.key()));
-        // No startup replays the journal into a renamed directory.
+        // Flush the logs that are kept, because startup never replays the journal into a renamed directory.
         if reason.is_kept()
             && let Err(error) = self.leave_journal(&keys, i64::MAX)
         {
             tracing::debug!(dir = %self.disk.root().display(), %error, "cannot flush logs before their removal");
         }
-        // Before the directory's locks are taken: a truncation holds the log's locks, and waits for those.
+        // This precedes taking the directory's locks, because a truncation holds the log's locks while it waits for the
+        // directory's.
         logs.iter().for_each(|log| log.mark_deleted());
-        // Before anything can fail, so that a new log of such a name does not inherit the cleaned offset.
+        // Forget the cleaned offsets before anything can fail, so that a new log of the same name does not inherit one.
         let forgotten = self.forget_cleaned(logs);
         let present = Vec::from_iter(logs.iter().filter(|log| self.has(log)));
         let prepared = if reason == Reason::SoftDeleted { self.prepare_together(&present)? } else { Vec::new() };
-        // Otherwise each entry takes a few syncs, and the client that deletes a topic waits for all.
+        // Without the shared sync, each soft deletion takes a few syncs, and the client waits for all, so run them in parallel.
         let threads = if reason == Reason::SoftDeleted && prepared.is_empty() { SYNCS_AT_ONCE } else { 1 };
         let remove = |at: usize| self.remove_log(present[at], reason, prepared.get(at).and_then(Option::as_ref));
         let removed = in_parallel(threads, present.len(), 1, |at| remove(at.start));
@@ -205,14 +207,16 @@ impl Shared {
         if !present.is_empty() {
             self.disk.sync_dir(self.disk.root())?;
         }
-        // Once their directories are purged, a startup would set aside what the journal has of them.
+        // Void the logs' journal entries. Otherwise, once their directories are purged, startup would set the entries aside as
+        // lost.
         if let Err(error) = self.leave_journal(&keys, i64::MAX) {
             tracing::debug!(dir = %self.disk.root().display(), %error, "cannot void the journal entries of removed logs");
         }
         forgotten
     }
 
-    /// Describes many soft-deleted logs with one sync. Empty if each is to be synced by itself.
+    /// Writes the description files of many soft-deleted logs with one `syncfs`. Returns none if each log must be synced
+    /// separately.
     fn prepare_together(&self, logs: &[&Arc<Log>]) -> Result<Vec<Option<Entry>>, StorageError> {
         if !self.disk.syncs_together(logs.len(), SYNC_TOGETHER_MIN) {
             return Ok(Vec::new());
@@ -223,7 +227,7 @@ impl Shared {
 
     pub(super) fn set_aside(&self, log: &Arc<Log>) -> Result<PathBuf, StorageError> {
         log.stop_cleaning();
-        // No startup replays the journal into a renamed directory.
+        // Flush the log, because startup never replays the journal into a renamed directory.
         self.leave_journal(&[log.key()], i64::MAX)?;
         log.mark_deleted();
         let forgotten = self.forget_cleaned(std::slice::from_ref(log));
@@ -250,7 +254,7 @@ impl Shared {
             let mut checkpointing = self.checkpointing.lock();
             let mut logs = self.logs.lock();
             if !logs.get(&log.key()).is_some_and(|present| Arc::ptr_eq(present, log)) {
-                return Ok(None); // another thread was faster
+                return Ok(None); // another thread has already removed the log
             }
             let kept = permit.remove_directory(log.path(), log.config().file_delete_delay_ms)?;
             logs.remove(&log.key());
@@ -261,7 +265,7 @@ impl Shared {
 
     /// Writes the checkpoint files if their content has changed.
     pub(super) fn checkpoint_if_due(&self) -> Result<(), StorageError> {
-        let gone = self.checkpointing.lock(); // a write in progress counts when it is on the disk
+        let gone = self.checkpointing.lock(); // waits until a checkpoint in flight is durable
         if self.disk.checkpoint_due.load(Ordering::SeqCst) { self.write_down(gone) } else { Ok(()) }
     }
 
@@ -376,12 +380,12 @@ impl Directory for Shared {
     }
 
     fn lower_checkpoint(&self, log: &Log, offset: i64, start_moved: bool) -> Result<(), StorageError> {
-        let checkpointing = self.checkpointing.lock(); // a write in progress counts when it is on the disk
+        let checkpointing = self.checkpointing.lock(); // waits until a checkpoint in flight is durable
         let is_above = log.stored.recovery_point() > offset;
         drop(checkpointing);
         if is_above || start_moved {
             match self.checkpoint() {
-                // No flush runs during a truncation, so the file has this value.
+                // No flush runs during a truncation, so the checkpoint file has the log's current flushed offset.
                 Ok(()) => log.stored.set_recovery_point(log.flushed_offset()),
                 Err(error) if error.is_full_disk() && !start_moved => {
                     let _checkpointing = self.checkpointing.lock();
@@ -397,7 +401,7 @@ impl Directory for Shared {
     }
 
     fn raise_checkpoint(&self, log: &Log, offset: i64) -> Result<(), StorageError> {
-        let checkpointing = self.checkpointing.lock(); // a write in progress counts when it is on the disk
+        let checkpointing = self.checkpointing.lock(); // waits until a checkpoint in flight is durable
         let is_written = !self.disk.checkpoint_due.load(Ordering::SeqCst);
         let is_there = is_written && log.stored.recovery_point() >= offset;
         // In a busy directory, a checkpoint is always due for some other log.

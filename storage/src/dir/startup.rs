@@ -28,7 +28,7 @@ use crate::segment_list::HAS_SEGMENT_LISTS;
 /// Reported after each loaded partition, and periodically during a slow one.
 #[derive(Debug, Clone)]
 pub struct RecoveryProgress {
-    /// How many partitions are loaded by now.
+    /// The number of partitions loaded so far.
     pub loaded: usize,
     /// The number of partitions to load.
     pub total: usize,
@@ -43,11 +43,11 @@ pub struct RecoveryProgress {
 /// A partition that was loaded.
 #[derive(Debug, Clone)]
 pub struct LoadedLog {
-    /// Its topic.
+    /// The topic name.
     pub topic: Arc<str>,
-    /// Its number.
+    /// The partition index.
     pub partition: i32,
-    /// Bytes of it that were checked.
+    /// The bytes of the log that recovery has checked.
     pub checked_bytes: u64,
     /// The bytes of a torn tail that were truncated.
     pub cut_bytes: u64,
@@ -132,7 +132,7 @@ fn stored_logs(disk: &Disk, strays: &mut Vec<PathBuf>) -> Result<Vec<(String, i3
     let mut found = Vec::new();
     for name in disk.directories()? {
         if name.ends_with("-delete") {
-            // At the first purge, so that startup does not wait for it.
+            // The first purge removes the directory, so that startup does not wait for that.
             disk.trash.add(What::Directory(disk.root().join(&name)), 0);
         } else if name.ends_with("-stray") {
             strays.push(disk.root().join(&name));
@@ -164,19 +164,19 @@ impl Checkpoints {
         })
     }
 
-    /// `None` if the file is lost; a log that it lacks has never been synced.
+    /// A log's recovery point; `None` if the checkpoint file is lost. A log that the file does not list has never been synced.
     fn recovery_point(&self, key: &(String, i32)) -> Option<i64> {
         self.recovery_points.get(key).copied().or(self.has_recovery_points.then_some(0))
     }
 }
 
-/// What the partitions of one topic share, created once for each topic.
+/// A cache of each topic's name and config, which its partitions share.
 struct Policies<'a> {
     config_for: &'a (dyn Fn(&str) -> LogConfig + Sync),
     by_topic: Mutex<HashMap<String, Policy>>,
 }
 
-/// Name and policy of a topic.
+/// A topic's name and log config.
 type Policy = (Arc<str>, Arc<LogConfig>);
 
 impl Policies<'_> {
@@ -199,7 +199,7 @@ pub(super) fn load_all(
     let (disk, mut strays) = (&shared.disk, Vec::new());
     let mut found = stored_logs(disk, &mut strays)?;
     let (total, has_lists) = (found.len(), disk.exists(&disk.root().join(HAS_SEGMENT_LISTS))?);
-    // Kafka's checkpoint omits most log start offsets.
+    // Kafka's checkpoint omits most log start offsets, so start markers are inferred only in a directory that Jackdaw wrote.
     let infers_start = closed.is_some() || !(has_lists || options.importing);
     let known = load_closed(shared, closed, options.recovery_threads, config_for);
     found.retain(|(topic, partition)| !known.contains(topic, *partition));
@@ -227,7 +227,8 @@ pub(super) fn load_all(
         checkpoints: &checkpoints,
         policies: Policies { config_for, by_topic: Mutex::default() },
         clean,
-        // A crash can undo a removal, and neither Kafka nor an earlier release stores a log's start in its directory.
+        // Detect manually restored segments only after a clean shutdown, in a directory with segment lists: a crash can undo a
+        // removal, and neither Kafka nor an earlier release stores a log's start offset in its directory.
         detects_restore: clean && has_lists && !options.importing,
         infers_start,
         watch: &watch,

@@ -1,4 +1,4 @@
-//! Stray partitions: directories named `TOPIC-PARTITION.ID-stray`, which no startup loads unless it takes them back.
+//! Stray partitions: directories named `TOPIC-PARTITION.ID-stray`, which startup does not load unless it restores them as logs.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use crate::local_start::LOCAL_START;
 use crate::log::Log;
 use crate::names::{base_of, partition_of};
 
-/// An empty file in a stray: a later log of its partition was created, so it must not be taken back.
+/// An empty marker file in a stray directory: a later log of its partition was created, so the stray must not be restored.
 const SUPERSEDED: &str = "superseded";
 
-/// How far a stray's log reaches; the greater one was written last. Internal to Jackdaw.
+/// The last leader epoch and segment of a stray log. Of two strays, the greater one was written last. Internal to Jackdaw.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StrayReach {
@@ -73,7 +73,7 @@ impl LogDir {
         };
         let mut found = Vec::new();
         for path in self.stray_paths(topic_id, partition) {
-            // The operator may have deleted it.
+            // The operator may have deleted the stray directory.
             if disk.exists(&path)? {
                 found.push(reach(path)?);
             }
@@ -86,7 +86,7 @@ impl LogDir {
     pub fn supersede_strays(&self, topic_id: Uuid, partition: i32) -> Result<(), StorageError> {
         let disk = &self.shared.disk;
         for path in self.stray_paths(topic_id, partition) {
-            // The operator may have deleted it, and a failed write would take the directory offline.
+            // The operator may have deleted the stray directory, and a failed write would take the log directory offline.
             if disk.exists(&path)? {
                 disk.write_file(&path.join(SUPERSEDED), &[])?;
                 disk.sync_dir(&path)?;
@@ -100,7 +100,7 @@ impl LogDir {
         Ok(())
     }
 
-    /// Whether [`LogDir::strays_of`] would return any. Costs no IO. Internal to Jackdaw.
+    /// Whether any strays of the partition are known, which [`LogDir::strays_of`] may return. Costs no IO. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn has_strays_of(&self, topic_id: Uuid, partition: i32) -> bool {
         !self.stray_paths(topic_id, partition).is_empty()

@@ -18,13 +18,13 @@ use crate::names::{base_of, file_name};
 use crate::recovery::{LoadRequest, Watch, load};
 use crate::segment_list::is_segment_list_file;
 
-/// A directory, with what the checkpoints would have of its log.
+/// A directory to restore as a log, with the offsets that the checkpoint files would have for that log.
 pub(super) struct Returning {
     pub(super) path: PathBuf,
     pub(super) key: Key,
     pub(super) log_start: Option<i64>,
     pub(super) high_watermark: i64,
-    /// Without it, every batch is checked, and the log is suspect.
+    /// Without a recovery point, every batch is checked, and the log is marked as suspect.
     pub(super) recovery_point: Option<i64>,
 }
 
@@ -35,8 +35,8 @@ impl LogDir {
         self.shared.discarded.soft_deleted(topic_id, partition)
     }
 
-    /// Like [`LogDir::take_back`] for soft-deleted logs, which are not suspect. It fails if an entry has changed since it was
-    /// listed. Internal to Jackdaw.
+    /// Like [`LogDir::take_back`] for soft-deleted logs, which are not marked as suspect. Fails if the kept records of any of
+    /// them have changed since they were listed. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn undelete(&self, logs: &[Undeleted], config: &Arc<LogConfig>) -> Result<Vec<Arc<Log>>, StorageError> {
         let (shared, disk) = (&self.shared, &self.shared.disk);
@@ -50,13 +50,13 @@ impl LogDir {
             self.load_and_rename(&returning, config)
         };
         undelete().inspect_err(|_| {
-            // An operator may have deleted one.
+            // Put the logs back into the discard store, except those whose directory an operator has deleted.
             let left = logs.iter().filter(|log| disk.exists(&disk.root().join(&*log.kept.name)).unwrap_or(true));
             left.for_each(|log| shared.discarded.put(Kept::clone(&log.kept)));
         })
     }
 
-    /// Keeps recovery from taking evicted segments for lost ones.
+    /// Prepares a soft-deleted log for loading, so that recovery does not mistake its evicted segments for lost ones.
     fn prepare_undeleted(&self, log: &Undeleted) -> Result<Returning, StorageError> {
         let (disk, entry) = (&self.shared.disk, &log.kept.entry);
         let path = disk.root().join(&*log.kept.name);
@@ -106,8 +106,8 @@ impl LogDir {
         }
         let intact: Vec<_> = checked.iter().filter(|log| log.quarantine().is_none()).cloned().collect();
         flush_many(disk, &intact).into_iter().try_for_each(|(_, result)| result.map(drop))?;
-        // The checkpoints must list them before the renames: without a recovery point, recovery takes the gaps of a compacted
-        // log for a lost tail.
+        // The checkpoints must list the logs before the renames: without a recovery point, recovery mistakes the gaps of a
+        // compacted log for a lost tail.
         shared.logs.lock().extend(checked.iter().map(|log| (log.key(), Arc::clone(log))));
         let logs = shared.checkpoint().and_then(|()| self.rename_back(&checked, config)).inspect_err(|_| {
             for log in &checked {
@@ -123,7 +123,8 @@ impl LogDir {
     fn rename_back(&self, logs: &[Arc<Log>], config: &Arc<LogConfig>) -> Result<Vec<Arc<Log>>, StorageError> {
         let target = |log: &Log| self.path().join(format!("{}-{}", log.topic(), log.partition()));
         logs.iter().try_for_each(|log| self.shared.disk.rename_dir(log.path(), &target(log)))?;
-        // Before the load removes the descriptions, without which the former names would be useless after a crash.
+        // Sync the renames before loading removes the description files. Without those, a directory that got its old name back in
+        // a crash would be unusable.
         self.shared.disk.sync_dir(self.path())?;
         logs.iter().map(|log| self.load_renamed(log, target(log), config)).collect()
     }
@@ -137,7 +138,7 @@ impl LogDir {
             recovery_point: Some(aside.flushed_offset()),
         };
         let log = self.load_returning(&renamed, config)?;
-        // So that a truncation lowers the stored recovery point.
+        // Record the checkpointed recovery point, so that a later truncation lowers it.
         log.stored.set_recovery_point(aside.flushed_offset());
         self.has_quarantined.fetch_or(log.quarantine().is_some(), Ordering::Relaxed);
         self.shared.logs.lock().insert(log.key(), Arc::clone(&log));

@@ -1,7 +1,7 @@
 //! Selects the tiered logs that have something to upload, so that an idle log costs nothing.
 //!
-//! A log is queued when its tiering changes, when it rolls, and with the first append to a segment. It stays queued until
-//! its rolled segments are tiered, and its active one has no upload age to reach.
+//! A log is queued when its tiering changes, when it rolls, and with the first append to a segment. It stays queued until its
+//! rolled segments are tiered, and its active segment is not waiting to be rolled for its upload age.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ impl LogDir {
     /// First rolls the active segments that have reached their upload age, and so may block.
     pub fn upload_candidates(&self, now_ms: i64) -> Vec<Arc<Log>> {
         let shared = &self.shared;
-        // Taken before the checks, so that a later change queues the log again.
+        // Take the queue before the checks, so that a concurrent change queues the log again.
         let keys = std::mem::take(&mut *shared.to_upload.lock());
         let mut found = Vec::new();
         for key in keys {

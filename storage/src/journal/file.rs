@@ -10,16 +10,17 @@ use parking_lot::Mutex;
 use crate::disk::{DataFile, Disk};
 use crate::error::StorageError;
 
-/// One write of zeros. A larger one creates large pages in the cache, all of whose blocks each later write and sync visits.
+/// The buffer for one write of zeros. A larger write creates large pages in the page cache, and each later write and sync would
+/// visit all of their blocks.
 static ZEROS: [u8; 16 << 10] = [0; 16 << 10];
 
 pub(super) struct JournalFile {
     file: DataFile,
-    /// How many writes have ended.
+    /// The number of completed writes.
     written: AtomicU64,
-    /// So many of them are on the disk. Held during a sync: of two syncs at once, Linux tells only one of a failure.
+    /// The number of synced writes. Locked during a sync, because Linux reports a failure to only one of two concurrent syncs.
     synced: Mutex<u64>,
-    /// The broker itself removes the file, after a flush of the logs in it.
+    /// Set when the broker itself removes the file after flushing its logs, so that the removal is not treated as a disk failure.
     is_retired: AtomicBool,
 }
 
@@ -35,13 +36,13 @@ impl JournalFile {
         disk.remove_file(self.file.path()).inspect_err(|_| self.is_retired.store(false, Ordering::SeqCst))
     }
 
-    /// Answers the number of this write, for [`JournalFile::sync`]. One caller at a time.
+    /// Writes `bytes`, and returns the number of this write for [`JournalFile::sync`]. Must not be called concurrently.
     pub(super) fn write(&self, disk: &Disk, bytes: &[u8], position: u64) -> Result<u64, StorageError> {
         self.file.write_all_at(disk, &mut [IoSlice::new(bytes)], position)?;
         Ok(self.written.fetch_add(1, Ordering::AcqRel) + 1)
     }
 
-    /// Returns when that write, and all before it, are on the disk. Those who wait at the same time share a sync.
+    /// Returns once the write with this number, and all earlier ones, are durable. Concurrent callers share one sync.
     pub(super) fn sync(&self, disk: &Disk, write: u64) -> Result<(), StorageError> {
         let mut synced = self.synced.lock();
         if *synced < write {

@@ -1,4 +1,4 @@
-//! The bytes of a journal file. Pure.
+//! The format of a journal file. No IO.
 //!
 //! ```text
 //! head:  magic u32 | format u32 | salt u64 | sequence number u64 | CRC-32C of these u32
@@ -10,8 +10,8 @@
 //! An entry with the base offset -1 is a [`Entry::Forget`]. One with -2 is a [`Entry::Create`], whose bytes are the topic id.
 //! Format 2 has neither, and its head ends after the salt.
 //!
-//! The head and each frame begin a block, so that no write touches a block with acknowledged records. A file is reused with a new
-//! salt, which earlier frames lack, as do records that resemble frames.
+//! The head and each frame are aligned to a block, so that no write touches a block with acknowledged records. A reused file gets
+//! a new salt, so that neither its old frames nor record data that resembles a frame can pass as valid.
 
 use jackdaw_protocol::crc::crc32c;
 use uuid::Uuid;
@@ -42,7 +42,7 @@ pub(crate) enum Entry<'a> {
 }
 
 impl Entry<'_> {
-    /// Its size in a frame.
+    /// The entry's encoded size in a frame.
     pub(crate) fn len(&self) -> usize {
         match *self {
             Entry::Records(location, bytes) => location.entry_len(bytes.len()),
@@ -52,19 +52,19 @@ impl Entry<'_> {
     }
 }
 
-/// Where bytes of an entry belong.
+/// The segment and the position to which an entry's bytes belong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Location<'a> {
     /// `<topic>-<partition>`, at most 255 bytes.
     pub(crate) directory: &'a str,
     pub(crate) base: i64,
     pub(crate) position: u32,
-    /// The offset after the last record in them.
+    /// The offset after the entry's last record.
     pub(crate) end_offset: i64,
 }
 
 impl Location<'_> {
-    /// The size of an entry with so many bytes of the segment.
+    /// The encoded size of an entry that carries `bytes` bytes of the segment.
     pub(crate) fn entry_len(&self, bytes: usize) -> usize {
         ENTRY_HEAD + self.directory.len() + bytes
     }
@@ -108,7 +108,7 @@ pub(super) fn decode_head(head: &[u8]) -> Option<Head> {
 pub(crate) struct Frame(Vec<u8>);
 
 impl Frame {
-    /// With capacity for entries of this total size.
+    /// Creates an empty frame with capacity for `entries_len` bytes of entries.
     pub(crate) fn with_capacity(entries_len: usize) -> Frame {
         let mut bytes = Vec::with_capacity(frame_len(entries_len));
         bytes.resize(FRAME_HEAD, 0);
@@ -138,13 +138,13 @@ impl Frame {
         &mut self.0[from..]
     }
 
-    /// Keeps the entries that `push` adds only if it succeeds.
+    /// Runs `push`, and removes the entries that it added if it fails.
     pub(crate) fn push_all<E>(&mut self, push: impl FnOnce(&mut Frame) -> Result<(), E>) -> Result<(), E> {
         let before = self.0.len();
         push(self).inspect_err(|_| self.0.truncate(before))
     }
 
-    /// Completes it except for the salt, which depends on the file.
+    /// Fills in the frame's length, CRC and padding. The salt is set later, because it depends on the file.
     pub(super) fn finish(self) -> Finished {
         let Frame(mut bytes) = self;
         let (head, entries) = bytes.split_at_mut(FRAME_HEAD);
@@ -155,7 +155,7 @@ impl Frame {
     }
 }
 
-/// A frame of whole blocks.
+/// A complete frame, padded to whole blocks.
 pub(super) struct Finished(Vec<u8>);
 
 impl Finished {
@@ -169,12 +169,12 @@ impl Finished {
     }
 }
 
-/// The size in its file of a frame with entries of this size.
+/// The padded size of a frame with `entries_len` bytes of entries.
 pub(super) fn frame_len(entries_len: usize) -> usize {
     (FRAME_HEAD + entries_len).next_multiple_of(BLOCK)
 }
 
-/// Length and checksum of the entries that follow; `None` where no frame of this salt begins.
+/// Decodes the length and the CRC of a frame's entries; `None` if `bytes` does not begin with a frame of this salt.
 pub(super) fn decode_frame_head(mut bytes: &[u8], salt: u64) -> Option<(usize, u32)> {
     (u64::from_be_bytes(take(&mut bytes)?) == salt).then_some(())?;
     Some((u32::from_be_bytes(take(&mut bytes)?) as usize, u32::from_be_bytes(take(&mut bytes)?)))
@@ -185,12 +185,13 @@ pub(super) fn salt_distance(mut bytes: &[u8], salt: u64) -> Option<u32> {
     Some((u64::from_be_bytes(take(&mut bytes)?) ^ salt).count_ones())
 }
 
-/// Whether entries that do not have their checksum were written completely: the frame is within one sector, or a single
-/// flipped bit explains the difference.
+/// Whether a frame with a CRC mismatch was written completely, and so is corrupt rather than torn: it fits in one sector, or a
+/// single flipped bit explains the mismatch.
 pub(super) fn is_fully_written(entries: &[u8], crc: u32) -> bool {
     const SECTOR: usize = 512;
     const POLYNOMIAL: u32 = 0x82f6_3b78;
-    // A CRC is linear, so the effect of a flipped bit depends only on its distance from the end. The first 32 are its own bits.
+    // A CRC is linear, so the effect of a flipped bit depends only on its distance from the end. The first 32 effects are flips
+    // in the stored CRC itself.
     let effects = std::iter::successors(Some(1_u32 << 31), |effect| Some((effect >> 1) ^ ((effect & 1) * POLYNOMIAL)));
     let difference = crc32c(entries) ^ crc;
     FRAME_HEAD + entries.len() <= SECTOR || effects.take(32 + 8 * entries.len()).any(|effect| effect == difference)

@@ -1,5 +1,6 @@
-//! The journal entries whose segment does not exist. If a power failure has undone its roll, it is recreated. Otherwise, unless
-//! the broker has deleted it, they may be the only copy of acknowledged records, so they are [set aside](crate::discard).
+//! Handles journal entries whose segment file is missing. If a power failure has undone the roll that created the segment, it is
+//! recreated. Otherwise, unless the broker deleted the segment, the entries may be the only copy of acknowledged records, so they
+//! are [set aside](crate::discard).
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::IoSlice;
@@ -21,39 +22,39 @@ use crate::segment_list::{SEGMENT_LIST, decode_segment_list, start_marker_base};
 /// Why a segment does not exist.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Absence {
-    /// Retention or a user has deleted its records.
+    /// Retention or a user has deleted the segment's records.
     Deleted,
-    /// It is lost, with its directory or before a later segment.
+    /// The segment is lost, and either its whole directory is missing or a later segment exists.
     Lost,
-    /// It is lost, and its log ends early.
+    /// The segment is lost and no later one exists, so the log ends too early.
     LostLast,
 }
 
-/// Adjacent entries.
+/// The byte range and the offsets of a run of adjacent journal entries.
 struct Extent {
     bytes: Range<u64>,
     offsets: Range<i64>,
 }
 
-/// A missing segment, and what the journal has of it.
+/// A missing segment, and the journal's entries for it.
 struct Orphan {
     absence: Absence,
     /// A sparse file with the entries at their positions.
     copy: PathBuf,
     extents: Vec<Extent>,
-    /// The disk was too full for an entry.
+    /// An entry could not be copied because the disk was full.
     is_incomplete: bool,
-    /// The journal has its first byte.
+    /// The journal has an entry at position 0 of the segment.
     has_start: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Orphans {
-    /// By partition directory and base offset.
+    /// The missing segments, by partition directory and base offset.
     segments: BTreeMap<(String, i64), Orphan>,
-    /// Read at the first missing directory.
+    /// The name stems of deleted partition directories. Listed when the first missing directory is found.
     deleted_stems: Option<HashSet<String>>,
-    /// The directory of the copies.
+    /// The temporary directory that holds the sparse copies.
     temporary: Option<PathBuf>,
     deleted_entries: u64,
 }
@@ -75,7 +76,8 @@ impl Orphans {
         Ok(())
     }
 
-    /// Creates the empty files of the segments whose names never reached the disk, and returns those. They are orphans no longer.
+    /// Recreates, as empty files, the rolled segments whose directory entries never reached the disk. Returns them, and removes
+    /// them from the orphans.
     pub(super) fn recreate_rolled(&mut self, disk: &Disk) -> Result<BTreeSet<(String, i64)>, StorageError> {
         let mut recreated = BTreeSet::new();
         for ((directory, base), orphan) in &self.segments {
@@ -109,13 +111,13 @@ impl Orphans {
             if self.deleted_stems.is_none() {
                 self.deleted_stems = Some(disk.deleted_stems()?);
             }
-            // A deleted log leaves the journal right after its directory is renamed.
+            // A deleted log's entries are voided only after its directory is renamed, so a crash can leave some.
             let stem = partition_of(location.directory).map(|(topic, partition)| deleted_stem(topic, partition));
             let is_deleted = self.deleted_stems.as_ref().zip(stem).is_some_and(|(stems, stem)| stems.contains(&stem));
             return Ok(if is_deleted { Absence::Deleted } else { Absence::Lost });
         }
         let files = disk.list(&directory)?;
-        // Retention leaves a later segment, and a truncated or compacted log has left the journal.
+        // Retention always leaves a later segment, and truncation and compaction void the log's entries first, so this is a loss.
         if files.iter().filter_map(|file| base_of(&file.name, "log")).all(|base| base < location.base) {
             return Ok(Absence::LostLast);
         }
@@ -128,15 +130,15 @@ impl Orphans {
         self.deleted_entries
     }
 
-    /// The partition directories that exist, and end before a segment of the journal.
+    /// The partition directories that exist, but lack the last segment for which the journal has entries.
     pub(super) fn directories_without_last_segment(&self) -> impl Iterator<Item = &str> {
         let last = self.segments.iter().filter(|(_, orphan)| orphan.absence == Absence::LostLast);
         last.map(|((directory, _), _)| directory.as_str())
     }
 
-    /// Turns the copies into entries of discarded records. Startup deletes the temporary directory afterwards.
+    /// Stores the copies as discarded records. Startup deletes the temporary directory afterwards.
     pub(super) fn set_aside(self, disk: &Disk) -> Result<(), StorageError> {
-        // A corrupt file is reported when the logs are loaded.
+        // A corrupt log start offset checkpoint is reported later, when the logs are loaded.
         let stored = disk.read_file(&disk.root().join(LOG_START))?;
         let starts = stored.and_then(|bytes| decode_offsets(&bytes).ok()).unwrap_or_default();
         self.segments.into_iter().try_for_each(|((directory, _), orphan)| orphan.set_aside(disk, &directory, &starts))
@@ -169,7 +171,7 @@ impl Orphan {
         let start = log_starts.get(&(topic.to_owned(), partition)).copied().unwrap_or(0);
         let extents = merged(self.extents.into_iter().filter(|extent| extent.offsets.end > start).collect());
         let (topic, topic_id) = (Arc::from(topic), topic_id(disk, &disk.root().join(directory))?);
-        // One entry each, because an entry claims all offsets of its range.
+        // Each extent is discarded separately, because a discard entry claims to hold all offsets of its range.
         for Extent { bytes, offsets } in extents {
             let request = Request {
                 disk,
@@ -192,8 +194,8 @@ impl Orphan {
     }
 }
 
-/// Whether a missing segment follows one that exists, and is not in the segment list. A crash keeps the changes of a directory in
-/// order, so one that the list names was lost later.
+/// Whether a crash has undone the roll that created a missing segment: an earlier segment exists, and the segment list ends
+/// before the missing one. A crash keeps a directory's changes in order, so a listed segment must have been lost later.
 fn is_undone_roll(disk: &Disk, partition: &Path, base: i64) -> Result<bool, StorageError> {
     if !disk.exists(partition)? {
         return Ok(false);
@@ -203,7 +205,8 @@ fn is_undone_roll(disk: &Disk, partition: &Path, base: i64) -> Result<bool, Stor
     Ok(!is_listed && disk.list(partition)?.iter().filter_map(|file| base_of(&file.name, "log")).any(|it| it < base))
 }
 
-/// Entries may overlap, and either journal file may have the earlier ones. A flush between two entries leaves a gap.
+/// Sorts and merges adjacent extents. Entries may overlap, and either journal file may have the earlier ones. A flush between two
+/// entries leaves a gap.
 fn merged(mut extents: Vec<Extent>) -> Vec<Extent> {
     extents.sort_by_key(|extent| extent.bytes.start);
     extents.dedup_by(|next, previous| {
@@ -216,7 +219,7 @@ fn merged(mut extents: Vec<Extent>) -> Vec<Extent> {
     extents
 }
 
-/// Nil if the directory or its file is lost too.
+/// Reads the topic id from `partition.metadata`; nil if that file is missing or corrupt.
 fn topic_id(disk: &Disk, directory: &Path) -> Result<Uuid, StorageError> {
     let bytes = disk.read_file(&directory.join(PARTITION_METADATA))?;
     Ok(bytes.and_then(|bytes| decode_partition_metadata(&bytes).ok()).unwrap_or_default())

@@ -5,13 +5,13 @@
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-/// More than this of one log is never journaled.
+/// The most unsynced bytes of one log that are journaled. A larger tail is synced in its segment.
 const TAIL_MAX: u32 = 128 << 10;
-/// The bytes that take as long as one more file in a group of syncs. That file costs one or two more writes, and SSDs and cloud
-/// volumes transfer some tens of KiB in the time of one (125 MB/s at 3,000 IOPS: 42 KB).
+/// The cost of one more file in a group of syncs, expressed in bytes written. That file costs one or two more writes, and SSDs
+/// and cloud volumes transfer some tens of KiB in the time of one write (125 MB/s at 3,000 IOPS: 42 KB).
 const SYNC_COST: u32 = 32 << 10;
-/// A directory is busy from this many durable bytes in one period of 2 s. Below that, any disk has bandwidth for two copies. A
-/// disk that is bound by seeks does not sustain this rate with a sync for each [`TAIL_MAX`], so it returns to the journal.
+/// A directory is busy once this many bytes need a sync in one period of 2 s. Below that, any disk has bandwidth for two copies.
+/// A seek-bound disk cannot sustain this rate with one sync for each [`TAIL_MAX`], so it goes back to using the journal.
 const BUSY_BYTES: u64 = 32 << 20;
 
 /// The bytes of a log that wait for a sync, and the moving average of that size.
@@ -26,7 +26,7 @@ impl TailSize {
         self.len
     }
 
-    /// The size at the next sync.
+    /// Records that the next sync has `len` bytes, and updates the moving average.
     pub(crate) fn followed_by(self, len: u32) -> TailSize {
         let average = if len == 0 { self.average } else { self.average - self.average / 4 + len / 4 };
         TailSize { len, average }
@@ -43,17 +43,17 @@ pub(crate) fn is_worth_journaling(tail: TailSize, is_busy: bool) -> bool {
 /// How soon the logs of a closed file must be flushed, so that it can be reused.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Urgency {
-    /// They can wait for their age.
+    /// The logs can wait until they are due by age.
     #[default]
     Low,
-    /// They are due, at the usual pace.
+    /// The logs are flushed now, at the usual pace.
     Due,
-    /// They are due without a pause, because commits will soon lack the journal.
+    /// The logs are flushed without pauses, because the journal will soon be full.
     High,
 }
 
 impl Urgency {
-    /// By the used shares of the closed file and of the other one.
+    /// Derives the urgency from the used fractions of the closed file and of the other file.
     pub(super) fn of(closed: f64, other: f64) -> Urgency {
         if other > 0.5 {
             Urgency::High

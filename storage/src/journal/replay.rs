@@ -16,22 +16,23 @@ use crate::names::partition_of;
 use crate::suspects::Suspects;
 use crate::synced_logs::SyncedLogs;
 
-/// Handles one entry with records.
+/// A callback that receives the location and the bytes of one `Records` entry.
 type Take<'a> = &'a mut dyn FnMut(Location<'_>, &[u8]) -> Result<(), StorageError>;
 
 /// A journal file that startup has found.
 struct Found {
-    /// Its index in [`JOURNAL_FILES`].
+    /// The file's index in [`JOURNAL_FILES`].
     at: usize,
     file: DataFile,
-    /// 0 if it has no entry.
+    /// The file's sequence number; 0 if it has no entries.
     sequence: u64,
     flaw: Option<JournalFlaw>,
 }
 
-/// Writes the entries to their segments, syncs these, and removes the journal. A file with an unreadable frame is reported and
-/// renamed instead. After a crash or an error the journal still exists, and the next startup writes the same bytes again. Logs
-/// become `suspects` before the evidence is removed. If the directory `is_clean`, its segments are synced, and no entry counts.
+/// Writes the entries to their segments, syncs the segments, and removes the journal. A file with an unreadable frame is reported
+/// and renamed instead. After a crash or an error the journal still exists, and the next startup writes the same bytes again.
+/// Logs that may have lost records are added to `suspects` before the files are removed. If the directory `is_clean`, its
+/// segments are already synced, and no entry is replayed.
 pub(crate) fn replay(disk: &Disk, is_clean: bool, suspects: &Suspects, synced: &SyncedLogs) -> Result<(), OpenError> {
     let mut files = Vec::new();
     let mut lacks_entries = false;
@@ -60,7 +61,7 @@ pub(crate) fn replay(disk: &Disk, is_clean: bool, suspects: &Suspects, synced: &
             suspects.add_all(disk)?;
         }
     }
-    // The earlier file first, because the later one may have voided its entries.
+    // Remove the earlier file first, because the later one may have voided its entries.
     files.sort_by_key(|found| found.sequence);
     for Found { at, file, flaw, .. } in files {
         let mark = disk.root().join(JOURNAL_MARKS[at]);
@@ -71,13 +72,14 @@ pub(crate) fn replay(disk: &Disk, is_clean: bool, suspects: &Suspects, synced: &
             Some(flaw) => keep(disk, at, file.path(), flaw)?,
             None => disk.remove_file(file.path())?,
         }
-        // Before any log is truncated or created: a file that came back would write into it.
+        // The removal must be durable before any log is truncated or created: a journal file that reappeared after a crash would
+        // be replayed into that log.
         disk.sync_dir(disk.root())?;
     }
     Ok(())
 }
 
-/// The first pass, which also finds the order and the flaws of the files.
+/// The first pass over the files: builds the replay rule, and records each file's sequence number and flaw.
 fn read_rule(disk: &Disk, files: &mut [Found]) -> Result<ReplayRule, OpenError> {
     let mut rule = ReplayRule::new(&disk.read_file(&disk.root().join(RECOVERY_POINT))?.unwrap_or_default());
     for Found { file, sequence, flaw, .. } in files {
@@ -119,7 +121,7 @@ fn restore(
             scan(file.len()?, |buffer, position| file.read_at(buffer, position), take).map(drop)
         })
     };
-    // A log that was flushed may have had records which the journal lacks. If it is missing, it is lost.
+    // A log that was flushed may have had records that the journal lacks, so it is not recreated: if it is missing, it is lost.
     let mut created =
         Vec::from_iter(rule.created().filter(|(topic, partition, _)| !synced.may_contain(disk, topic, *partition)));
     created.sort_unstable();
@@ -149,7 +151,7 @@ fn restore(
     for (topic, partition) in orphans.directories_without_last_segment().filter_map(partition_of) {
         suspects.add(disk, topic, partition, "its last segment is missing")?;
     }
-    // In another pass, so that their copies cannot take the space that the segments need.
+    // Copy the entries of lost segments in a separate pass, so that they cannot take the disk space that the segments need.
     if orphans.has_lost() {
         for_each_entry(&mut |location, bytes| orphans.copy(disk, location, bytes))?;
         orphans.set_aside(disk)?;

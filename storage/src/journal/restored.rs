@@ -13,28 +13,29 @@ use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::names::file_name;
 
-/// From so many segments on, syncing the file system is cheaper, though a killed broker may have left much more in it.
+/// With more segments than this, one `syncfs` is cheaper than a sync of each, although it also writes all other unsynced data
+/// that a killed broker left.
 const SYNC_TOGETHER_MIN: usize = 128;
 /// Entries wait in memory until all segments together have this many bytes.
 const PENDING_MAX: u64 = 16 << 20;
 
-/// A segment that has entries.
+/// A segment file to which replay writes entries.
 struct Target {
     path: PathBuf,
     /// The entries that are not written yet, and the position of the first.
     pending: Vec<u8>,
     position: u64,
-    /// The journal has its first byte, so its name may not be synced.
+    /// The journal has an entry at position 0 of the segment, so the file's directory entry may not be synced.
     is_new: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Restored {
-    /// By partition directory and base offset.
+    /// The segments to write, by partition directory and base offset.
     targets: BTreeMap<(String, i64), Target>,
     /// The directories of the logs whose creation may not be on the disk.
     created: Vec<PathBuf>,
-    /// Entries of the journal are lost, which may have voided others.
+    /// Some journal entries are lost, and may have included `Forget` entries that void the remaining ones.
     may_be_void: bool,
     entries: u64,
     bytes: u64,
@@ -47,7 +48,7 @@ impl Restored {
         Restored { may_be_void, ..Restored::default() }
     }
 
-    /// Creates what a power failure has undone of a new log.
+    /// Recreates the directory and files of a new log, as far as a power failure has undone their creation.
     pub(super) fn recreate_log(&mut self, disk: &Disk, directory: &str, topic_id: Uuid) -> Result<(), StorageError> {
         let partition = disk.root().join(directory);
         if !disk.exists(&partition)? {
@@ -132,7 +133,8 @@ impl Target {
         Ok(stored.iter().zip(bytes).any(|(stored, journaled)| *stored != 0 && stored != journaled))
     }
 
-    /// Also writes what the file seems to have: Linux keeps pages that it has failed to write, and takes them for clean.
+    /// Writes the pending bytes even if the file seems to have them: Linux keeps pages whose writeback failed, and marks them
+    /// clean.
     fn write(&mut self, disk: &Disk) -> Result<(), StorageError> {
         let (bytes, position) = (std::mem::take(&mut self.pending), self.position);
         if bytes.is_empty() {
@@ -141,8 +143,8 @@ impl Target {
         self.position += bytes.len() as u64;
         let file = disk.open_data(&self.path, false)?;
         match file.write_all_at(disk, &mut [IoSlice::new(&bytes)], position) {
-            // Some file systems need new blocks for each write. No append is deferred there, so after a kill the segment has
-            // these bytes.
+            // Copy-on-write file systems need new blocks even to overwrite. Appends are never buffered on them, so after the
+            // process was killed the segment already has these bytes.
             Err(error) if error.is_full_disk() => {
                 let mut stored = vec![0; bytes.len()];
                 let read = file.read_at(&mut stored, position)?;

@@ -1,4 +1,4 @@
-//! Which entries of a journal count after a crash, for startup and for the log tools. Pure.
+//! Decides which journal entries are replayed after a crash, for startup and for the log tools. No IO.
 
 use std::collections::HashMap;
 
@@ -9,16 +9,16 @@ use super::scan::FrameId;
 use crate::checkpoint::{Offsets, decode_offsets};
 use crate::names::partition_of;
 
-/// It must have [seen](ReplayRule::note) all entries of both files, in any order, before it is used.
+/// Selects the entries to replay. All entries of both files must be [noted](ReplayRule::note) first, in any order.
 pub(crate) struct ReplayRule {
     recovery_points: Offsets,
-    /// The last such entry of each log.
+    /// The frame of each log's last `Forget` entry.
     forgotten: HashMap<String, FrameId>,
     created: HashMap<String, (FrameId, Uuid)>,
 }
 
 impl ReplayRule {
-    /// `recovery_points` is the content of that checkpoint. If it is corrupt, no record is known to be synced.
+    /// `recovery_points` is the content of the recovery point checkpoint. If it is corrupt, no record is known to be synced.
     pub(crate) fn new(recovery_points: &[u8]) -> ReplayRule {
         let recovery_points = decode_offsets(recovery_points).unwrap_or_default();
         ReplayRule { recovery_points, forgotten: HashMap::new(), created: HashMap::new() }
@@ -38,8 +38,8 @@ impl ReplayRule {
         }
     }
 
-    /// Whether these records replace the bytes of their segment. Those below the recovery point do not: a program that knows no
-    /// journal may have changed the log since.
+    /// Whether replay writes this entry to its segment. Entries below the recovery point are skipped, because a program that
+    /// ignores the journal may have changed the log since.
     pub(crate) fn applies(&self, frame: FrameId, location: Location<'_>) -> bool {
         let is_unsynced = |(topic, partition): (&str, i32)| {
             self.recovery_points.get(&(topic.to_owned(), partition)).is_none_or(|point| *point < location.end_offset)

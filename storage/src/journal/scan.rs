@@ -20,18 +20,18 @@ const FLIPPED_BITS_MAX: u32 = 4;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct JournalFlaw {
-    /// Its position in the file; 0 for the file header.
+    /// The position of the flaw in the file; 0 for the file header.
     pub position: u64,
-    /// Whether it is known to have been synced. Otherwise it may be a write that a crash interrupted.
+    /// Whether the unreadable part is known to have been synced. Otherwise it may be a write that a crash interrupted.
     pub is_corrupt: bool,
-    /// The number of intact frames after it.
+    /// The number of intact frames after the flaw.
     pub frames_after: u64,
     /// Whether an unreadable frame is known to have been written completely.
     pub(super) is_fully_written: bool,
 }
 
 impl JournalFlaw {
-    /// Whether it is more than a torn last frame.
+    /// Whether the flaw is more than a torn last frame, so that acknowledged records may be lost.
     pub(super) fn may_lose_records(&self) -> bool {
         self.is_corrupt || self.is_fully_written || self.frames_after > 0
     }
@@ -53,10 +53,10 @@ impl fmt::Display for JournalFlaw {
     }
 }
 
-/// The order of the frames in both files.
+/// Identifies a frame. Ids sort in write order across both journal files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FrameId {
-    /// The sequence number of its file.
+    /// The sequence number of the frame's file.
     pub(super) sequence: u64,
     position: u64,
 }
@@ -93,7 +93,8 @@ pub(crate) fn scan<E>(
         }
     };
     let (mut position, mut bytes) = (BLOCK as u64, Vec::new());
-    // From the first block without an intact frame on. That is the regular end unless the salt appears again.
+    // `end` is set at the first block without an intact frame. That is the regular end of the file, unless the salt appears
+    // again.
     let mut end: Option<JournalFlaw> = None;
     let (mut is_flawed, mut logs_after) = (false, HashSet::new());
     while position < file_len {

@@ -1,4 +1,4 @@
-//! When the youngest record of a segment was written: what retention by time goes by.
+//! The timestamp of a segment's newest record, which time-based retention uses.
 
 use std::sync::atomic::Ordering;
 
@@ -10,32 +10,32 @@ use crate::error::StorageError;
 use crate::index::{TimeEntry, TimeIndex};
 use crate::times::newest_known;
 
-/// No record is younger than the last write to its segment by more: so far ahead may a producer's clock be.
+/// The assumed maximum lead of a producer's clock: no record's timestamp exceeds the segment's last write time by more.
 const CLOCKS_AHEAD_MS: i64 = 60_000;
 
-/// What was found out, so that it is looked up once.
+/// Cached timestamps of a segment, so that each is read from disk only once.
 #[derive(Default)]
 pub(super) struct Age {
-    /// In ms, for a segment of this size.
+    /// The segment's size, and its newest timestamp in ms at that size.
     pub(super) newest: Option<(u32, i64)>,
-    /// The last entry of the time index file, once that was written or validated. Changes under the lock of the index.
+    /// The last entry of the time index file, once the file was written or validated. Changes only under the time index's lock.
     pub(super) last_entry: Option<Option<TimeEntry>>,
-    /// When it was last written to, where damage hides some of its batches.
+    /// The segment's last write time, if corruption makes some of its batches unreadable.
     pub(super) hidden_ms: Option<i64>,
-    /// It was told that it lies in the future.
+    /// Whether the warning about timestamps in the future was logged.
     told: bool,
 }
 
 impl Segment {
-    /// When its youngest record was written, in ms: by its timestamp, or where none has one, by the time of the last
-    /// write to the file. The disk is asked once, if at all.
+    /// The timestamp of the segment's newest record in ms, or the file's modification time if no record has a timestamp. The
+    /// result of a disk read is cached.
     pub(crate) fn newest_ms(&self) -> Result<i64, StorageError> {
         let hidden = self.age.lock().hidden_ms;
         Ok(self.indexed_newest_ms()?.max(hidden.unwrap_or(i64::MIN)))
     }
 
-    /// The same for a decision that goes by whether the answer lies below `horizon_ms`: a time index that may lack
-    /// younger batches is completed first.
+    /// Like `newest_ms`, but reliable for a comparison with `horizon_ms`: if the time index may omit batches that reach the
+    /// horizon, it is completed first.
     pub(crate) fn surely_newest_ms(&self, horizon_ms: i64) -> Result<i64, StorageError> {
         let knows_times = self.knows_times();
         let newest = self.newest_ms()?;
@@ -46,7 +46,7 @@ impl Segment {
         self.newest_ms()
     }
 
-    /// Whether something was written to it so late that a record may have this timestamp.
+    /// Whether the segment's last write is recent enough that a record may have this timestamp.
     pub(super) fn may_reach(&self, timestamp: i64) -> Result<bool, StorageError> {
         let written = self.modified_ms()?;
         Ok(written.saturating_add(CLOCKS_AHEAD_MS) >= timestamp)
@@ -54,7 +54,7 @@ impl Segment {
 
     fn indexed_newest_ms(&self) -> Result<i64, StorageError> {
         let knows_times = self.knows_times();
-        let times = self.times.lock(); // to the end: the file is not made again while it is read
+        let times = self.times.lock(); // held to the end, so that the index file is not rebuilt during the read
         if let Some(largest) = times.as_ref().and_then(TimeIndex::largest) {
             return Ok(largest.timestamp);
         }
@@ -69,17 +69,17 @@ impl Segment {
             None => self.modified_ms()?,
         };
         let mut age = self.age.lock();
-        // A time index that was completed meanwhile says something else by now.
+        // If the time index was completed concurrently, `newest` is stale and must not be cached.
         if self.knows_times() == knows_times {
             age.newest = Some((size, newest));
         }
         Ok(newest)
     }
 
-    /// The last entry of a sealed segment's time index; `None` where no record has a timestamp, or none can be told.
+    /// The largest timestamp in a sealed segment's time index; `None` if no record has a timestamp, or corruption hides it.
     fn stored_largest(&self) -> Result<Option<i64>, StorageError> {
         if !self.sealed.load(Ordering::Acquire) {
-            return Ok(None); // its index is in memory, and empty
+            return Ok(None); // the time index is in memory, and empty
         }
         let mut head = [0; HEADER_LEN];
         self.open_read()?.read_at(&mut head, 0)?;
@@ -92,16 +92,17 @@ impl Segment {
         if stored.is_some_and(|stored| stored >= first) || (stored.is_none() && first < 0) {
             return Ok(stored);
         }
-        // The index cannot be this file's: records must not go by what it says.
+        // The time index does not match the data file. Scan the segment, so that a wrong index cannot cause records to be
+        // deleted.
         match scan_headers(self, &self.open_read()?, self.end().size, u64::MAX) {
             Ok(scan) => Ok(scan.times.largest().map(|largest| largest.timestamp)),
-            // Damage hides some of its batches. An error would keep the whole log from ever dropping anything.
+            // Corruption hides some batches. Returning an error would block retention for the whole log.
             Err(StorageError::Corrupt { .. }) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// Whether nobody has been told yet that it holds timestamps of the future.
+    /// Returns true only on the first call, so that the warning about future timestamps is logged once for each segment.
     pub(crate) fn tell_future_once(&self) -> bool {
         !std::mem::replace(&mut self.age.lock().told, true)
     }

@@ -1,4 +1,4 @@
-//! A segment as its file and its [tail buffer](super::tail_buffer) together.
+//! Reads and writes that span a segment's file and its [tail buffer](super::tail_buffer).
 
 use std::io::{ErrorKind, IoSlice};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::disk::Overlay as _;
 use crate::error::StorageError;
 
 impl Segment {
-    /// Its buffer, which is created at the first use: most partitions are idle.
+    /// The segment's tail buffer, which is created at first use because most partitions are idle.
     pub(crate) fn buffer(&self) -> &Arc<TailBuffer> {
         self.buffer.get_or_init(Arc::default)
     }
@@ -20,24 +20,25 @@ impl Segment {
         self.buffer.get()?.unwritten()
     }
 
-    /// The end of what may be read through the map.
+    /// The end of the batches that are written to the file, and so can be read through the map.
     pub(super) fn file_end(&self) -> End {
         let end = self.end();
         self.unwritten().map_or(end, |unwritten| end.min(unwritten.from))
     }
 
-    /// When it was last appended to, in ms.
+    /// The time of the segment's last append in ms, including buffered appends.
     pub(crate) fn modified_ms(&self) -> Result<i64, StorageError> {
         let appended_ms = self.unwritten().map_or(i64::MIN, |unwritten| unwritten.appended_ms);
         Ok(self.disk.modified_ms(&self.path("log"))?.max(appended_ms))
     }
 
-    /// Writes what the file lacks. After an error the buffer still has it. Needs the append lock, as the next two do.
+    /// Writes the buffer's unwritten batches to the file. After an error they stay in the buffer. The caller holds the append
+    /// lock, as for `empty_buffer` and `release_buffer`.
     pub(crate) fn write_buffer(&self) -> Result<(), StorageError> {
         let Some(buffer) = self.buffer.get() else { return Ok(()) };
         buffer.write_with(|bytes, position| {
             let file = self.file_for_write().inspect_err(|error| {
-                // Its file was removed by hand, so acknowledged records can never leave the journal.
+                // The segment file was removed externally, so acknowledged records could never move from the journal to it.
                 if error.io_kind() == Some(ErrorKind::NotFound) && !self.is_gone() {
                     self.disk.check_place();
                     self.disk.take_offline(error);
@@ -72,9 +73,9 @@ impl Segment {
         Ok(())
     }
 
-    /// Whole batches from the one that holds `offset` (or the first after it) on: at most `max_bytes`, all below
-    /// `upper_bound`. With `at_least_one`, the first comes whole even if it is larger. `None` when the segment has no
-    /// record at or after `offset`; empty when it has, and the bounds exclude it.
+    /// Reads whole batches, starting with the one that holds `offset` or else the next one: at most `max_bytes`, all below
+    /// `upper_bound`. With `at_least_one`, the first batch is returned even if it is larger. `None` if the segment has no record
+    /// at or after `offset`; empty if it has one that the limits exclude.
     pub(super) fn read(
         &self,
         offset: i64,
@@ -107,7 +108,7 @@ impl Segment {
             Ok(None) => self.read(file_end.offset, max_bytes, at_least_one, upper_bound),
             Err(error) => Err(error),
         };
-        // The zeros of a failed map are neither corruption nor the end of the segment.
+        // A failed map reads as zeros, which must not be mistaken for corruption or for the end of the segment.
         self.disk.check_maps()?;
         found
     }

@@ -1,7 +1,8 @@
-//! A segment and the page cache: whether a read would wait for the disk, and when its map has grown large.
+//! A segment's use of the page cache: whether a read would wait for the disk, and when its memory map is due to be unmapped.
 //!
 //! Each page that is read through a map takes a page table entry (2 MiB for each GiB) and counts as resident in the process.
-//! Reads only keep count. Housekeeping unmaps the large maps, because `MADV_DONTNEED` frees page tables only on recent kernels.
+//! Reads only count their bytes. A periodic task unmaps large maps, because `MADV_DONTNEED` frees page tables only on recent
+//! kernels.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
@@ -14,21 +15,22 @@ use crate::index::{ceiling_by_offset_in, floor_by_offset_in};
 const LARGE_MAP: usize = 2 << 20;
 /// One page fault maps at least this many bytes of cached pages.
 const FAULT_AROUND: usize = 64 << 10;
-/// The kernel reads and evicts long runs of pages, so a few pages represent a range.
+/// The number of steps in which a range is probed for residency. A few suffice: the kernel reads and evicts long runs of pages.
 const PROBE_STEPS: usize = 4;
 /// The most bytes between index entries that count as part of a read. Only a very sparse or corrupt index has more.
 const INDEX_GAP_MAX: usize = 8 << 20;
 
-/// What was read through one map.
+/// Statistics of the reads through one memory map.
 pub(super) struct Usage {
-    /// The lowest and the highest position. Consumers that read the same records again map no further pages.
+    /// The lowest and the highest position read. Consumers that read the same records again map no further pages.
     from: AtomicU32,
     to: AtomicU32,
-    /// Bytes read since these positions have been [`LARGE_MAP`] apart. Two distant readers alone map few pages.
+    /// The bytes read since `from` and `to` have been [`LARGE_MAP`] apart. Two distant readers alone map few pages.
     bytes: AtomicUsize,
     /// The index file was found in the page cache.
     is_index_cached: AtomicBool,
-    /// The end of the last range that was found there, and the period of that probe. A reader that continues needs only one probe.
+    /// The end of the last range that was found in the page cache, and the clock period of that probe. A sequential reader then
+    /// needs only one probe for each read.
     probed_end: AtomicU32,
     probed_period: AtomicU32,
 }
@@ -81,7 +83,7 @@ impl Segment {
         if offset >= self.file_end().offset {
             return false;
         }
-        // The read reports the error.
+        // If mapping fails, the read itself reports the error.
         let Ok(mapped) = self.map() else { return false };
         if let MappedIndex::File(index) = &mapped.index
             && !mapped.usage.is_index_cached.load(Ordering::Relaxed)
@@ -94,7 +96,7 @@ impl Segment {
         let (range, usage) = (self.range_of_read(&mapped, offset, max_bytes), &mapped.usage);
         let period = self.disk.period.load(Ordering::Relaxed);
         let probed_end = usage.probed_end.load(Ordering::Relaxed) as usize;
-        // Eviction takes the start of a range first, and the last probe has just found that.
+        // Eviction takes the start of a range first, and the last probe has just found the start cached, so probe only the end.
         let continues =
             usage.probed_period.load(Ordering::Relaxed) == period && (range.start + 1..range.end).contains(&probed_end);
         let is_cached =
@@ -120,8 +122,8 @@ impl Segment {
         let _ = self.disk.check_maps();
     }
 
-    /// The bytes that such a read may touch, by the index alone: it walks the headers from the entry below `offset`, and its
-    /// first batch begins at or below the next entry.
+    /// The byte range that a read of `max_bytes` at `offset` may touch, estimated from the index alone. The read scans the
+    /// headers from the entry below `offset`, and its first batch begins at or below the next entry.
     fn range_of_read(&self, mapped: &Mapped, offset: i64, max_bytes: usize) -> Range<usize> {
         let target = relative(self.base, offset);
         let (floor, ceiling) = match (&*self.index.load(), &mapped.index) {
@@ -130,7 +132,7 @@ impl Segment {
                 (floor_by_offset_in(index.as_ref(), target), ceiling_by_offset_in(index.as_ref(), target))
             }
             (None, MappedIndex::Empty) => Default::default(),
-            (None, MappedIndex::InMemory) => return 0..0, // sealed just now
+            (None, MappedIndex::InMemory) => return 0..0, // the segment was sealed concurrently
         };
         let size = (self.file_end().size as usize).min(mapped.data.len());
         let from = (floor.position as usize).min(size);

@@ -1,8 +1,8 @@
-//! Where a segment ends, published as one word: a thread that loads it may read everything below.
+//! A segment's end offset and size, published as one atomic word. A thread that loads it may read all bytes below that size.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-/// Where a segment ends. Of two ends of one segment, the earlier one is less.
+/// The end offset and size of a segment. Within one segment, an earlier end compares as less.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct End {
     /// Offset after the last record, or where the next segment begins.
@@ -11,16 +11,16 @@ pub(crate) struct End {
     pub(crate) size: u32,
 }
 
-/// The end of a segment that may be appended to while others read.
+/// A segment's end, which the appending thread updates while readers load it.
 pub(super) struct Published {
     /// `(end offset - base) << 32 | size`.
     word: AtomicU64,
-    /// The end offset itself where the word says [`FAR`]. Compaction leaves such segments, of which the next one begins
-    /// far above the last record; nothing is appended to them any more.
+    /// The absolute end offset, if the relative one in `word` is [`FAR`]. This happens after compaction, when the next segment
+    /// begins far above this one's last record. Such a segment gets no more appends.
     far: AtomicI64,
 }
 
-/// So far from its base, and farther, a segment has no record.
+/// The relative offset that marks an overflow of 32 bits. No record is this far from its segment's base offset.
 const FAR: u32 = u32::MAX;
 
 impl Published {
@@ -46,8 +46,8 @@ impl Published {
     }
 }
 
-/// An offset as a segment's indexes have it. An offset that is too far away for them lies above every record of the
-/// segment.
+/// Converts an offset to the relative form of the indexes. An offset that does not fit saturates to a value above every record of
+/// the segment.
 pub(super) fn relative(base: i64, offset: i64) -> u32 {
     u32::try_from((offset - base).max(0)).unwrap_or(FAR)
 }

@@ -1,4 +1,4 @@
-//! Reads the batch headers by which a read finds its range.
+//! Reads the batch headers that a fetch needs to find its byte range in a segment.
 //!
 //! `sendfile` sends a large range without mapping it, but each header that is read through the map would map the pages around it.
 //! Such a read therefore copies its headers from the file.
@@ -7,31 +7,31 @@ use jackdaw_protocol::records::HEADER_LEN;
 
 use super::Mapped;
 
-/// From this size, a range is likely to be sent from the file.
+/// A read of at least this size is likely to be sent with `sendfile`.
 const LARGE_READ: usize = 256 << 10;
-/// One copy covers the headers between two index entries, at the default interval.
+/// The bytes copied from the file at a time: enough for the headers between two index entries, at the default interval.
 const WINDOW: usize = (4 << 10) + HEADER_LEN;
-/// The copies of one read. With a sparse index, the map is cheaper for the rest.
+/// The most header copies for one read. With a sparse index, the map is cheaper for the remaining headers.
 const MAX_COPIES: u8 = 8;
 
-/// The source of the headers of one read.
+/// Supplies the batch headers for one read, from the map or from a copy.
 pub(super) struct Headers {
     max_bytes: usize,
-    /// Unknown until the first header shows how much follows it.
+    /// How many more copies this read may make. `None` until the first header's position shows whether the read is large.
     copies_left: Option<u8>,
-    /// The last copy, and its position in the file.
+    /// The bytes last copied from the file, and their position in it.
     window: Vec<u8>,
     position: usize,
 }
 
 impl Headers {
-    /// For a read of up to `max_bytes`.
+    /// Creates the header source for a read of up to `max_bytes`.
     #[inline]
     pub(super) fn new(max_bytes: usize) -> Headers {
         Headers { max_bytes, copies_left: None, window: Vec::new(), position: 0 }
     }
 
-    /// Bytes from `position` on: at least a header, unless the segment's `size` is reached before.
+    /// The segment's bytes from `position` on: at least one batch header, unless the segment ends earlier, at `size`.
     #[inline]
     pub(super) fn at<'a>(&'a mut self, mapped: &'a Mapped, position: u32, size: u32) -> &'a [u8] {
         let (position, size) = (position as usize, size as usize);
@@ -41,7 +41,8 @@ impl Headers {
         copied.unwrap_or_else(|| &mapped.data[position..size])
     }
 
-    /// None if `sendfile` keeps no descriptor of the file. After an error, the read through the map reports it.
+    /// Copies the header at `position` from the file. `None` if `sendfile` keeps no descriptor of the file, or after a read
+    /// error, which the fallback to the map then reports.
     fn copy(&mut self, mapped: &Mapped, position: usize, size: usize) -> Option<&[u8]> {
         if position < self.position || position + HEADER_LEN > self.position + self.window.len() {
             let file = mapped.map.kept_file()?;

@@ -1,4 +1,4 @@
-//! The indexes of a segment as its readers meet them: in memory while it is active, in files that nobody trusts afterwards.
+//! Lookups in a segment's indexes. They are in memory while the segment is active, and afterwards in files, which are validated.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -29,7 +29,8 @@ impl Segment {
         Ok(MappedIndex::File(map))
     }
 
-    /// The map, and the last indexed place for which `floor` of the index says so.
+    /// Searches the offset index with `in_memory` or `in_file`, and returns the segment's map and the position found. Rebuilds
+    /// the index if the entry points to no batch.
     pub(super) fn lookup(
         &self,
         headers: &mut Headers,
@@ -46,7 +47,7 @@ impl Segment {
                 (None, MappedIndex::File(map)) => in_file(map.as_ref()),
                 (None, MappedIndex::Empty) => Place::default(),
                 (None, MappedIndex::InMemory) => {
-                    clear(&self.mapped); // sealed since it was mapped
+                    clear(&self.mapped); // the segment was sealed after it was mapped
                     continue;
                 }
             };
@@ -59,7 +60,7 @@ impl Segment {
                 return Ok((mapped, place.position));
             }
             if rebuilt {
-                return Ok((mapped, 0)); // slow, and right
+                return Ok((mapped, 0)); // scanning from the start is slow, but correct
             }
             self.disk.check_maps()?; // a failed map is no reason to distrust the index
             self.rebuild_index()?;
@@ -67,8 +68,8 @@ impl Segment {
         }
     }
 
-    /// Where the batch that holds `target`, relative to the base, begins by its own entry in an index in memory, above
-    /// `position`.
+    /// The position of the batch that holds the relative offset `target`, if that batch is above `position` and has its own entry
+    /// in the in-memory index. Lets a read skip corrupt bytes.
     pub(super) fn place_behind(&self, mapped: &Mapped, position: u32, target: u32, end: End) -> Option<u32> {
         let index = self.index.load();
         let place = index.as_ref()?.ceiling_by_offset(target).filter(|place| place.position > position)?;
@@ -77,7 +78,7 @@ impl Segment {
         (holds_it && leads_to_batch(self.base, place, found, found.len())).then_some(place.position)
     }
 
-    /// An entry of the offset index led nowhere.
+    /// Rebuilds the offset index after one of its entries pointed to no batch.
     fn rebuild_index(&self) -> Result<(), StorageError> {
         let why = "an offset index entry points to no batch";
         let mut times = self.times.lock();
@@ -87,15 +88,15 @@ impl Segment {
             return Ok(());
         }
         tracing::warn!(path = %self.path("index").display(), why, "index rebuilt in memory");
-        // Batches appended meanwhile get no entry, at most: the writer adds to the old one until the new one is there.
+        // At worst, concurrent appends get no index entry: the writer adds to the old index until the new one replaces it.
         let (file, size) = (self.open_read()?, self.end().size);
         let scan = scan_headers(self, &file, size, 4096)?;
         self.index.store(Some(Arc::new(scan.index)));
         Ok(())
     }
 
-    /// New index files; where the disk is full, the indexes stay in memory. Under the lock of the time index, so that
-    /// one thread does it.
+    /// Rebuilds the index files; on a full disk, the new indexes stay in memory. The caller holds the time index's lock, so that
+    /// only one thread rebuilds.
     fn replace_indexes(&self, times: &mut Option<TimeIndex>, why: &str) -> Result<(), StorageError> {
         self.age.lock().last_entry = None;
         if let Some((index, new_times)) = rebuild_indexes(&self.disk, self, why)? {
@@ -105,7 +106,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Checks the index files of a segment that was sealed before this start, once.
+    /// Validates the index files of a segment that was sealed before startup. Only the first call does any work.
     fn ensure_indexes(&self) -> Result<(), StorageError> {
         if self.indexes_checked.load(Ordering::Acquire) || !self.sealed.load(Ordering::Acquire) {
             return Ok(());
@@ -120,12 +121,12 @@ impl Segment {
         Ok(())
     }
 
-    /// Whether the time index is known to lack no batch. To be asked before the index is.
+    /// Whether the time index is known to cover every batch. Must be called before the index is read.
     pub(super) fn knows_times(&self) -> bool {
         self.knows_times.load(Ordering::Acquire)
     }
 
-    /// The same of the files that the segment leaves behind.
+    /// Whether the time index file that a later startup would find is known to cover every batch.
     pub(crate) fn leaves_complete_times(&self) -> bool {
         let _times = self.times.lock();
         self.knows_times() && !self.has_unwritten_times() && self.age.lock().hidden_ms.is_none()
@@ -136,23 +137,23 @@ impl Segment {
         self.completed_in_memory.load(Ordering::Acquire)
     }
 
-    /// Its indexes were made by a look at every batch.
+    /// Marks the time index as covering every batch.
     pub(crate) fn set_knows_times(&self) {
         self.knows_times.store(true, Ordering::Release);
     }
 
-    /// Looks at every batch, once, and makes the time index again if it lacks one, as those of earlier versions may.
+    /// Scans all batches, once, and rebuilds the time index if it omits any, as indexes from earlier releases may.
     pub(super) fn complete_times(&self) -> Result<(), StorageError> {
         let _finding = self.finding_times.lock();
         if self.knows_times() {
             return Ok(());
         }
-        let (file, size) = (self.open_read()?, self.end().size); // the index has the batches appended meanwhile
+        let (file, size) = (self.open_read()?, self.end().size); // later appends are always indexed
         let times = self.with_times(|times| times.clone())?;
         match lacks_batch(self, &file, size, &times) {
             Ok(true) => return self.replace_times(&file, size),
             Ok(false) => {}
-            // A segment that cannot be looked at is as old as its last write.
+            // The age of a corrupt segment falls back to its last write time.
             Err(StorageError::Corrupt { .. }) => {
                 let written = self.modified_ms()?;
                 self.age.lock().hidden_ms = Some(written);
@@ -163,9 +164,10 @@ impl Segment {
         Ok(())
     }
 
-    /// An age found by the former index counts no more, also where its first use has mended it.
+    /// Marks the time index as complete, and drops the cached newest timestamp. That may be stale even if no batch is missing,
+    /// because the index's first use may have rebuilt it.
     fn note_complete_times(&self) {
-        let mut age = self.age.lock(); // a thread that notes an age asks under it what is known
+        let mut age = self.age.lock(); // `indexed_newest_ms` rechecks `knows_times` under this lock
         age.newest = None;
         self.set_knows_times();
     }
@@ -183,11 +185,12 @@ impl Segment {
             *known = scan.times;
             self.completed_in_memory.store(true, Ordering::Release);
         }
-        self.note_complete_times(); // under the lock of the index: a seal may take it back
+        self.note_complete_times(); // under the time index's lock, because sealing may reset the flag
         Ok(())
     }
 
-    /// The largest timestamp, and the batch that has it. Below `least`, it may be too small.
+    /// The segment's largest timestamp, and the offset of its batch. The result may be too small if the true value is below
+    /// `least`.
     pub(crate) fn largest_time(&self, least: i64) -> Result<Option<TimeEntry>, StorageError> {
         let knows_times = self.knows_times();
         let largest = self.last_time_entry()?;
@@ -205,8 +208,8 @@ impl Segment {
         cached.map_or_else(|| self.with_times(|times| times.largest()), Ok)
     }
 
-    /// Where a search for the first record of `timestamp` may begin, relative to the base: no record before it is as
-    /// young. `None` where all are older.
+    /// The relative offset at which a search for `timestamp` may begin: all records before it are older. `None` if all records of
+    /// the segment are older.
     pub(crate) fn time_floor(&self, timestamp: i64) -> Result<Option<u32>, StorageError> {
         let look = |times: &mut TimeIndex| (times.largest(), times.floor_entry(timestamp));
         let is_older = |largest: Option<TimeEntry>| largest.is_none_or(|largest| largest.timestamp < timestamp);
@@ -214,7 +217,7 @@ impl Segment {
         let last = self.last_time_entry()?;
         let (mut largest, mut entry) = if is_older(last) { (last, None) } else { self.with_times(look)? };
         if !knows_times {
-            // A search from the first batch on passes over none.
+            // A search that begins at the first batch misses nothing, even with an incomplete index.
             let may_miss = if is_older(largest) { self.may_reach(timestamp)? } else { entry.is_some() };
             if may_miss {
                 self.complete_times()?;
@@ -232,18 +235,18 @@ impl Segment {
                     let why = "a time index entry points to a batch with a different timestamp";
                     self.replace_indexes(&mut self.times.lock(), why)?;
                 }
-                Ok(Some(0)) // from the start, this time
+                Ok(Some(0)) // this search scans from the start of the segment
             }
         }
     }
 
-    /// Position and header facts by offset index, for walks with `pread`: where to start for `offset`.
+    /// The file position at which a scan with `pread` begins to find `offset`, according to the offset index.
     pub(crate) fn walk_start(&self, offset: i64) -> Result<u32, StorageError> {
         self.ensure_indexes()?;
         self.unchecked_walk_start(offset)
     }
 
-    /// The same, as the index says. An entry that leads nowhere is noticed here too, and not followed.
+    /// Like `walk_start`, without validating the index files first. Returns 0 if the index entry points to no batch.
     pub(crate) fn unchecked_walk_start(&self, offset: i64) -> Result<u32, StorageError> {
         let target = relative(self.base, offset);
         let place = match &*self.index.load() {
@@ -270,7 +273,7 @@ impl Segment {
         let bytes = self.disk.read_file(&self.path("timeindex"))?.unwrap_or_default();
         let mut loaded = TimeIndex::decode(&bytes).unwrap_or_default();
         self.age.lock().last_entry = Some(loaded.largest());
-        // The rest is not kept: lookups by time are rare, and the entries of all sealed segments would add up.
+        // Only the last entry is cached: lookups by time are rare, and the indexes of all sealed segments would use much memory.
         Ok(f(&mut loaded))
     }
 }

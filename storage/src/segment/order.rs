@@ -1,5 +1,5 @@
-//! Whether batches stand where they say: no checksum covers a batch's base offset, since the broker sets it after the
-//! producer has summed up. Its neighbours and the ends of the segment tell.
+//! Validates the base offsets of batches. The CRC does not cover the base offset, because the broker assigns it after the
+//! producer has computed the CRC. So it is checked against the neighbouring batches and the segment's bounds.
 
 use jackdaw_protocol::records::{Batch, Header};
 
@@ -8,8 +8,8 @@ use super::{End, Headers, Mapped, Segment};
 use crate::error::StorageError;
 use crate::index::floor_by_offset_in;
 
-/// The batches of one read whose base offsets are confirmed. A read verifies only that of its first batch, so one that follows a
-/// gap and has no successor in order is left for the next read. Internal.
+/// The leading batches of a read whose base offsets are confirmed. A read verifies only its first batch's base offset, so a batch
+/// that follows an offset gap and has no successor in order is left for the next read. Internal.
 #[must_use]
 pub fn confirmed_batches(batches: &[Batch]) -> &[Batch] {
     let in_order = |pair: &&[Batch]| pair[0].header().last_offset() < pair[1].header().base_offset();
@@ -21,8 +21,8 @@ pub fn confirmed_batches(batches: &[Batch]) -> &[Batch] {
 }
 
 impl Segment {
-    /// Verifies that no batch holds `offset`. If that offset has an index entry, its read began there, and could not notice that
-    /// the base offset of that batch is too low.
+    /// Verifies that `offset` is in a real gap. A read that starts at that offset's index entry cannot notice that the batch's
+    /// base offset is too low, so this checks the order from the previous entry on.
     #[cold]
     pub(super) fn check_gap(&self, offset: i64, end: End) -> Result<(), StorageError> {
         let headers = &mut Headers::new(0);
@@ -41,7 +41,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Whether a batch may begin so at `position`, where nothing below `next` can come any more.
+    /// Checks that the offsets of the batch at `position` are at least `next`, and below the segment's end offset.
     pub(crate) fn check_order(
         &self,
         header: &Header<'_>,
@@ -58,8 +58,8 @@ impl Segment {
         Err(self.corrupt(u64::from(position), &reason))
     }
 
-    /// Whether the batch behind one that ends at `last` goes on above it. If not, one of the two says what is not so, and
-    /// nothing tells which. That it is no batch at all is told to who reads there.
+    /// Checks that the batch at `position` begins above `last`, the last offset of its predecessor. Otherwise one of the two is
+    /// corrupt, and it is unknown which. An unparsable header is left for the read that starts there to report.
     pub(super) fn check_successor(
         &self,
         headers: &mut Headers,

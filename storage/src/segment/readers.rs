@@ -20,8 +20,8 @@ use parking_lot::Mutex;
 use super::{Found, Segment};
 use crate::error::StorageError;
 
-/// Slices of this size and more may be sent with `sendfile`. The socket then refers to the pages of the file until the
-/// peer has them, even after the slice is dropped.
+/// Slices of at least this size may be sent with `sendfile`. The socket then refers to the pages of the file until the peer has
+/// received them, even after the slice is dropped.
 pub const SENDFILE_MIN: usize = 64 << 10;
 /// How often a truncation yields to reads before it sleeps. A read that takes longer probably waits for the disk.
 const YIELDS: u32 = 16;
@@ -31,7 +31,8 @@ const YIELDS: u32 = 16;
 pub(super) struct Readers {
     /// Reads in flight. They may touch the map anywhere below the segment's end.
     active: AtomicU32,
-    /// Shared by all segments that have had this file. Allocated by the first read, because most partitions are idle.
+    /// The live slices, shared by all `Segment` values that have used this file. Allocated by the first read, because most
+    /// partitions are idle.
     slices: OnceLock<Arc<Mutex<Slices>>>,
 }
 
@@ -46,7 +47,7 @@ struct Slices {
     limit: Option<u32>,
 }
 
-/// The owner of the bytes that a read returns.
+/// Owns the bytes that a read returns, and unregisters their slice when it is dropped.
 struct Held {
     bytes: Bytes,
     end: u32,
@@ -79,7 +80,7 @@ impl Drop for ActiveRead<'_> {
     }
 }
 
-/// Proof that no reader holds the end of a file. No reader gets any of it until this is dropped.
+/// A guard that proves that no reader holds the tail of a segment file, and keeps new reads out of that tail until it is dropped.
 pub(crate) struct ExclusiveTail(Arc<Mutex<Slices>>);
 
 impl Drop for ExclusiveTail {
@@ -93,7 +94,8 @@ impl Segment {
         self.readers.slices.get_or_init(Arc::default)
     }
 
-    /// Must be held while the map is touched outside a slice. `None` if the segment is gone.
+    /// Counts a read as in flight. The guard must be held during any access to the map outside a slice. `None` if the segment is
+    /// retired.
     pub(super) fn begin_read(&self) -> Option<ActiveRead<'_>> {
         // SeqCst pairs with `retire` and `wait_for_reads`: either this read sees the flag, or the truncation sees the read.
         self.readers.active.fetch_add(1, Ordering::SeqCst);
@@ -148,7 +150,7 @@ impl Segment {
         Some(ExclusiveTail(Arc::clone(self.slices())))
     }
 
-    /// Takes over the slices of the segment whose file this one continues. Must precede the first read.
+    /// Adopts the live slices of the truncated segment whose file this segment reuses. Must precede the first read.
     pub(crate) fn inherit_slices(&self, tail: &ExclusiveTail) {
         self.readers.slices.get_or_init(|| Arc::clone(&tail.0));
     }

@@ -1,8 +1,8 @@
-//! The index files of a sealed segment, checked against its data at their first use, and rebuilt where they are missing,
-//! short or wrong. Not at the start: a broker of many segments would open every one of them.
+//! Validates the index files of a sealed segment against its data at their first use, and rebuilds them if they are missing,
+//! truncated or wrong. Doing this at startup would open every segment of the broker.
 //!
-//! Damage that no check at first use can see (one entry in the middle that points elsewhere) is found by the lookup
-//! that meets it: an entry leads to the header of a batch that it fits, or the index is rebuilt.
+//! The validation cannot detect a wrong entry in the middle of an index. Each lookup therefore checks that its entry points to a
+//! matching batch header, and rebuilds the index otherwise.
 
 use jackdaw_protocol::records::Header;
 
@@ -14,12 +14,12 @@ use crate::index::{OffsetIndex, Place, TimeEntry, TimeIndex, entries_of};
 use crate::times::{newest_known, newest_of, want_time};
 use crate::walk::{WalkError, Walker, Want};
 
-/// An index is rebuilt with an entry for about so many bytes: Kafka's default of `index.interval.bytes`.
+/// The bytes between the entries of a rebuilt index: Kafka's default for `index.interval.bytes`.
 const INTERVAL: u64 = 4096;
-/// From the last entry to the end may be so many intervals: the interval may have been changed meanwhile.
+/// The most index intervals allowed between the last entry and the segment's end. Above 1, because the setting may have changed.
 const GAP_MAX: u64 = 4;
 
-/// Checks the index files; what is wrong with them, if something is.
+/// Validates the index files, and returns a description of the first problem, if any.
 pub(crate) fn check_indexes(disk: &Disk, segment: &Segment) -> Result<Option<String>, StorageError> {
     if segment.end().size == 0 {
         return Ok(None);
@@ -69,7 +69,7 @@ fn doubt(what: &str) -> Result<Option<String>, StorageError> {
     Ok(Some(what.to_owned()))
 }
 
-/// Whether the batch that an entry of the time index names has the time it says.
+/// Whether the batch that a time index entry points to has the entry's timestamp.
 pub(crate) fn fits(segment: &Segment, entry: TimeEntry) -> Result<bool, StorageError> {
     let offset = segment.base() + i64::from(entry.relative_offset);
     let file = segment.open_read()?;
@@ -89,8 +89,8 @@ pub(crate) fn fits(segment: &Segment, entry: TimeEntry) -> Result<bool, StorageE
     }
 }
 
-/// Whether a search by `times` would pass over a batch in the first `size` bytes. Earlier versions left those out whose
-/// header does not name their largest time.
+/// Whether a search with the time index `times` would miss a batch in the first `size` bytes. Indexes from earlier releases omit
+/// the batches whose header lacks the max timestamp.
 pub(super) fn lacks_batch(
     segment: &Segment,
     file: &DataFile,
@@ -106,8 +106,8 @@ pub(super) fn lacks_batch(
     Ok(lacks_one)
 }
 
-/// Whether an entry of an offset index leads to the header of a batch that it may name. Kafka's entries name the last
-/// offset of everything appended at once, of which the batch is the first. `left`: bytes from there to the segment's end.
+/// Whether an offset index entry points to a plausible batch header. Kafka's entries hold the last offset of a whole append, but
+/// the position of its first batch. `left` is the number of bytes from that position to the segment's end.
 pub(crate) fn leads_to_batch(base: i64, entry: Place, found: &[u8], left: usize) -> bool {
     Header::parse(found).is_ok_and(|header| {
         header.size_in_bytes() <= left
@@ -116,8 +116,8 @@ pub(crate) fn leads_to_batch(base: i64, entry: Place, found: &[u8], left: usize)
     })
 }
 
-/// Makes the index files again from the data. They have no entries for batches behind damage in the data. On a full disk
-/// they are given back, to be kept in memory.
+/// Rebuilds the index files from the data file. Batches after a corrupt one get no entries. On a full disk, returns the indexes
+/// so that the caller keeps them in memory.
 pub(crate) fn rebuild_indexes(
     disk: &Disk,
     segment: &Segment,
@@ -138,7 +138,7 @@ pub(super) fn store_indexes(
     times.mark();
     let has_txns = segment.has_txns();
     let write = || {
-        // First: with an offset index and no flag, startup takes a missing `.txnindex` for an empty one.
+        // The abort flag is written first: with an offset index and no flag, startup treats a missing `.txnindex` as empty.
         if has_txns {
             segment.write_abort_flag()?;
         }

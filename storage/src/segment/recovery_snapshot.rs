@@ -1,4 +1,4 @@
-//! What a scan of the active segment would have found up to some offset, so that recovery continues from there.
+//! The recovery snapshot: the result of a scan of the active segment up to some offset, so that recovery continues from there.
 //!
 //! ```text
 //! crc u32 (CRC-32C of all that follows) | version u8 | fingerprint u32 | base i64 | end offset i64 | size u32 |
@@ -6,8 +6,8 @@
 //! aborted transactions, producers
 //! ```
 //!
-//! The file is only a shortcut, and nothing keeps it in step with truncations or with other releases. So it counts only if the
-//! segment still has the same batch headers before that offset: equal offsets and leader epochs imply an equal log before them.
+//! The file is only an optimization, and neither truncations nor other releases update it. So it is used only if the segment
+//! still has the same batch headers before that offset: equal offsets and leader epochs imply an equal log before them.
 
 use bytes::{Buf, BufMut};
 use jackdaw_protocol::crc::Crc32c;
@@ -21,7 +21,7 @@ use crate::index::{AbortedTxn, OffsetIndex, TimeIndex, decode_txns, encode_txns}
 use crate::producers::{Producers, decode_snapshot, encode_snapshot};
 use crate::walk::{WalkError, Walker, Want};
 
-/// The file, in the partition's directory. Earlier releases remove it because of its suffix.
+/// The snapshot's file name, in the partition's directory. Earlier releases remove the file because of its suffix.
 pub(crate) const RECOVERY_SNAPSHOT: &str = "recovery-snapshot.tmp";
 
 const VERSION: u8 = 0;
@@ -31,7 +31,7 @@ pub(crate) struct Captured {
     pub(crate) end: End,
     /// The position of the last index entry.
     last_indexed: u32,
-    /// The file from the base offset on.
+    /// The encoded snapshot, from its `base` field on.
     body: Vec<u8>,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct Restored {
 }
 
 impl Segment {
-    /// The state at the end of the active segment. The caller holds the append lock.
+    /// Captures the indexes and the producer state at the end of the active segment. The caller holds the append lock.
     pub(crate) fn capture(&self, since_index: u64, producers: &Producers) -> Option<Captured> {
         let (index, end, has_complete_times) = (self.index.load_full()?, self.end(), self.leaves_complete_times());
         let mut times = self.times.lock().clone()?;
@@ -74,7 +74,8 @@ impl Captured {
     }
 }
 
-/// The snapshot in `bytes`, if it is intact, is of the segment at `base` in `file`, and ends at or below `limit`.
+/// Decodes the snapshot in `bytes`; `None` unless it is intact, matches the segment at `base` in `file`, and ends at or below
+/// `limit`.
 pub(crate) fn restore(bytes: &[u8], file: &DataFile, base: i64, limit: End) -> Result<Option<Restored>, StorageError> {
     let Some((expected, restored)) = decode(bytes, base) else { return Ok(None) };
     let (end, last_indexed) = (restored.scan.end, restored.scan.index.last().unwrap_or_default().position);

@@ -1,4 +1,4 @@
-//! A walk over the batches of a segment, and what follows from them: indexes, producers, epochs.
+//! Scans the batches of a segment to derive its indexes, the producer state and the leader epochs.
 
 use bytes::Bytes;
 use jackdaw_protocol::records::Batch;
@@ -12,15 +12,16 @@ use crate::producers::{Marker, Producers, is_producer_reset, transaction_marker}
 use crate::times::{newest_known, newest_of};
 use crate::walk::{Step, WalkError, Walker, Want};
 
-/// Indexes of one segment as its walk builds them.
+/// The indexes and the end of one segment, as built by a scan.
 pub(crate) struct Scan {
     pub(crate) index: OffsetIndex,
     pub(crate) times: TimeIndex,
     pub(crate) end: End,
     pub(crate) since_index: u64,
-    /// Where and why the walk ended before the end of the file.
+    /// The position and the reason, if the scan stopped before the end of the file.
     pub(crate) bad: Option<(u64, String)>,
-    /// Where the last batch begins, if offsets are missing before it: compaction took them, or the batch says what is not so.
+    /// The segment's end before the last batch, if an offset gap precedes that batch. The gap is from compaction, or else the
+    /// batch's base offset is corrupt.
     pub(crate) after_gap: Option<End>,
 }
 
@@ -30,8 +31,8 @@ impl Scan {
         Scan { index, times, end: End { offset: base, size: 0 }, since_index: 0, bad: None, after_gap: None }
     }
 
-    /// The bytes behind the last batch show that its offsets have changed: if there is a gap before it, it is no part of
-    /// the log.
+    /// Called when the last batch's offsets conflict with what follows it. If an offset gap precedes that batch, its base offset
+    /// is considered corrupt: drops the batch from the scan, and returns true.
     pub(crate) fn doubt_last(&mut self, reason: &str) -> bool {
         let Some(end) = self.after_gap.take() else { return false };
         self.index.drop_last(end.size);
@@ -41,7 +42,7 @@ impl Scan {
     }
 }
 
-/// What the batches of a log say about it, taken in one after the other.
+/// The log state that is rebuilt by applying batches in order.
 #[derive(Default)]
 pub(crate) struct Replay {
     pub(crate) producers: Producers,
@@ -69,7 +70,8 @@ fn marker_of(step: &Step<'_>) -> Option<Marker> {
     transaction_marker(&Batch::from_log(Bytes::copy_from_slice(step.bytes)).ok()?)
 }
 
-/// Walks the batches of a file: CRCs from offset `checked_from` on, as the disk has them; headers below.
+/// Scans the batches of a segment file. From offset `checked_from` on, verifies their CRCs, bypassing the page cache; below it,
+/// checks only the headers.
 pub(crate) fn scan(
     file: &DataFile,
     base: i64,
@@ -83,7 +85,7 @@ pub(crate) fn scan(
     Ok(scan)
 }
 
-/// Goes on with a scan at a place behind damage; the base offset of the batch there.
+/// Resumes a scan at `position`, after a corrupt range. Returns the base offset of the batch at that position.
 pub(crate) fn resume(
     scan: &mut Scan,
     file: &DataFile,
@@ -160,7 +162,7 @@ pub(crate) fn go_on(
     }
 }
 
-/// The indexes of a segment file whose batches are trusted.
+/// Builds the indexes of a segment file without verifying CRCs. Fails on a corrupt batch header.
 pub(crate) fn scan_headers(segment: &Segment, file: &DataFile, size: u32, interval: u64) -> Result<Scan, StorageError> {
     let scan = scan(file, segment.base(), size, i64::MAX, interval, |_| {})?;
     match &scan.bad {
@@ -169,7 +171,7 @@ pub(crate) fn scan_headers(segment: &Segment, file: &DataFile, size: u32, interv
     }
 }
 
-/// What a walk over the segment met, as its caller tells it.
+/// Converts a scan's error into a `StorageError` that names the segment.
 pub(crate) fn as_storage(segment: &Segment, error: WalkError) -> StorageError {
     match error {
         WalkError::Storage(error) => error,

@@ -7,7 +7,7 @@ use crate::index::{OffsetIndex, TIME_ENTRY_INTERVAL, TimeIndex};
 use crate::times::{newest_of, want_time};
 use crate::walk::Walker;
 
-/// The interval of indexes that were rebuilt.
+/// The bytes between the entries of a rebuilt index.
 const REBUILT_INTERVAL: u32 = 4096;
 
 impl Segment {
@@ -22,14 +22,14 @@ impl Segment {
         interval: u32,
     ) -> Result<(OffsetIndex, TimeIndex), StorageError> {
         let relative_end = relative(self.base, end.offset);
-        // First, because it validates the index files of a sealed segment.
+        // This call comes first, because it validates the index files of a sealed segment.
         let mut times = self.with_times(|times| times.below(relative_end))?;
         let encoded = match &*self.index.load() {
             Some(index) => index.encode(),
             None => self.disk.read_file(&self.path("index"))?.unwrap_or_default(),
         };
         let index = OffsetIndex::decode(&encoded, end.size);
-        // An entry of Kafka's may name the last offset of several batches.
+        // An index entry that Kafka wrote may hold the last offset of several batches, some of which are truncated.
         while let Some(last) = index.last().filter(|last| last.relative_offset >= relative_end) {
             index.drop_last(last.position);
         }

@@ -11,8 +11,7 @@ use crate::names::{base_of, file_name};
 use crate::producers::{Producers, decode_snapshot};
 use crate::walk::{WalkError, Walker, Want};
 
-/// What the producers were when the log ended at `end`: the newest usable snapshot that is not beyond, and the batches
-/// after it.
+/// The producer state at offset `end`: loads the newest usable snapshot at or below `end`, and replays the batches after it.
 pub(crate) fn load_producers(
     disk: &Arc<Disk>,
     path: &Path,
@@ -20,14 +19,14 @@ pub(crate) fn load_producers(
     end: i64,
 ) -> Result<Producers, StorageError> {
     let mut from = segments.first().map_or(end, |s| s.base());
-    // A rolled segment has one at its end, so an upload does not list the files of all segments.
+    // A rolled segment has a snapshot at its end offset. Try that first, so that an upload need not list the directory.
     if from <= end
         && let Some(Ok(stored)) = disk.read_file(&path.join(file_name(end, "snapshot")))?.map(|it| decode_snapshot(&it))
     {
         return Ok(stored);
     }
-    // One of before the first segment knows nothing of the batches between: to forget a producer is better than to take
-    // its next batch for one out of order.
+    // Ignore snapshots below the first segment, because the batches in between cannot be replayed. Forgetting a producer is
+    // better than rejecting its next batch as out of order.
     let mut snapshots: Vec<i64> =
         snapshot_offsets(disk, path)?.into_iter().filter(|offset| (from..=end).contains(offset)).collect();
     snapshots.sort_unstable();
@@ -72,7 +71,8 @@ pub(crate) fn replay_producers(
                 Ok(Some(_)) => {}
                 Ok(None) => break,
                 Err(WalkError::Bad { position, reason }) => {
-                    // Whoever reads there is told. The producers of the rest are better known than none.
+                    // A fetch of this position gets the error. Continue with the next segment: partial producer state is better
+                    // than none.
                     tracing::error!(path = %segment.path("log").display(), position, reason, "corrupt segment");
                     break;
                 }
@@ -88,7 +88,7 @@ fn snapshot_offsets(disk: &Disk, path: &Path) -> Result<Vec<i64>, StorageError> 
     Ok(names.iter().filter_map(|e| base_of(&e.name, "snapshot")).collect())
 }
 
-/// Snapshots beyond the end of the log tell of records that are no more.
+/// Removes the snapshots above the log end offset, which describe truncated records.
 pub(crate) fn remove_snapshots_above(disk: &Disk, path: &Path, end: i64) -> Result<(), StorageError> {
     for offset in snapshot_offsets(disk, path)?.into_iter().filter(|&offset| offset > end) {
         disk.remove_file(&path.join(file_name(offset, "snapshot")))?;
@@ -96,8 +96,8 @@ pub(crate) fn remove_snapshots_above(disk: &Disk, path: &Path, end: i64) -> Resu
     Ok(())
 }
 
-/// Each clean close leaves a snapshot: the newest is wanted, and those where a segment begins. After a crash, the newest
-/// may be of an earlier life of the log: then its name came back, and the log has grown beyond its offset again.
+/// Removes all snapshots except those at a segment's base offset and, after a clean shutdown, the newest. After a crash, the
+/// newest may predate a truncation: the crash may have undone its removal after the log grew past its offset again.
 pub(crate) fn remove_stray_snapshots(
     disk: &Disk,
     path: &Path,

@@ -19,10 +19,10 @@ use parking_lot::RwLock;
 use super::end::End;
 use crate::disk::Overlay;
 
-/// A buffer doubles from the first size to the second, at which a write costs little more than its bytes.
+/// The smallest and the largest capacity of a buffer, which grows by doubling. At the largest, a write's fixed cost is small.
 const BUFFER_MIN: usize = 1 << 10;
 pub(super) const BUFFER_MAX: usize = 64 << 10;
-/// The list of the smallest batches takes this fraction of their bytes.
+/// The budget charges 1/`LIST_SHARE` of a buffer's capacity for its list of batches, which is enough for the smallest batches.
 const LIST_SHARE: usize = 4;
 
 /// The memory that the buffers of a node share. Internal to Jackdaw.
@@ -55,7 +55,7 @@ impl BufferBudget {
     }
 }
 
-/// Whole batches in memory that the budget counts.
+/// A block of whole batches, whose memory is charged to the buffer budget.
 struct Chunk {
     bytes: Vec<u8>,
     budget: Arc<BufferBudget>,
@@ -63,7 +63,7 @@ struct Chunk {
 }
 
 impl Chunk {
-    /// The concatenation of `parts`, with space for `capacity` bytes. `None` if the budget lacks that.
+    /// The concatenation of `parts`, with space for `capacity` bytes. `None` if that would exceed the budget.
     fn try_new(parts: &[&[u8]], capacity: usize, budget: &Arc<BufferBudget>) -> Option<Chunk> {
         let charge = charge_for(capacity);
         budget.try_charge(charge).then(|| {
@@ -87,8 +87,8 @@ fn charge_for(capacity: usize) -> usize {
     capacity + capacity / LIST_SHARE
 }
 
-/// For an append that a reader has overtaken after its reservation. It cannot fail any more, so the copy may exceed the budget,
-/// and no further reservation succeeds while that lasts.
+/// An append copies the chunk if a reader took a reference after the append's reservation. The append can no longer fail, so the
+/// copy may exceed the budget; no further reservation succeeds while it does.
 impl Clone for Chunk {
     fn clone(&self) -> Chunk {
         self.budget.used.fetch_add(self.charge, Ordering::Relaxed);
@@ -119,7 +119,7 @@ pub(super) fn try_join(first: &[u8], second: &[u8], budget: &Arc<BufferBudget>) 
     Some(Bytes::from_owner(SharedChunk(Arc::new(chunk))))
 }
 
-/// A batch to add, in the two parts in which an append has it.
+/// A batch to add to the buffer, in the append's two parts: the rewritten start of the header, and the remaining bytes.
 pub(crate) struct BufferedBatch<'a> {
     pub(crate) head: &'a [u8],
     pub(crate) rest: &'a [u8],
@@ -128,9 +128,9 @@ pub(crate) struct BufferedBatch<'a> {
 
 /// The result of [`TailBuffer::read`].
 pub(super) enum Buffered {
-    /// Whole batches from this position of the segment on; none if the bounds exclude the first.
+    /// Whole batches and their position in the segment. Empty if the read's limits exclude the first batch.
     Batches(Bytes, u32),
-    /// The offset is in the file, which may be read up to here. `None` if the file has the whole segment.
+    /// The offset is in the file, which may be read up to this end. `None` if the file has the whole segment.
     InFile(Option<End>),
 }
 
@@ -139,7 +139,7 @@ pub(crate) struct TailBuffer(RwLock<Content>);
 
 #[derive(Default)]
 struct Content {
-    /// The segment's end before the first batch.
+    /// The segment's end before the first buffered batch.
     start: End,
     chunk: Option<Arc<Chunk>>,
     /// The last offset of each batch, and where it ends in the chunk.
@@ -153,12 +153,12 @@ impl Content {
     }
 }
 
-/// The batches that the file lacks.
+/// The buffered batches that are not written to the file yet.
 #[derive(Clone, Copy)]
 pub(crate) struct Unwritten {
     /// The end of the file.
     pub(crate) from: End,
-    /// The time of the last of them, which the file would have as its modification time.
+    /// The append time of the last unwritten batch, which stands in for the file's modification time.
     pub(super) appended_ms: i64,
 }
 
@@ -167,7 +167,7 @@ impl TailBuffer {
         self.0.read().unwritten
     }
 
-    /// Whether `len` more bytes fit. It grows as far as the budget allows.
+    /// Reserves space for `len` more bytes, and grows the buffer if the budget allows. Returns whether they fit.
     pub(crate) fn try_reserve(&self, len: usize, budget: &Arc<BufferBudget>) -> bool {
         let mut content = self.0.write();
         let needed = content.bytes().len() + len;
@@ -184,8 +184,8 @@ impl TailBuffer {
         true
     }
 
-    /// Adds the batches that follow `end`, after [`TailBuffer::try_reserve`]. `deferred_ms` is their time, if the file
-    /// lacks them.
+    /// Adds the batches that follow `end`, after [`TailBuffer::try_reserve`]. `deferred_ms` is their append time, if they are not
+    /// written to the file yet.
     pub(crate) fn push<'a>(
         &self,
         end: End,
@@ -230,7 +230,7 @@ impl TailBuffer {
         }
     }
 
-    /// The same, and returns the memory to the budget.
+    /// Drops the batches, which the file must have, and returns the buffer's memory to the budget.
     pub(super) fn release(&self) {
         let content = std::mem::take(&mut *self.0.write());
         debug_assert!(content.unwritten.is_none());

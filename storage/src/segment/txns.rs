@@ -22,11 +22,11 @@ const CHUNK: usize = 120;
 
 /// Where the aborted transactions of a segment are stored.
 pub(super) enum Txns {
-    /// The segment is active, has none, or its rebuilt index could not be written.
+    /// In memory, because the segment is active, has no aborted transactions, or its rebuilt index could not be written.
     InMemory(Vec<AbortedTxn>),
-    /// In the file, which has not been validated since startup.
+    /// In the `.txnindex` file, which has not been validated since startup.
     Unchecked,
-    /// In the file, which has this many entries.
+    /// In the validated `.txnindex` file, which has this many entries.
     Stored(usize),
     /// Rebuilt from a corrupt segment.
     Partial(Box<Partial>),
@@ -56,7 +56,7 @@ impl Segment {
         }
     }
 
-    /// Locks the list, after validating or rebuilding its file if that was not done yet.
+    /// Locks the list of aborted transactions, and first validates or rebuilds the `.txnindex` if necessary.
     fn loaded_txns(&self, earlier: &[Arc<Segment>]) -> Result<MutexGuard<'_, Txns>, StorageError> {
         let mut state = self.txns.lock();
         if matches!(*state, Txns::Unchecked) {
@@ -65,7 +65,7 @@ impl Segment {
         Ok(state)
     }
 
-    /// Validates or rebuilds the file, so that [`Segment::find_txns`] need not.
+    /// Validates or rebuilds the `.txnindex` in advance, so that [`Segment::find_txns`] does not have to.
     pub(crate) fn check_txns(&self, earlier: &[Arc<Segment>]) -> Result<(), StorageError> {
         self.loaded_txns(earlier).map(drop)
     }
@@ -87,7 +87,7 @@ impl Segment {
         Ok(txns)
     }
 
-    /// Whether the list was rebuilt from a corrupt segment, and lacks what follows the corruption.
+    /// Whether the aborted transactions were rebuilt from a corrupt segment, so that those after the corruption are missing.
     pub(super) fn has_partial_txns(&self) -> bool {
         matches!(*self.txns.lock(), Txns::Partial(_))
     }
@@ -100,7 +100,7 @@ impl Segment {
         }
     }
 
-    /// A copy of the list; `None` if it is not in memory.
+    /// A copy of the aborted transactions; `None` if they are not in memory.
     pub(super) fn txns_in_memory(&self) -> Option<Vec<AbortedTxn>> {
         match &*self.txns.lock() {
             Txns::InMemory(txns) => Some(txns.clone()),
@@ -108,7 +108,7 @@ impl Segment {
         }
     }
 
-    /// Writes the list of a segment that is being sealed or closed. Not synced yet.
+    /// Writes the `.txnindex` of a segment that is being sealed or closed, without a sync.
     pub(super) fn write_txns(&self) -> Result<(), StorageError> {
         match self.txns_in_memory() {
             None => Ok(()),
@@ -121,7 +121,7 @@ impl Segment {
         }
     }
 
-    /// Frees the list after [`Segment::write_txns`].
+    /// Frees the in-memory list of aborted transactions after [`Segment::write_txns`].
     pub(super) fn release_txns(&self) {
         let mut state = self.txns.lock();
         if let Txns::InMemory(txns) = &*state
@@ -206,7 +206,7 @@ impl Segment {
         Ok(Some(false))
     }
 
-    /// Validates the file, and rebuilds it if it is missing or corrupt.
+    /// Validates the `.txnindex`, and rebuilds it if it is missing or corrupt.
     fn load_txns(&self, earlier: &[Arc<Segment>]) -> Result<Txns, StorageError> {
         let stored = self.disk.read_file(&self.path("txnindex"))?;
         if self.is_gone() {
@@ -229,7 +229,7 @@ impl Segment {
         let (txns, scan) = self.scan_txns(producers, index_interval.unwrap_or(u64::MAX))?;
         *self.txns.lock() = txns;
         if index_interval.is_some() {
-            // On a full disk they are rebuilt again at their first use.
+            // On a full disk, the offset and time indexes are rebuilt again at their first use.
             store_indexes(&self.disk, self, scan, "the offset index is missing")?;
         }
         Ok(())
@@ -251,7 +251,7 @@ impl Segment {
         Ok((Txns::Partial(Box::new(Partial { txns: replay.aborted, known_below, error })), scan))
     }
 
-    /// Replaces the file atomically, because a prefix of it would pass validation.
+    /// Replaces the `.txnindex` atomically, because a partly written one would pass validation.
     fn store_txns(&self, txns: Vec<AbortedTxn>) -> Txns {
         let path = self.path("txnindex");
         let write = || {

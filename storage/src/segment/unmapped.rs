@@ -7,7 +7,7 @@ use crate::error::StorageError;
 use crate::walk::{Walker, Want};
 
 impl Segment {
-    /// [`Segment::read`], with a copy of the batches.
+    /// [`Segment::read`] with `pread`, which returns a copy of the batches.
     #[cold]
     pub(super) fn read_unmapped(
         &self,
@@ -31,7 +31,7 @@ impl Segment {
                 Ok(Some(step)) if step.header.last_offset() < offset => continue,
                 Ok(Some(step)) => step,
                 Ok(None) => break,
-                // The read that begins at the failure reports it.
+                // Return the batches so far. The next read begins at the failure, and reports it.
                 Err(_) if first.is_some() => break,
                 Err(error) => return Err(as_storage(self, error)),
             };

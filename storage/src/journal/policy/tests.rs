@@ -1,6 +1,6 @@
 use super::*;
 
-/// The decision for each of a log's tails, given in KiB.
+/// Whether each of a log's successive unsynced tails, with sizes in KiB, would be journaled.
 fn decisions<const N: usize>(kib: [u32; N], is_busy: bool) -> [bool; N] {
     let mut tail = TailSize::default();
     kib.map(|kib| {
