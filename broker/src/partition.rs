@@ -1,7 +1,7 @@
 //! One partition: its log, its role, and the requests that wait for its records or acknowledgements.
 //!
-//! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects
-//!   them to the log. `role_change`: changes of role while a write is in flight. `handover`: replacing a leader that works.
+//! - `leader`, `follower`, `throttle`: pure replication state, driven by fetch requests and responses. `role` connects them to
+//!   the log. `role_change`: changes of role while a write is in flight. `handover`: planned changes of leader.
 //! - `validation`: checks of produced batches. `read`, `cold_reads`: reads for consumers and followers.
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
@@ -100,12 +100,12 @@ use crate::tiering::state::LazyTierState;
 #[doc(hidden)]
 pub use crate::compat::partition::*;
 
-/// Where a fetcher's log parts from this one (KIP-595).
+/// The point at which a fetching client's log diverges from this log (KIP-595).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Divergence {
-    /// The largest epoch here that is not above the fetcher's last.
+    /// The largest leader epoch in this log that is not above the client's last fetched epoch.
     pub epoch: i32,
-    /// Where it ended.
+    /// The end offset of `epoch` in this log.
     pub end_offset: i64,
 }
 
@@ -114,10 +114,10 @@ pub struct Partition {
     topic: Arc<str>,
     topic_id: Uuid,
     index: i32,
-    /// Where the log is: it may be moved to another log directory while it is used.
+    /// The log and its directory's sync threads. The log may be moved to another log directory while it is in use.
     location: ArcSwap<LogLocation>,
     role: ArcSwap<Role>,
-    /// Held while the role changes, and by whoever needs it to stay.
+    /// Held during a role change, and by operations during which the role must not change.
     changing_role: Mutex<()>,
     /// Held while the role or the location is replaced, and while a leader raises the high watermark. Never held during a wait
     /// for the append lock.
@@ -131,25 +131,27 @@ pub struct Partition {
     tier: LazyTierState,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
     sync_required_below: AtomicI64,
-    /// The last writer was a coordinator, or needed the whole ISR. Followers can sync its records before it waits, if it ever does.
+    /// Set if the last append came from a coordinator or needed the whole ISR. The high watermark then waits for the leader's own
+    /// sync, because followers can sync the records before the writer registers a wait, and the writer may never register one.
     commits_after_sync: AtomicBool,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
     replicated_offset: AtomicI64,
-    /// On a follower that has copied a compacted log: what lets it continue under another leader.
+    /// On a follower that has copied a compacted log: the state that lets it resume the copy under another leader.
     copied: Mutex<Option<Box<resume::Copied>>>,
     /// On a leader: the next check for lagging followers includes this partition.
     is_lag_watched: AtomicBool,
     /// The leader epoch of the last handover; -1 if there was none.
     handover_epoch: AtomicI32,
-    /// The end of the last record that this process has acknowledged with acks=1, as far as the log still has it.
+    /// The offset after the last record that this process has acknowledged with acks=1. A truncation lowers it to the log end
+    /// offset.
     acks_1_end: AtomicI64,
     /// On a follower: the link to the fetcher.
     fetcher_link: Mutex<FetcherLink>,
-    /// Consumers, who wait for the high watermark.
+    /// The fetches of consumers, which wait for the high watermark to advance.
     fetchers: FetchWaiters,
-    /// Other brokers, who wait for the log end.
+    /// The fetches of followers, which wait for the log end offset to advance.
     replica_fetchers: FetchWaiters,
-    /// Producers waiting for every byte below an offset to be acknowledged.
+    /// The produce requests that wait until all records below an offset are acknowledged.
     waits: Mutex<Waits>,
     /// Shared with the topic and its other partitions.
     traffic: Arc<Traffic>,
@@ -159,7 +161,7 @@ pub struct Partition {
 }
 
 impl Partition {
-    /// A partition over its log, as the only replica: all records of the log are committed.
+    /// Creates a partition for `log`, initially as the only replica: all records of the log are committed.
     pub fn new(
         topic: Arc<str>,
         topic_id: Uuid,
@@ -229,24 +231,24 @@ impl Partition {
         self.index
     }
 
-    /// The counters of its topic.
+    /// The traffic counters of the partition's topic.
     pub(crate) fn traffic(&self) -> &Traffic {
         &self.traffic
     }
 
-    /// Its mode and progress as a mirror.
+    /// The partition's mirror mode and mirroring progress.
     #[inline]
     pub(crate) fn mirror(&self) -> &MirrorState {
         &self.mirror
     }
 
-    /// Whether `diskless.enable` applies to its topic.
+    /// Whether `diskless.enable` applies to the partition's topic.
     #[inline]
     pub(crate) fn is_diskless(&self) -> bool {
         self.is_diskless.load(Ordering::Relaxed)
     }
 
-    /// Its state in tiered storage.
+    /// The partition's tiered storage state.
     pub(crate) fn tier(&self) -> &LazyTierState {
         &self.tier
     }
@@ -256,12 +258,13 @@ impl Partition {
         self.location.load_full()
     }
 
-    /// The log beneath, as of now.
+    /// The partition's current log. A move to another log directory replaces it.
     pub fn log(&self) -> LogRef {
         LogRef::new(self.location.load())
     }
 
-    /// What `ask` comes to on the log. It is asked again where the log was moved meanwhile: the new one may have been made before.
+    /// Calls `ask` on the log and returns its result. If the log was moved meanwhile, the call is repeated on the new log, which
+    /// may have been copied before the first call took effect.
     pub(crate) fn on_log<T>(&self, ask: impl Fn(&Log) -> T) -> T {
         loop {
             let location = self.location.load();
@@ -272,7 +275,7 @@ impl Partition {
         }
     }
 
-    /// What a batch of a transaction needs to be appended: see [`Log::ticket`].
+    /// The verification ticket that a transactional batch needs to be appended: see [`Log::ticket`].
     pub fn ticket(&self, batch: &Batch, is_first_of_epoch: bool, fresh: Ticket) -> Option<Ticket> {
         self.read_locked(|| self.on_log(|log| log.ticket(batch, is_first_of_epoch, fresh)))
     }
@@ -287,8 +290,8 @@ impl Partition {
         Arc::as_ptr(&self.location.load().flusher).addr()
     }
 
-    /// Goes on with a copy of the log in another directory. To be called while nothing can be appended to the old one,
-    /// of which the new one holds all.
+    /// Switches the partition to a copy of its log in another directory. The copy must be complete, and the caller must block
+    /// appends to the old log during this call.
     pub fn move_to(self: &Arc<Self>, log: Arc<Log>, flusher: Arc<Flusher>) {
         {
             // The role and the high watermark change without the append lock, so the copy may lack the latest values.
@@ -302,13 +305,13 @@ impl Partition {
         self.notify_fetcher();
     }
 
-    /// Epoch of the present leadership, of this broker or another.
+    /// The current leader epoch, whether this broker or another one is the leader.
     pub fn leader_epoch(&self) -> i32 {
         self.role.load().epoch
     }
 
-    /// The largest epoch of leadership not above `requested`, and the offset where it ended (KIP-101). The epoch of now
-    /// counts even before anything is appended in it: it began at the log end.
+    /// The largest leader epoch that is not above `requested`, and its end offset (KIP-101). The current epoch counts even before
+    /// anything is appended in it: it begins at the log end offset.
     pub fn epoch_end_offset(&self, requested: i32) -> Option<(i32, i64)> {
         let log = self.log();
         let (current, end) = (self.leader_epoch(), log.log_end_offset());
@@ -322,12 +325,13 @@ impl Partition {
         })
     }
 
-    /// The same for clients. To a consumer, "none" means that what it has read was lost: it starts again. A client that asks
-    /// for a later epoch than the one of now may have read it at another leader: one that is cut off does not know.
+    /// The end offset of a leader epoch, for clients. A consumer takes `None` to mean that the records it has read were lost, and
+    /// resets its position. So a broker that may have been replaced as the leader returns an error instead: the consumer may have
+    /// read the requested epoch from the new leader.
     pub(crate) fn known_epoch_end(&self, requested: i32) -> Result<Option<(i32, i64)>, NotServed> {
         match self.epoch_end_offset(requested) {
             None if !self.knows_end() => Err(self.role.load().not_leader()),
-            // Consumers validate their positions again after the stop, which raises the leader epoch.
+            // Consumers validate their positions again when mirroring stops, because that raises the leader epoch.
             Some((epoch, end)) if self.mirror.may_continue_at_source(end, || self.log().log_end_offset()) => {
                 Ok(Some((epoch, i64::MAX)))
             }
@@ -335,7 +339,8 @@ impl Partition {
         }
     }
 
-    /// Whether the log of a fetcher whose last record, just below `offset`, is of `last_epoch` has parted from this one.
+    /// Where a fetching client's log diverges from this log, if it does. The client's last record is just below `offset`, and has
+    /// the leader epoch `last_epoch`.
     pub fn divergence(&self, last_epoch: i32, offset: i64) -> Option<Divergence> {
         // The usual case needs no append lock, which a slow write may hold: the current epoch ends at the log end offset.
         if last_epoch < 0 || (last_epoch == self.leader_epoch() && offset <= self.log().log_end_offset()) {
@@ -370,7 +375,7 @@ impl Partition {
         self.config.load_full()
     }
 
-    /// A cheap look at the topic's configuration.
+    /// Calls `look` with the topic's configuration, without the cost of cloning its `Arc`.
     pub fn with_config<T>(&self, look: impl FnOnce(&TopicConfig) -> T) -> T {
         look(&self.config.load())
     }
@@ -393,8 +398,8 @@ impl Partition {
         self.notify_fetcher();
     }
 
-    /// Appends batches in order, advances the high watermark where no other replica counts, and wakes waiting fetches; one
-    /// result per batch goes to `results`. Returns the leader epoch that they were appended in, for [`Partition::durable`].
+    /// Appends batches in order, advances the high watermark if this is the only replica, and wakes waiting fetches. Pushes one
+    /// result per batch to `results`. Returns the leader epoch of the append, for [`Partition::durable`].
     pub fn append(
         self: &Arc<Self>,
         batches: &[Batch],
@@ -407,7 +412,7 @@ impl Partition {
 
     /// [`Partition::append`] that also checks the transactions of the batches.
     ///
-    /// On a slow disk, both occupy a thread of the blocking pool, so the number of concurrent callers must be bounded.
+    /// On a slow disk, either method occupies a thread of the blocking pool, so the number of concurrent callers must be bounded.
     pub fn append_checked(
         self: &Arc<Self>,
         batches: &[Batch],
@@ -419,7 +424,7 @@ impl Partition {
         self.append_now(Records::new(batches, origin, check), None, now_ms, results)
     }
 
-    /// Appends on this thread. `appending` ends with the write.
+    /// Appends on the calling thread. The `appending` guard is dropped as soon as the write has finished.
     fn append_at(
         self: &Arc<Self>,
         location: &Arc<LogLocation>,
@@ -440,7 +445,7 @@ impl Partition {
             results.resize(first + batches.len(), Err(rejected));
             return role.epoch;
         }
-        // Without followers, consumers get a record before its sync, so it must survive the process.
+        // Without followers, consumers can read a record before it is synced, so it must survive a crash of the process.
         let buffering = match role.leading() {
             _ if !records.awaits_sync || self.settings.write_caching() => Buffering::Off,
             Some(_) => Buffering::Deferred,
@@ -480,7 +485,7 @@ impl Partition {
                 results.resize(first + batches.len(), Err(error.into()));
                 return role.epoch;
             }
-            // A marker makes the records before it readable.
+            // A transaction marker makes an unknown number of earlier bytes readable for read_committed consumers.
             let readable = if origin == Origin::Client { bytes } else { UNKNOWN_BYTES };
             if role.leading().is_none() && self.raise_alone(location, end) {
                 self.fetchers.appended(readable);
@@ -526,7 +531,7 @@ impl Partition {
         }
     }
 
-    /// The leader's steps after an append of `bytes`, of which consumers can read `readable`.
+    /// After a leader's append of `bytes`, of which consumers can read `readable`: requests a sync, and notifies waiting fetches.
     pub(crate) fn sync_and_publish(self: &Arc<Self>, end: i64, bytes: usize, readable: usize) {
         if self.on_disk() < end {
             self.ask_for_sync();
@@ -540,8 +545,8 @@ impl Partition {
         }
     }
 
-    /// Registers a waiting fetch. Records that this reader may read count towards its missing bytes, until those have
-    /// come or the [`Watch`] is dropped.
+    /// Registers a waiting fetch. Records that become readable for `reader` count towards the bytes that the fetch waits for,
+    /// until it has enough or the [`Watch`] is dropped.
     pub fn watch(self: &Arc<Self>, waiter: &Arc<FetchWaiter>, reader: Reader) -> Watch {
         Watch::new(self, waiter.clone(), reader, 0)
     }

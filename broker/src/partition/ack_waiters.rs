@@ -15,7 +15,7 @@ use super::role::{Kind, Leading, Role};
 use super::workers::off_worker;
 use super::{NotDurable, Partition, RoleTask, View};
 
-/// So many may have given up before somebody looks for them.
+/// The minimum length of a partition's wait list at which abandoned waits are purged.
 const PURGE_FROM: usize = 64;
 
 struct Wait {
@@ -23,19 +23,19 @@ struct Wait {
     ack: Ack,
 }
 
-/// Those who wait at one partition, in no order.
+/// The appends that wait for acknowledgement on one partition, in no particular order.
 #[derive(Default)]
 pub(super) struct Waits {
     list: Vec<Wait>,
     purge_at: usize,
-    /// A follower was sent what is below, or has it.
+    /// At least one follower has, or was sent, the records below this offset.
     sent: i64,
 }
 
 impl Waits {
     fn push(&mut self, wait: Wait) {
         if self.list.len() >= self.purge_at.max(PURGE_FROM) {
-            // A request that has timed out waits no more, though the offset may never be reached.
+            // Drop the waits of requests that have timed out, because their offsets may never be reached.
             self.list.retain(|wait| !wait.ack.is_abandoned());
             self.purge_at = 2 * self.list.len();
         }
@@ -59,11 +59,11 @@ fn has_others_in_sync(role: &Role) -> bool {
 }
 
 impl Partition {
-    /// Returns once every byte below `offset`, appended in `epoch`, is acknowledged: on the disk (unless
-    /// `write.caching=true` applies), and on that of every replica in sync.
+    /// Returns once all records below `offset`, appended in `epoch`, are acknowledged: synced on this broker (unless
+    /// `write.caching=true` applies) and on every in-sync replica.
     ///
-    /// Must be called on a partition whose records below `offset` are appended; the sync is seen to before it returns its
-    /// future, so the caller may drop or await it later.
+    /// The records below `offset` must already be appended. The sync is arranged before the future is returned, so the caller may
+    /// drop the future or await it later.
     pub fn durable(
         self: &Arc<Self>,
         offset: i64,
@@ -84,7 +84,7 @@ impl Partition {
         }
     }
 
-    /// Whether there is nothing to wait for.
+    /// Whether the records below `offset`, appended in `epoch`, are already acknowledged, so that no wait is needed.
     pub fn is_acknowledged(&self, offset: i64, epoch: i32) -> bool {
         let role = self.role.load();
         epoch >= role.leading_since && self.acknowledged(&role) >= offset && self.enough_replicas(&role).is_ok()
@@ -92,7 +92,7 @@ impl Partition {
 
     fn wait_for(self: &Arc<Self>, offset: i64, epoch: i32, ack: impl FnOnce() -> Ack) -> Result<(), NotDurable> {
         let mut waits = self.waits.lock();
-        // Under the lock: a change of role that is not seen here will see the wait.
+        // Load the role under the lock, so that a later role change finds this wait and ends it.
         let role = self.role.load();
         if !role.leads() || epoch < role.leading_since {
             return Err(NotDurable::NotLeader);
@@ -116,8 +116,8 @@ impl Partition {
             self.ask_for_sync();
         }
         if is_on_disk || role.leading().is_some() {
-            // A replica's fetch, or another task's sync such as a compaction's, may have come between the look at the
-            // offsets and the wait, and has not seen the wait.
+            // A follower's fetch, or another task's sync such as a compaction's, may have completed between the check of the
+            // offsets and the registration of this wait, and so missed the wait.
             self.acknowledge();
         }
         Ok(())
@@ -128,7 +128,7 @@ impl Partition {
         self.acknowledged(&self.role.load())
     }
 
-    /// Below it, everything is where an acknowledgement needs it to be.
+    /// The offset below which all records are synced and replicated as acks=all requires; -1 on a follower.
     fn acknowledged(&self, role: &Role) -> i64 {
         match role.kind {
             Kind::Alone => self.on_disk(),
@@ -170,7 +170,7 @@ impl Partition {
         }
     }
 
-    /// Precedes a producer's append.
+    /// Sets whether the high watermark waits for the leader's own sync. Must be called before a producer's append.
     #[inline]
     pub(crate) fn set_commits_after_sync(&self, needs_isr: bool) {
         self.commits_after_sync.store(needs_isr, Ordering::Relaxed);
@@ -184,22 +184,23 @@ impl Partition {
             && self.settings.write_caching()
     }
 
-    /// Replicas may have left after the records had come to all of them.
+    /// Checks `min.insync.replicas` again, because the ISR may have shrunk since the records were appended.
     fn enough_replicas(&self, role: &Role) -> Result<(), NotDurable> {
         let Some(leading) = role.leading() else { return Ok(()) };
         let (wanted, in_sync) = (self.min_isr(leading), leading.state.lock().isr().len());
         if in_sync >= wanted { Ok(()) } else { Err(NotDurable::TooFewReplicas { in_sync, wanted }) }
     }
 
-    /// Whether anybody waits; if not, whoever comes next has it looked after again.
+    /// Whether requests still wait for acknowledgement, so that the partition must stay in the periodic check for stalled
+    /// followers. If none does, the next waiting request adds the partition to that check again.
     pub(super) fn is_waited_for(&self, leading: &Leading) -> bool {
-        // First: a request that comes after the look finds that nobody is watching.
+        // Clear the flag first, so that a request which arrives after the scan below registers the partition again.
         leading.is_watched.store(false, Ordering::Release);
         let waits = self.waits.lock();
         waits.list.iter().any(|wait| !wait.ack.is_abandoned()) && !leading.is_watched.swap(true, Ordering::AcqRel)
     }
 
-    /// Ends the waits for what is acknowledged by now.
+    /// Completes the waits whose records are acknowledged.
     pub(super) fn acknowledge(&self) {
         let mut waits = self.waits.lock();
         if waits.list.is_empty() {
@@ -212,7 +213,8 @@ impl Partition {
         }
     }
 
-    /// To be called when the log is deleted: no disk will have anything more of it, and nobody is to wait for that.
+    /// Must be called when the log is deleted. Fails the waiting appends, which can never be synced, wakes the waiting fetches,
+    /// and stops a follower's fetching.
     pub(crate) fn gone(self: &Arc<Self>, view: &View) {
         self.synced(Err(self.deleted()));
         self.wake_fetches();
@@ -225,17 +227,18 @@ impl Partition {
         StorageError::Deleted { topic: self.topic.clone(), partition: self.index }.into()
     }
 
-    /// Lets those who wait for the disk go on waiting in the directory that the log was moved to.
+    /// Requests a sync if appends wait for one, as after the log was moved to another directory.
     pub fn resume_syncs(self: &Arc<Self>) {
         if !self.waits.lock().list.is_empty() {
             self.ask_for_sync();
         }
     }
 
-    /// A follower has what is below `offset`, or will soon: where somebody waits for that, it is brought to this disk too.
+    /// Records that a follower has the records below `offset`, or soon will, and requests the leader's own sync if a commit waits
+    /// for it.
     ///
-    /// Not before: with others in sync an acknowledgement takes their syncs anyway, which begin no earlier. So a leader
-    /// under load syncs as often as it is asked for records, and not once for each batch or two.
+    /// The leader does not sync earlier, because an acknowledgement also needs the followers' syncs, which cannot begin before
+    /// this point. So a leader under load syncs once per follower fetch, and not once for every batch or two.
     pub fn sent_to_follower(self: &Arc<Self>, offset: i64) {
         if self.note_sent(offset) {
             self.ask_for_sync();
@@ -252,15 +255,17 @@ impl Partition {
         !waits.list.is_empty() || self.commits_after_sync.load(Ordering::Relaxed)
     }
 
-    /// To be called after a change of the replicas in sync: where none is left but this one, no follower asks any more.
+    /// Must be called after an ISR change. If only the leader is left, no follower's fetch triggers its sync, so this requests
+    /// it.
     pub(super) fn sync_if_no_followers(self: &Arc<Self>) {
         if !has_others_in_sync(&self.role.load()) {
             self.resume_syncs();
         }
     }
 
-    /// What `flush.messages` and `flush.ms` ask for after an append. As with Kafka, a producer waits for the first, so that with
-    /// `flush.messages=1` acks=1 means this disk. A writer that is no client waits for the disk by itself.
+    /// Applies `flush.messages` and `flush.ms` after an append. As in Kafka, a producer waits for the flush of `flush.messages`,
+    /// so with `flush.messages=1`, acks=1 implies a sync on the leader. For internal writers the sync is only requested, because
+    /// they wait for it themselves.
     pub(crate) fn flush_as_set(
         self: &Arc<Self>,
         location: &Arc<LogLocation>,
@@ -274,7 +279,7 @@ impl Partition {
             }
             match off_worker(|| location.flusher.timed(|| location.log.flush())) {
                 Ok(flushed) => self.synced(Ok(flushed)),
-                // To another directory, where all of it is on the disk.
+                // The log was moved to another directory, where the move schedules a sync of its last records.
                 Err(StorageError::Moved { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -284,12 +289,13 @@ impl Partition {
         Ok(())
     }
 
-    /// To be called for a log whose topic id is new on its disk, so that it is synced even if nothing is appended.
+    /// Schedules a sync even if nothing is appended. Must be called for a log whose topic id is new on its disk.
     pub fn sync_soon(self: &Arc<Self>) {
         let ms = self.with_config(|config| config.flush_ms);
         let within = Duration::from_millis(u64::try_from(ms).unwrap_or(0)).min(limits::NEW_LOG_SYNC);
         let location = self.location.load_full();
-        // This flushes only a log that the journal cannot recreate, which a power failure would make suspect.
+        // This flushes the log only if the journal cannot recreate it: after a power failure, such a log would seem to have lost
+        // data.
         location.flusher.ask_within(self, &location, within);
         location.log.flush_in_background();
     }

@@ -9,48 +9,48 @@ use parking_lot::Mutex;
 
 use super::wakeups;
 
-/// Why a wait for the disk ended without it.
+/// Why appended records were not acknowledged as durable.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum NotDurable {
     /// The sync failed; the log directory is offline.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The broker stops.
+    /// The broker is shutting down.
     #[error("the broker is shutting down")]
     Stopping,
-    /// Not within the time that the client waits.
+    /// The records were not acknowledged within the request's timeout.
     #[error("timed out waiting for the ISR to replicate the records")]
     TimedOut,
-    /// Neither the controller nor a follower answers this broker: others may lead by now.
+    /// This broker reaches neither the controller nor a follower, so another broker may have become the leader.
     #[error("this broker is isolated from the rest of the cluster")]
     CutOff,
-    /// Another broker leads now: the appended records may be in its log or not.
+    /// Another broker has become the leader. Its log may or may not contain the appended records.
     #[error("this broker is no longer the leader of the partition")]
     NotLeader,
-    /// It is on the disk of each replica that is in sync, and those are too few by now.
+    /// Every in-sync replica has synced the records, but the ISR has shrunk below `min.insync.replicas`.
     #[error("the ISR size is {in_sync}, but min.insync.replicas is {wanted}")]
     TooFewReplicas {
-        /// How many are in sync.
+        /// The size of the ISR.
         in_sync: usize,
-        /// How many must be.
+        /// The minimum size of the ISR.
         wanted: usize,
     },
 }
 
-/// The request's side. Dropping it ends its waits.
+/// The acknowledgements that one request waits for. Dropping this value abandons the waits.
 #[derive(Default)]
 pub(crate) struct Acks(Option<Arc<Mutex<State>>>);
 
 #[derive(Default)]
 struct State {
-    /// The caller's number of each wait, and its result once it has one.
+    /// For each wait: the number that the caller gave it, and its result once it has ended.
     waits: Vec<(usize, Option<Result<(), NotDurable>>)>,
     pending: usize,
     waker: Option<Waker>,
     is_abandoned: bool,
 }
 
-/// One partition's side. If it is dropped without a result, the broker is shutting down.
+/// The handle with which a partition completes one wait of a request. Dropping it without a result reports a broker shutdown.
 pub(super) struct Ack {
     state: Option<Arc<Mutex<State>>>,
     slot: usize,
@@ -66,7 +66,7 @@ impl Acks {
         Ack { state: Some(shared.clone()), slot: state.waits.len() - 1 }
     }
 
-    /// Whether nothing has had to wait, and nothing has failed.
+    /// Whether no wait was added: every append was acknowledged at once, without an error.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_none()
     }
@@ -85,7 +85,7 @@ impl Acks {
         .await;
     }
 
-    /// The failures by their numbers. A wait that has no result yet has timed out.
+    /// The failed waits, each with the number that the caller gave it. A wait that has no result yet counts as timed out.
     pub(crate) fn into_failures(self) -> Vec<(usize, NotDurable)> {
         let Some(state) = &self.0 else { return Vec::new() };
         let failure = |(number, result): &(usize, Option<Result<(), NotDurable>>)| {
@@ -99,7 +99,7 @@ impl Drop for Acks {
     fn drop(&mut self) {
         if let Some(state) = &self.0 {
             let mut state = state.lock();
-            // A partition may keep its side for long.
+            // Free the state here, because a partition may keep its `Ack` for a long time.
             *state = State { is_abandoned: true, ..State::default() };
         }
     }

@@ -26,7 +26,7 @@ impl<'a> Records<'a> {
     }
 }
 
-/// Decides on batches of producers that the log does not know: see [`Log::append_gated`].
+/// A callback that admits or rejects the batches of producers that the log does not know: see [`Log::append_gated`].
 pub(crate) type Gate<'a> = Option<&'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync)>;
 
 /// One result for each batch.
@@ -95,7 +95,7 @@ impl Partition {
         self.in_append_queue(records, || self.append_blocking(records, gate, clock.now_ms(), results)).await
     }
 
-    /// Runs `append` off the workers when it is the turn of `records`. Must run on its own task.
+    /// Waits in the directory's append queue, then runs `append` off the request workers. Must run on its own task.
     pub(crate) async fn in_append_queue<T>(&self, records: Records<'_>, append: impl FnOnce() -> T) -> T {
         let location = self.location.load_full();
         // One hung file takes only one of the directory's threads. Appends that sync run concurrently, to share their syncs.
@@ -113,7 +113,7 @@ impl Partition {
         unsynced + added >= self.with_config(|config| config.flush_messages)
     }
 
-    /// Whether the log's append lock is held for long, as by a write that hangs.
+    /// Whether the log's append lock has been held for a long time, for example by a write that hangs.
     pub(crate) fn is_stalled(&self) -> bool {
         self.location.load().is_stalled()
     }
@@ -129,7 +129,8 @@ impl Partition {
     }
 }
 
-/// Does in the background what the next appends would otherwise wait for. This is needed a few times for each segment.
+/// Prepares the next segment and finishes rolled ones in the background, so that appends need not wait for that work. This is
+/// needed a few times for each segment.
 pub(crate) fn tend(location: &LogLocation) {
     let (log, flusher) = (location.log.clone(), location.flusher.clone());
     match tokio::runtime::Handle::try_current() {

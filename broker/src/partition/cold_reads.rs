@@ -11,7 +11,7 @@ use super::{FetchWaiter, Flusher, Reader};
 use crate::spawn;
 use crate::tiering::reads::TieredReads;
 
-/// Of each directory's threads, consumers cannot take this many: they must not delay replication.
+/// The number of each directory's read threads that consumers cannot use, so that they do not delay replication.
 const RESERVED_FOR_FOLLOWERS: usize = 2;
 
 /// The permits of one log directory.
@@ -19,7 +19,7 @@ const RESERVED_FOR_FOLLOWERS: usize = 2;
 pub(crate) struct Permits {
     shared: Arc<Semaphore>,
     reserved: Arc<Semaphore>,
-    /// Records consumers' reads, which explain its slow commits.
+    /// The directory's flusher. It is notified of consumers' disk reads, because they can explain slow commits.
     dir: Option<Arc<Flusher>>,
 }
 
@@ -67,7 +67,7 @@ impl Permits {
 /// The permits of all log directories, and the reader of the object store.
 pub(crate) struct ColdReads {
     dirs: Vec<Permits>,
-    /// For work that names no directory.
+    /// The permits for work that belongs to no log directory.
     other: Permits,
     pub(crate) tiered: Arc<TieredReads>,
 }
@@ -86,7 +86,7 @@ impl ColdReads {
 
 /// A load in the background. Dropping it cancels the load only if that still waits for a permit.
 pub(super) struct Load {
-    /// The fetch offset that it is for.
+    /// The fetch offset from which records are loaded.
     pub(super) offset: i64,
     is_done: Arc<AtomicBool>,
     task: AbortHandle,
@@ -103,7 +103,7 @@ impl Load {
     ) -> Load {
         let is_done = Arc::new(AtomicBool::new(false));
         let done = is_done.clone();
-        // Not left to the task: the response may be sent, and this load dropped, before the task is first polled.
+        // Start the read here, not in the task: the response may be sent, and this load dropped, before the task is first polled.
         let started = match permits.try_acquire(reader) {
             Some(permit) => Ok(permits.spawn(Some(permit), reader, work)),
             None => Err(work),

@@ -7,19 +7,20 @@ use jackdaw_broker_core::health::SILENCE;
 use jackdaw_broker_core::health::directory::TOLERANCE;
 use jackdaw_broker_core::limits::SLOW_APPEND;
 
-/// For each sample.
+/// The most by which the estimate of the usual sync duration rises with each sample.
 const USUAL_RISE: Duration = Duration::from_micros(250);
 
 #[derive(Default)]
 pub(super) struct CommitSyncs {
     in_flight: usize,
-    /// When the last one ended, or the first of those in flight began.
+    /// When the last sync ended, or when the first of the syncs in flight began.
     progressed_at: Duration,
-    /// Since the last sample. One long flush beside fast syncs is no slow disk.
+    /// The duration of the fastest sync since the last sample. One long flush among fast syncs does not indicate a slow disk.
     fastest: Option<Duration>,
-    /// What the disk takes when nothing competes: it follows a faster sample at once, and a slower one within some seconds.
+    /// The estimated sync duration without competing IO. It drops to a faster sample at once, and rises to a slower one over
+    /// several seconds.
     usual: Duration,
-    /// When the last slow one ended, and its duration.
+    /// When the last slow sync ended, and its duration.
     last_slow: (Duration, Duration),
     /// When background work last ended a step, and its name.
     last_work: Option<(Duration, &'static str)>,
@@ -44,7 +45,7 @@ impl CommitSyncs {
         }
     }
 
-    /// The pause of background `work` after a step that began at `since`.
+    /// How long background `work` must pause after a step that began at `since`.
     pub(super) fn pause_for(&mut self, work: &'static str, since: Duration, now: Duration) -> Duration {
         self.last_work = Some((now, work));
         let (ended_at, duration) = self.last_slow;
@@ -55,7 +56,8 @@ impl CommitSyncs {
         self.last_work.filter(|(at, _)| *at >= since).map(|(_, work)| work)
     }
 
-    /// The delay since the last call, given the time for which appends have been blocked. `None` if nothing is known of it yet.
+    /// The commit delay since the last call, given the time for which appends have been blocked. `None` if no sync has completed
+    /// and nothing has been blocked for long.
     pub(super) fn sample(&mut self, now: Duration, blocked_appends: Duration) -> Option<Duration> {
         let blocked_syncs = if self.in_flight > 0 { now.saturating_sub(self.progressed_at) } else { Duration::ZERO };
         let if_long = |time: Duration| (time > TOLERANCE).then_some(time);

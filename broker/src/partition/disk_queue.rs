@@ -15,8 +15,8 @@
 //!
 //! # Invariants
 //!
-//! - A queued batch whose request has timed out by its turn gets REQUEST_TIMED_OUT and is not appended. The exception
-//!   is acks=0.
+//! - A queued batch whose request times out while it is in the queue gets REQUEST_TIMED_OUT and is not appended. The exception is
+//!   acks=0.
 //! - One worker always stays out of appends, and a watchdog wakes it if a write hangs (`partition/workers.rs`). The
 //!   hung write keeps its own worker, and with it the last task that its connection woke, which tokio lets no other
 //!   worker take.
@@ -54,7 +54,7 @@ pub(crate) struct DiskQueue {
     inline_limit: usize,
     /// The appends that are running on workers.
     inline: AtomicUsize,
-    /// When the latest of those began, in nanoseconds of the monotonic clock.
+    /// When the latest append on a worker began, in nanoseconds of the monotonic clock.
     inline_began_ns: AtomicU64,
     /// The appends that are running on other threads, and when the last of them ended or the first began.
     blocking: AtomicUsize,
@@ -72,7 +72,7 @@ pub(crate) struct DiskQueue {
 pub(super) struct Appending<'a> {
     queue: &'a DiskQueue,
     began_ns: u64,
-    /// Where it is counted, if it runs on a worker.
+    /// The worker counter that includes this append, if it runs on a request worker.
     inline: Option<&'a Stripe>,
 }
 

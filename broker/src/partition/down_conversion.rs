@@ -14,10 +14,10 @@ use super::validation::LARGE;
 
 /// Once a response has records and this many bytes were decompressed for it, further partitions get none.
 const DECOMPRESSED_BYTES: usize = 64 * 1024 * 1024;
-/// The size of each further read, after one that had no record for the client.
+/// The size of each further read, after a read that contained no record that the client can receive.
 const SKIP_BYTES: usize = 256 * 1024;
 
-/// What a client can read.
+/// The message format that an old client can read.
 #[derive(Clone, Copy)]
 pub(crate) struct Format {
     pub(crate) magic: Magic,
@@ -26,10 +26,10 @@ pub(crate) struct Format {
     pub(crate) accepts_oversized: bool,
 }
 
-/// Replaces the batches of `round` with message sets of about `max_bytes` in total, which go to the partitions from the
-/// visit `first` on. Returns whether a partition turned out to have no record for the client: its fetch offset in `set`
-/// is then advanced, so that another round can wait for new records, or download the next tiered ones: then the round
-/// [leaves records](super::fetch_wait::Progress::leaves_records).
+/// Replaces the batches of `round` with message sets of about `max_bytes` in total, serving the partitions from index `first` on.
+/// Returns whether a partition turned out to have no record for the client. Its fetch offset in `set` is then advanced, so that
+/// another round can wait for new records or download the next tiered ones. In the latter case, the round [leaves
+/// records](super::fetch_wait::Progress::leaves_records).
 pub(crate) fn convert(set: &mut FetchSet, round: &mut Round, format: Format, max_bytes: usize, first: usize) -> bool {
     let (mut bytes, mut decompressed, mut has_messages, mut has_skipped) = (0, 0, false, false);
     round.progress.leaves_records = false;
@@ -85,7 +85,7 @@ fn fill(
     let cap = limits::UNPACKED_BATCH_BYTES.max(partition.with_config(|config| config.max_message_bytes));
     let params = set.partitions.entry(slot).wanted().params;
     while !batches.is_empty() {
-        // Messages get new checksums, so their source must not change after its own was verified.
+        // Convert a copy: the messages get new checksums, so the source batch must not change after its checksum was verified.
         let pushed = push(converter, &copy_records(&batches).map_err(ReadFailure::Records)?, cap);
         // Records before a corrupt batch are delivered, and the next fetch gets the error.
         let Some(fetch_offset) = converter.resume_offset() else { break };
@@ -111,7 +111,7 @@ fn fill(
     Ok(())
 }
 
-/// Batches that decompress to much are converted one at a time, and end the set.
+/// Converts `batches`. A batch that is very large when decompressed is converted under a global lock, and ends the message set.
 fn push(converter: &mut DownConverter, mut batches: &[u8], cap: usize) -> Result<(), DecodeError> {
     match converter.push(&mut batches, limits::UNPACKED_AT_ONCE_BYTES) {
         Err(DecodeError::Compression(CompressionError::TooLarge { .. })) if converter.resume_offset().is_some() => {

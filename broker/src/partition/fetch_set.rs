@@ -43,18 +43,18 @@ impl PartialEq for Identity {
 /// What a follower reports about itself in each request.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct FollowerFlags {
-    /// Whether it can download the records of diskless partitions.
+    /// Whether the follower can download the records of diskless partitions.
     pub(crate) accepts_pointers: bool,
-    /// Whether its log directory is degraded.
+    /// Whether the follower's log directory is degraded.
     pub(crate) is_degraded: bool,
 }
 
-/// Everything about a client that its authorization and its reads depend on. If it changes, the set starts over.
+/// Everything about a client that its authorization and its reads depend on. If it changes, all partitions are resolved again.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Client {
-    /// A connection has one principal and one address.
+    /// Identifies the connection, and with it the principal and the client address.
     pub(crate) connection: Identity,
-    /// A follower's broker id and broker epoch, or the error code that its claim was rejected with.
+    /// A follower's broker id and broker epoch, or the error code if the client's claim to be a follower was rejected.
     pub(crate) follower: Option<Result<(i32, i64), i16>>,
     pub(crate) read_committed: bool,
     pub(crate) may_use_follower: bool,
@@ -81,12 +81,12 @@ impl Drop for SessionLink {
 pub(crate) struct Member {
     /// Set if the partition was resolved and authorized under the current metadata.
     watch: Option<Watch>,
-    /// Why the current request cannot read it.
+    /// The error that the current request gets for this partition.
     failure: Option<Box<ReadFailure>>,
     link: Option<SessionLink>,
     load: Option<Box<Load>>,
     download: Option<Box<Download>>,
-    /// As last sent. The table has the other offsets.
+    /// The last stable offset that was last sent to the client. `Partitions` stores the other offsets.
     last_stable_offset: i64,
 }
 
@@ -99,7 +99,8 @@ impl Member {
         session: &Arc<SessionActivity>,
     ) {
         let Some(partition) = self.watch.as_ref().and_then(Watch::partition) else { return };
-        // A change of the flag replaces the member, and a new leader epoch begins without the flag.
+        // Setting this once per link is enough: a change of `is_degraded` replaces the member, and a new leader epoch starts with
+        // the flag cleared.
         if is_degraded || self.link.is_none() {
             partition.change_leader_state(|leader| leader.set_degraded(replica.0, is_degraded));
         }
@@ -110,7 +111,8 @@ impl Member {
             let mut replaces = false;
             partition.change_leader_state(|leader| replaces = leader.join_session(replica.0, session));
             if replaces {
-                // This may be a late request that the follower has abandoned. Then its current session must join again.
+                // This may be a late request of a session that the follower has abandoned. Wake its fetches, so that its current
+                // session links itself to the partition again.
                 partition.replica_fetchers.wake_all();
             }
         } else {
@@ -125,7 +127,7 @@ impl Member {
                 self.load = None;
                 Cache::Unknown
             }
-            // Whatever a probe would report now, so that a wrong guess cannot stop the client.
+            // Do not probe the page cache after a load, so that a wrong probe result cannot block the client forever.
             Some(load) if load.is_done() => Cache::Loaded,
             Some(_) => Cache::Loading,
             None => Cache::Unknown,
@@ -165,9 +167,9 @@ pub(crate) struct Bounds {
 /// The partitions of one client.
 pub(crate) struct FetchSet {
     pub(crate) partitions: Partitions<Member>,
-    /// Counts the requests, so that one that waits notices a later one.
+    /// The number of requests so far. A waiting request uses it to detect that a later one has arrived.
     pub(crate) request: u64,
-    /// The last request that must respond without waiting any longer.
+    /// Requests up to this number must respond without waiting any longer.
     pub(crate) ended_request: u64,
     /// The number of partition reads so far.
     pub(crate) reads: u64,
@@ -197,8 +199,8 @@ impl Default for FetchSet {
 }
 
 impl FetchSet {
-    /// The next set of a follower whose set could not be kept. Its request does not respond early for a high watermark:
-    /// each would seem new, and the follower would poll.
+    /// Creates the set of a follower whose previous set could not be retained. Its request does not respond early for a new high
+    /// watermark: every high watermark would seem new, and the follower would fetch in a busy loop.
     pub(crate) fn after_dropped() -> FetchSet {
         FetchSet { lacks_history: true, ..FetchSet::default() }
     }
@@ -237,7 +239,8 @@ impl FetchSet {
             }
             match find(wanted) {
                 Ok(partition) if member.watch.as_ref().is_some_and(|watch| watch.is_of(partition)) => {
-                    // A change of its role or ISR notifies the watch. A change of the preferred read replica does not.
+                    // A change of the partition's role or ISR notifies the watch. A change of the preferred read replica does
+                    // not.
                     if client.rack.is_none() {
                         continue;
                     }
@@ -254,7 +257,7 @@ impl FetchSet {
         }
     }
 
-    /// The pending and the invalidated partitions, or all if that is less work.
+    /// The slots of the pending and the invalidated partitions, or all slots if that is less work.
     fn outdated_slots(&mut self, invalidations: &Invalidations) -> Vec<usize> {
         let Some(invalidated) = invalidations.since(self.invalidations, self.partitions.len()) else {
             return (0..self.partitions.len()).collect();
@@ -286,15 +289,15 @@ impl FetchSet {
         self.partitions.pending()
     }
 
-    /// Reads the pending partitions, and starts to load the cold ones. Afterwards the waiter is woken when the bytes that
-    /// the round lacks of `min_bytes` have become readable.
+    /// Reads the pending partitions, and starts to load the cold ones. If the round has fewer than `min_bytes`, the waiter is
+    /// woken once the missing bytes have become readable.
     pub(crate) fn read(&mut self, client: &ReadFor<'_>, bounds: Bounds, cold_reads: &ColdReads) -> Round {
         self.waiter.wait_for(bounds.min_bytes);
         let pending = self.pending();
         let mut round = Round { visits: Vec::with_capacity(pending.len()), progress: Progress::default() };
         // A round loads about one response's worth of records.
         let mut loadable = bounds.max_bytes.max(1);
-        // The memory that its tiered records and its downloads hold.
+        // The memory held by this round's tiered records and downloads.
         let mut held = 0;
         let mut unsynced = Vec::new();
         for slot in pending {
@@ -358,7 +361,8 @@ impl FetchSet {
                         progress.high_watermark_pause = Some(follower.view.high_watermark_pause());
                     }
                     progress.has_high_watermark |= reported < read.offsets.high_watermark;
-                    // Its requests advance the high watermark and let it rejoin the ISR, so until then they are recorded.
+                    // A follower's fetches advance the high watermark and let it rejoin the ISR, so the partition stays pending
+                    // until both have happened.
                     is_idle = is_idle
                         && read.offsets.high_watermark >= read.bound
                         && partition.with_leader(|leader| leader.is_idle(follower.id, &self.activity)) == Some(true);

@@ -16,29 +16,31 @@ const COLD_READ_GRACE: Duration = Duration::from_secs(5);
 pub(crate) struct Progress {
     /// Bytes of records.
     pub(crate) bytes: usize,
-    /// An error or a redirect, or no partition to wait for.
+    /// The fetch must respond at once: it has an error or a redirect, or no partition to wait for.
     pub(super) is_urgent: bool,
-    /// A consumer gets less than it may read, because of a limit, the end of a segment or the disk. Appends would not help.
+    /// The response omits records that the consumer may read, because of a size limit, the end of a segment or a pending disk
+    /// read. Waiting for appends would not help.
     pub(crate) leaves_records: bool,
-    /// A consumer's records are being loaded or downloaded. A follower does not wait longer for that: it would report its leader as silent.
+    /// A consumer's records are being loaded or downloaded, so its fetch may wait past the deadline. A follower's fetch never
+    /// does, because the follower would report its leader as unresponsive.
     pub(super) awaits_disk: bool,
-    /// How long to wait for records before a follower gets only the high watermark. Set if the one that it knows is below
-    /// the end of some log, so it has advanced or soon will.
+    /// How long to wait for records before responding to a follower with only the high watermark. Set if the high watermark that
+    /// the follower knows is below the end of some log, so that it has advanced or soon will.
     pub(super) high_watermark_pause: Option<Duration>,
     /// A response would give a follower a newer high watermark.
     pub(super) has_high_watermark: bool,
 }
 
-/// The reason for a round.
+/// The event that triggers a round of reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wakeup {
-    /// The request has arrived, or a partition has notified it.
+    /// The request has arrived, or one of its partitions has changed.
     Change,
-    /// No records came that would have carried the high watermark to a follower.
+    /// The high watermark pause has ended without new records, so a follower may get a response with only the high watermark.
     Pause,
-    /// The request's wait is over.
+    /// The request's maximum wait time has passed.
     Deadline,
-    /// The response cannot wait for the disk either.
+    /// The fetch must respond, even if records are still being loaded from the disk.
     Final,
 }
 

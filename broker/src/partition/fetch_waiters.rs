@@ -16,7 +16,7 @@ use super::{Partition, wakeups};
 
 /// More bytes than any fetch waits for: for a change whose size is unknown.
 pub(crate) const UNKNOWN_BYTES: usize = i32::MAX as usize;
-/// The number of uncommitted appends whose sizes a partition keeps apart. Further ones are added to the last.
+/// The number of uncommitted appends whose sizes a partition tracks separately. Further appends are merged into the last entry.
 const UNCOMMITTED_APPENDS: usize = 64;
 /// The position of a registration that is not in its partition's list.
 const UNLISTED: usize = usize::MAX;
@@ -80,7 +80,7 @@ impl FetchWaiter {
         self.ready.lock().drain(..).for_each(each);
     }
 
-    /// Wakes every task that waits here: a session has two if a request overtakes another.
+    /// Wakes every task that waits on this waiter. A session has two if a new request arrives while the previous one still waits.
     pub(crate) fn wake(&self) {
         self.signal.0.notify_waiters();
         self.signal.0.notify_one();
@@ -90,7 +90,7 @@ impl FetchWaiter {
 /// The kind of client that fetches, which decides how far it may read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
-    /// Up to the high watermark, or the last stable offset.
+    /// A consumer: reads up to the high watermark, or the last stable offset.
     Consumer,
     /// A follower: up to the log end offset.
     Replica,
@@ -152,12 +152,13 @@ impl Listed {
 }
 
 impl FetchWaiters {
-    /// This many bytes have become readable.
+    /// Notifies the fetches that `bytes` have become readable.
     pub(super) fn appended(&self, bytes: usize) {
         self.0.lock().notify(bytes);
     }
 
-    /// This many bytes have become readable, except for the fetches that wait for their upload.
+    /// Notifies the fetches of an append to a diskless partition. The bytes do not count for followers that wait for their
+    /// upload.
     #[inline(never)]
     pub(super) fn withheld(&self, bytes: usize) {
         self.0.lock().notify_each(|waiter| if waiter.accepts_pointers.load(Ordering::Relaxed) { 0 } else { bytes });
@@ -166,7 +167,7 @@ impl FetchWaiters {
     /// Records an append that becomes readable when the high watermark reaches `end`.
     pub(super) fn appended_uncommitted(&self, end: i64, mut bytes: usize) {
         let uncommitted = &mut self.0.lock().uncommitted;
-        // A later offset belongs to a concurrent append, or was truncated.
+        // Merge entries with a later end offset into this one: they belong to a concurrent append, or were truncated.
         while let Some(&(last_end, last_bytes)) = uncommitted.back()
             && (last_end >= end || uncommitted.len() >= UNCOMMITTED_APPENDS)
         {
@@ -176,7 +177,8 @@ impl FetchWaiters {
         uncommitted.push_back((end, bytes.min(UNKNOWN_BYTES)));
     }
 
-    /// The high watermark has advanced. If it passed no recorded append, every fetch is woken and reads for itself.
+    /// Notifies the fetches that the high watermark has advanced. If it passed no recorded append, the number of new bytes is
+    /// unknown, and every fetch is woken.
     pub(super) fn committed(&self, high_watermark: i64) {
         let (mut listed, mut bytes) = (self.0.lock(), 0usize);
         while let Some(&(end, appended)) = listed.uncommitted.front()
@@ -188,7 +190,7 @@ impl FetchWaiters {
         listed.notify(if bytes == 0 { UNKNOWN_BYTES } else { bytes });
     }
 
-    /// Something other than the size has changed: every fetch is woken.
+    /// Wakes every fetch, however many bytes it waits for. This is for changes other than appends.
     pub(super) fn wake_all(&self) {
         self.appended(UNKNOWN_BYTES);
     }
@@ -217,7 +219,7 @@ impl FetchWaiters {
     }
 }
 
-/// A registration; dropping it ends it. It does not keep a deleted partition's files open.
+/// A fetch's registration with one partition, which ends when this is dropped. It does not keep a deleted partition's files open.
 pub struct Watch {
     partition: Weak<Partition>,
     registration: Arc<Registration>,
@@ -232,7 +234,7 @@ impl Watch {
         Watch { partition: Arc::downgrade(partition), registration, reader }
     }
 
-    /// Whether it is registered with this partition.
+    /// Whether this watch is registered with `partition`.
     pub(super) fn is_of(&self, partition: &Arc<Partition>) -> bool {
         std::ptr::eq(self.partition.as_ptr(), Arc::as_ptr(partition))
     }

@@ -30,7 +30,7 @@ pub(super) struct FetcherLink {
 struct SyncWait {
     offset: i64,
     errors: Arc<Mutex<SyncErrors>>,
-    /// Shared by all logs of the round. Dropping the last one wakes the fetcher, once.
+    /// Shared by the waits for all logs that are synced together. Dropping the last clone wakes the fetcher, once.
     _pending: Arc<oneshot::Sender<()>>,
 }
 
@@ -40,8 +40,8 @@ impl Partition {
         self.fetcher_link.lock().rechecks = Arc::downgrade(rechecks);
     }
 
-    /// Must follow each change, other than the fetcher's own, of what a follower's request depends on: the topic's
-    /// settings, the log start offset and the log directory.
+    /// Makes the fetcher check this partition again. Must be called when anything but the fetcher changes what a follower's
+    /// request depends on: the topic's settings, the log start offset or the log directory.
     pub(crate) fn notify_fetcher(&self) {
         let rechecks = self.fetcher_link.lock().rechecks.upgrade();
         if let Some(rechecks) = rechecks {

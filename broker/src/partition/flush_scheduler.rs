@@ -7,20 +7,21 @@ use jackdaw_broker_core::limits::SYNC_THREADS;
 /// The most logs that one thread flushes before it reports their results.
 const FLUSH_LOGS_MAX: usize = 64;
 
-/// The work of one thread.
+/// The kind of job that a sync thread runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Turn {
-    /// All logs that have asked go to the journal. One at a time: who asks meanwhile shares the next sync.
+    /// Syncs all waiting logs through the journal. Only one such job runs at a time, so logs that are queued meanwhile share the
+    /// next sync.
     Journal,
-    /// Logs that the journal has left are flushed. They are divided among the free threads.
+    /// Flushes the logs that the journal could not take. They are divided among the free threads.
     Flush,
 }
 
-/// The logs that wait, and the turns that are under way.
+/// The logs that wait for a sync, and the number of jobs in flight.
 pub(super) struct Turns<T> {
     asked: Vec<T>,
     left: VecDeque<T>,
-    /// By [`Turn`].
+    /// The number of jobs in flight, indexed by [`Turn`].
     under_way: [usize; 2],
 }
 
@@ -35,7 +36,7 @@ impl<T> Turns<T> {
         self.asked.push(log);
     }
 
-    /// The turns that may begin now; what somebody waits for comes first.
+    /// The kinds of job that can start. The journal comes first, because requests wait for it.
     fn possible(&self) -> impl Iterator<Item = Turn> {
         let count = |turn: Turn| self.under_way[turn as usize];
         let turns = [
@@ -45,17 +46,17 @@ impl<T> Turns<T> {
         turns.into_iter().filter_map(|(turn, may)| may.then_some(turn))
     }
 
-    /// How many kinds of turn may begin now.
+    /// How many kinds of job can start.
     pub(super) fn ready(&self) -> usize {
         self.possible().count()
     }
 
-    /// How many turns have begun and not ended.
+    /// The number of jobs in flight.
     pub(super) fn under_way(&self) -> usize {
         self.under_way.iter().sum()
     }
 
-    /// Begins the next turn, with its logs.
+    /// Starts the next job, and returns its kind and its logs.
     pub(super) fn take(&mut self) -> Option<(Turn, Vec<T>)> {
         let turn = self.possible().next()?;
         let logs = match turn {
@@ -69,7 +70,7 @@ impl<T> Turns<T> {
         Some((turn, logs))
     }
 
-    /// Ends a turn, which has `left` these logs for a flush.
+    /// Ends a job, and queues the logs in `left` for a flush.
     pub(super) fn end(&mut self, turn: Turn, left: impl IntoIterator<Item = T>) {
         self.under_way[turn as usize] -= 1;
         self.left.extend(left);

@@ -1,8 +1,9 @@
-//! Group commit: the one place where async meets the disk's sync.
+//! Group commit: the sync threads, which are the only link between async tasks and the disk's syncs.
 //!
-//! A few threads per log directory. One at a time takes all logs that wait to the journal, with one sync. What that leaves
-//! is flushed by the others, each log by one of them only. The next sync of a log starts as soon as the last one ended and covers
-//! everything that was appended meanwhile; there is no timer but that of `flush.ms`. Which thread does what, `turns` decides.
+//! Each log directory has a few threads. One thread at a time writes all waiting logs to the journal, with one sync. The other
+//! threads flush the logs that the journal could not take, each log on one thread only. The next sync of a log starts as soon as
+//! the last one has ended, and covers everything that was appended meanwhile. The only timer is that of `flush.ms`.
+//! `flush_scheduler` selects each thread's job.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,24 +28,25 @@ use super::workers::Workers;
 use super::{NotDurable, Partition, Wakeups, wakeups};
 use crate::spawn::{OnFailure, Supervisor};
 
-/// Where a partition stands with its directory's sync threads.
+/// The state of one log in its directory's sync queue.
 #[derive(Default)]
 pub(super) struct SyncState {
-    /// Somebody waits for a sync that has not begun.
+    /// A sync was requested and has not begun yet.
     asked: AtomicBool,
-    /// A thread is at work on it. Changed under the lock of the queue.
+    /// A thread is syncing the log. Changed under the lock of the queue.
     running: AtomicBool,
-    /// `flush.ms` has a sync in store for it.
+    /// A delayed sync is scheduled, as for `flush.ms`.
     later: AtomicBool,
 }
 
-/// A partition to sync, and its log as it was asked for.
+/// A partition to sync, and the location of its log at the time of the request.
 type Wanted = (Arc<Partition>, Arc<LogLocation>);
 
 #[derive(Default)]
 struct Asked {
     turns: Turns<Wanted>,
-    /// What `flush.ms` asks for, by the monotonic time when it is due, and a number that tells those of one moment apart.
+    /// The delayed syncs, as for `flush.ms`. The key is the monotonic time when each is due, and a counter that makes the key
+    /// unique.
     later: BTreeMap<(Duration, u64), (Weak<Partition>, Weak<LogLocation>)>,
     counter: u64,
     threads: Vec<JoinHandle<()>>,
@@ -86,7 +88,7 @@ impl Wake for Signal {
 }
 
 impl Flusher {
-    /// Starts the first thread; others are started when syncs have to wait for one.
+    /// Starts the first sync thread. More are started when a job finds no idle thread.
     pub fn start(dir: Arc<LogDir>, clock: Arc<Clock>) -> std::io::Result<Arc<Flusher>> {
         Flusher::start_for(dir, clock.clone(), Workers::unlimited(), Supervisor::new(clock))
     }
@@ -97,7 +99,7 @@ impl Flusher {
         space.filter(|_| self.is_available())
     }
 
-    /// Waits for the disk. Discarded records count as free if they are evicted when space is needed.
+    /// Measures the disk space, which may block. Discarded records count as free if they are evicted when space is needed.
     pub(crate) fn measure_space(&self) {
         let discarded = self.dir.discarded_bytes(|kept| kept.yields_space());
         let space = |(capacity, usable): (u64, u64)| Space {
@@ -137,7 +139,7 @@ impl Flusher {
 
     fn start_thread(self: &Arc<Self>) -> std::io::Result<JoinHandle<()>> {
         let flusher = self.clone();
-        // A flush that has panicked may have lost what it had to sync, and the next one would acknowledge those records.
+        // Shut down after a panic: the flush may have lost unsynced records, and the next flush would acknowledge them.
         let run = self.supervisor.supervise_thread("flusher", OnFailure::ShutDown, move || flusher.run());
         std::thread::Builder::new().name("flusher".into()).spawn(run)
     }
@@ -156,16 +158,18 @@ impl Flusher {
         self.is_hung.store(is_hung, Ordering::Relaxed);
     }
 
-    /// Whether the directory has neither failed nor hangs.
+    /// Whether the directory is online and not hung.
     pub(crate) fn is_available(&self) -> bool {
         self.dir.is_online() && !self.is_hung()
     }
 
-    /// What the directory has done since the last call. `is_outrun` is called only after a delay. Takes no lock that is held during IO.
+    /// A health sample of the directory for the time since the last call. `is_outrun` is called only if commits were delayed.
+    /// Takes no lock that is held during IO.
     pub(crate) fn sample(&self, scheduling: Duration, is_outrun: impl FnOnce() -> bool) -> Sample {
         let now = self.clock.monotonic();
         let disk = self.commit_syncs.lock().sample(now, self.queue.blocked_appends());
-        // A backfill cannot yield as background work does, because the kernel's readahead fills the disk's queue.
+        // A consumer's reads of old records cannot yield to commits as background work does, because the kernel's readahead fills
+        // the disk's queue.
         let has_backfill = self.consumer_read_at.lock().is_some_and(|at| now < at + SILENCE);
         Sample {
             disk,
@@ -176,8 +180,8 @@ impl Flusher {
         }
     }
 
-    /// How long background `work`, such as "a move", must pause for the commits that were slow `since` its last pause. Advances that
-    /// time to the end of this one.
+    /// How long background `work`, such as "a move", must pause because of slow commits after `since`, the end of its last pause.
+    /// Sets `since` to the end of the new pause.
     pub(crate) fn pause_for_commits(&self, work: &'static str, since: &mut Duration) -> Duration {
         let now = self.clock.monotonic();
         let pause = self.commit_syncs.lock().pause_for(work, *since, now);
@@ -185,17 +189,17 @@ impl Flusher {
         pause
     }
 
-    /// A consumer's read from the disk has ended.
+    /// Records that a consumer's read from the disk has ended.
     pub(crate) fn note_consumer_read(&self) {
         *self.consumer_read_at.lock() = Some(self.clock.monotonic());
     }
 
-    /// The background work that has run since then.
+    /// The name of the latest background work, if it has run at or after `since`.
     pub(crate) fn background_work_since(&self, since: Duration) -> Option<&'static str> {
         self.commit_syncs.lock().background_work_since(since)
     }
 
-    /// Whether its replicas stay out of the ISRs, because it alone has delayed commits.
+    /// Whether the directory is degraded: it alone has delayed commits, so its replicas stay out of the ISRs.
     pub(crate) fn is_degraded(&self) -> bool {
         self.is_degraded.load(Ordering::Relaxed)
     }
@@ -208,7 +212,7 @@ impl Flusher {
         &self.queue
     }
 
-    /// Asks for a sync of this partition's log, which is in this directory; its waits end when it is done.
+    /// Requests a sync of the partition's log, which is in this directory. The partition's waits are completed after the sync.
     pub(super) fn ask(self: &Arc<Self>, partition: &Arc<Partition>, location: &Arc<LogLocation>) {
         if location.sync.asked.swap(true, Ordering::AcqRel) {
             return;
@@ -220,7 +224,7 @@ impl Flusher {
             return;
         }
         if location.sync.running.load(Ordering::Relaxed) {
-            return; // the thread at work on it sees the flag when it is done
+            return; // the thread that is syncing this log queues it again when it is done
         }
         asked.turns.ask((partition.clone(), location.clone()));
         drop(asked);
@@ -242,7 +246,7 @@ impl Flusher {
         self.call_thread(asked);
     }
 
-    /// Wakes or starts a thread, if there is work for one. It calls the next when it has taken its own.
+    /// Wakes or starts a sync thread if a job is ready. That thread wakes the next one after it has taken its job.
     fn call_thread(self: &Arc<Self>, mut asked: MutexGuard<'_, Asked>) {
         let ready = asked.turns.ready();
         if ready == 0 || asked.waking > 0 {
@@ -252,7 +256,7 @@ impl Flusher {
             wake_one(asked);
         } else if !asked.stopping && asked.threads.len() < asked.turns.under_way() + ready {
             if crate::spawn::is_background() {
-                return; // the thread would inherit the low priority; a running one takes the work
+                return; // a new thread would inherit the caller's low priority, so leave the job to a running one
             }
             match self.start_thread() {
                 Ok(thread) => asked.threads.push(thread),
@@ -263,7 +267,7 @@ impl Flusher {
         }
     }
 
-    /// Asks for a sync so much later, if none is in store yet.
+    /// Schedules a sync after the delay `within`, unless the log already has a delayed sync.
     pub(super) fn ask_within(&self, partition: &Arc<Partition>, location: &Arc<LogLocation>, within: Duration) {
         if location.sync.later.load(Ordering::Relaxed) || location.sync.later.swap(true, Ordering::AcqRel) {
             return;
@@ -278,7 +282,7 @@ impl Flusher {
         }
     }
 
-    /// Queues what is due, and tells how long it is until the next.
+    /// Queues the delayed syncs that are due, and returns the time until the next one.
     fn queue_due(&self, asked: &mut Asked) -> Option<Duration> {
         loop {
             let next = asked.later.first_entry()?;
@@ -287,9 +291,9 @@ impl Flusher {
                 return Some(left);
             }
             let (partition, location) = next.remove();
-            // Else it was deleted, or moved and synced there.
+            // Skip a log that was deleted, or that was moved and is synced in its new directory.
             let (Some(partition), Some(location)) = (partition.upgrade(), location.upgrade()) else { continue };
-            // Before the sync: later appends get their own.
+            // Clear the flag before the sync, so that later appends schedule another one.
             location.sync.later.store(false, Ordering::Release);
             if !location.sync.asked.swap(true, Ordering::AcqRel) && !location.sync.running.load(Ordering::Relaxed) {
                 asked.turns.ask((partition, location));
@@ -297,7 +301,7 @@ impl Flusher {
         }
     }
 
-    /// Ends the threads after the syncs asked for so far, and waits for that.
+    /// Completes the syncs that were requested so far, then stops and joins the threads.
     pub fn stop(&self) {
         let threads = {
             let mut asked = self.asked.lock();
@@ -306,7 +310,7 @@ impl Flusher {
         };
         threads.iter().for_each(|thread| thread.thread().unpark());
         for thread in threads {
-            // The supervisor has reported a panic.
+            // Ignore a panic of the thread: the supervisor has already reported it.
             let _ = thread.join();
         }
     }
@@ -321,7 +325,7 @@ impl Flusher {
         }
     }
 
-    /// Takes out of `wanted`, and answers, those that need a flush.
+    /// Syncs the logs through the journal. Removes the logs that need a flush instead from `wanted`, and returns them.
     fn journal(&self, wanted: &mut Vec<Wanted>) -> Vec<Wanted> {
         let (logs, frames) = (begin(wanted), self.dir.journal_frames());
         let (Journaled { done, mut left }, duration) =
@@ -342,7 +346,8 @@ impl Flusher {
         report(wanted, results);
     }
 
-    /// Runs a sync of these logs, and returns its duration. That counts as a delay of commits if it `has_synced` replicated records.
+    /// Runs `sync`, and returns its result and duration. The duration counts as a commit delay if a replicated commit waits for
+    /// one of these logs and `has_synced` returns true.
     fn measure<T>(
         &self,
         wanted: &[Wanted],
@@ -370,7 +375,8 @@ impl Flusher {
         flushed
     }
 
-    /// What to do next. `None` when the thread must end: those at work do what is left.
+    /// Waits for the calling thread's next job. `None` if the thread must exit at shutdown; the busy threads finish any remaining
+    /// work.
     fn next(self: &Arc<Self>) -> Option<(Turn, Vec<Wanted>)> {
         let mut asked = self.asked.lock();
         loop {
@@ -394,7 +400,7 @@ impl Flusher {
     }
 }
 
-/// Wakes a parked thread, after the lock is released: it may preempt the caller, and needs that lock first.
+/// Releases the lock, then wakes a parked thread. In the other order, that thread could preempt the caller and block on the lock.
 fn wake_one(mut asked: MutexGuard<'_, Asked>) {
     let Some(thread) = asked.idle.pop() else { return };
     asked.waking += 1;
@@ -416,13 +422,13 @@ pub(super) fn sync_together(partitions: impl IntoIterator<Item = Wanted>) {
     }
 }
 
-/// A thread's turn. It ends when this is dropped, also by a panic.
+/// The job that a sync thread is running. The job ends when this is dropped, also during a panic.
 struct Taken<'a> {
     flusher: &'a Flusher,
     turn: Turn,
-    /// Synced in it.
+    /// The logs that this job syncs.
     wanted: Vec<Wanted>,
-    /// Left for a flush.
+    /// The logs that the journal could not take, which need a flush.
     left: Vec<Wanted>,
 }
 
@@ -439,14 +445,14 @@ impl Drop for Taken<'_> {
     }
 }
 
-/// The logs of a sync that is about to begin: later appends must ask again.
+/// Returns the logs of a sync that is about to begin, and clears their request flags: later appends must request another sync.
 fn begin(wanted: &[Wanted]) -> Vec<Arc<Log>> {
-    // A swap, so that the sync sees the appends of every request that it stands for.
+    // Use a swap, not a store, so that the sync sees the appends of every request that set the flag.
     wanted.iter().for_each(|(_, location)| _ = location.sync.asked.swap(false, Ordering::AcqRel));
     wanted.iter().map(|(_, location)| location.log.clone()).collect()
 }
 
-/// Ends the waits of these partitions. Those of a log that was moved to another directory meanwhile continue there.
+/// Passes each sync result to its partition. A log that was moved meanwhile is synced again in its new directory.
 fn report(wanted: &[Wanted], results: Vec<(usize, Result<i64, StorageError>)>) {
     let _wakeups = Wakeups::delay();
     for (at, result) in results {

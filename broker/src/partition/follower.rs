@@ -1,8 +1,8 @@
-//! Pure: what a follower makes of its leader's answer.
+//! Decides what a follower does with its leader's fetch response. No I/O.
 //!
-//! A log is cut by leader epochs only, never by the high watermark: the high watermark that a follower knows lags
-//! behind, and what lies above it may be acknowledged (KIP-101). The leader's high watermark is taken over only from an
-//! answer that found no divergence (KAFKA-14704).
+//! A log is truncated by leader epochs only, never by the high watermark: a follower's high watermark lags behind the leader's,
+//! so records above it may be acknowledged (KIP-101). The follower adopts the leader's high watermark only from a response that
+//! reports no divergence (KAFKA-14704).
 
 use jackdaw_storage::Log;
 use jackdaw_storage::discard::Reason;
@@ -10,62 +10,64 @@ use jackdaw_storage::discard::Reason;
 #[doc(hidden)]
 pub use crate::compat::partition_follower::*;
 
-/// What a follower's log says of itself.
+/// The offsets and leader epochs of a follower's log.
 pub trait EndOfLog {
     /// Log start offset.
     fn start(&self) -> i64;
     /// Log end offset.
     fn end(&self) -> i64;
-    /// The largest leader epoch not above `epoch`, and the offset where it ends; none for one newer than all known.
+    /// The largest leader epoch that is not above `epoch`, and its end offset. `None` if `epoch` is newer than all epochs in the
+    /// log.
     fn epoch_end(&self, epoch: i32) -> Option<(i32, i64)>;
 }
 
-/// What a leader has answered for one partition, but for the records.
+/// A leader's fetch response for one partition, without the records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// The error, if it is one.
+    /// The partition's error, if the response has one.
     pub error: Option<Refusal>,
-    /// Where the leader's log parts from ours: the largest epoch it has that is not above ours, and where that ended.
+    /// Set if the logs diverge: the leader's largest epoch that is not above the follower's last epoch, and its end offset.
     pub diverging: Option<(i32, i64)>,
     /// The leader's high watermark.
     pub high_watermark: i64,
-    /// The leader's log start; -1 if it did not tell.
+    /// The leader's log start offset; -1 if the response has none.
     pub log_start: i64,
 }
 
-/// Errors that tell a follower different things.
+/// The errors of a fetch response, grouped by how the follower reacts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The offset asked for is not one of the leader's log.
+    /// The fetch offset is outside the leader's log.
     OutOfRange,
     /// The leader has the requested offset only in tiered storage.
     MovedToTieredStorage,
-    /// The leader is in a newer epoch: the metadata will tell.
+    /// The leader has a newer leader epoch, which the follower will learn from the metadata.
     FencedEpoch,
-    /// The leader has not heard yet that it leads in this epoch, or does not lead, or the partition is unknown there, or
-    /// its disk failed: it may pass, or the metadata will tell.
+    /// Any other error code: for example, the broker does not lead in this epoch yet, does not know the partition, or has a
+    /// failed disk. The error is transient, or a metadata change will follow.
     NotYet(i16),
 }
 
-/// What to do next.
+/// What a follower does after a fetch response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NextStep {
-    /// Append the records, sync, then take over the high watermark and the log start.
+    /// Append the records, sync them, then adopt the leader's high watermark and log start offset.
     Append,
-    /// Drop everything at and above this offset, then ask again.
+    /// Truncate the log to this offset, then fetch again.
     Truncate(i64),
-    /// The leader has deleted the records that are here or come next: drop everything, and go on at this offset, its log
-    /// start.
+    /// The leader has deleted the records that the follower has or needs next: discard the whole log, and continue at this
+    /// offset, the leader's log start offset.
     RestartAt(i64),
-    /// Drop everything, and continue at the end of the tiered records.
+    /// Discard the whole log, and continue at the end of the tiered records.
     RestartAtTieredEnd,
-    /// Ask again after a while.
+    /// Retry the fetch after a backoff.
     BackOff,
-    /// Ask no more in this epoch.
+    /// Stop fetching until the metadata has a new leader epoch.
     AwaitMetadata,
 }
 
-/// What the leader's answer means for this log, of which all below `same` is known to be what the leader has, or had.
+/// Decides the follower's next step for a fetch response. The records of `log` below `same` are known to match those that the
+/// leader has, or had.
 #[must_use]
 pub fn judge(answer: &Answer, log: &impl EndOfLog, same: i64) -> NextStep {
     let end = match (answer.error, answer.diverging) {
@@ -77,14 +79,14 @@ pub fn judge(answer: &Answer, log: &impl EndOfLog, same: i64) -> NextStep {
         (None, None) => log.end(),
     };
     if end <= answer.log_start && log.start().max(same) < answer.log_start {
-        // All that would be left was deleted there, and with it the epochs that would tell whether it is the same here.
+        // The leader has deleted all records that the follower would keep, and the epochs that could show whether they match.
         return NextStep::RestartAt(answer.log_start);
     }
     if answer.diverging.is_some() { NextStep::Truncate(end) } else { NextStep::Append }
 }
 
-/// Where to cut, being told the leader's `epoch` and its end there. If this log does not know that epoch, all that is of
-/// later ones goes, and the next answer tells more (KIP-279).
+/// The offset to truncate to, given the leader's diverging `epoch` and its end offset. If the follower's log does not have that
+/// epoch, all later epochs are removed, and the next response narrows the divergence down (KIP-279).
 #[must_use]
 pub fn truncation_point((epoch, leader_end): (i32, i64), log: &impl EndOfLog) -> i64 {
     match log.epoch_end(epoch) {
@@ -95,8 +97,9 @@ pub fn truncation_point((epoch, leader_end): (i32, i64), log: &impl EndOfLog) ->
     .min(log.end())
 }
 
-/// Why the diverged tail from `offset` is discarded. It is displaced if it was written before an uncertain election, which followed
-/// the leader epoch `last_uncertain`. Below the high watermark, it is an incident in any case.
+/// The reason to record for discarding the diverged tail from `offset`. It is `Displaced` if the tail was written before an
+/// election that may have lost records, which followed the leader epoch `last_uncertain`. A tail that begins below the high
+/// watermark is always `Diverged`, and counts as an incident.
 pub(crate) fn divergence_reason(log: &Log, offset: i64, last_uncertain: Option<i32>) -> Reason {
     let is_displaced =
         offset >= log.high_watermark() && last_uncertain.is_some() && log.epoch_at(offset) <= last_uncertain;

@@ -17,10 +17,11 @@ impl Partition {
         if !state.has_successor() {
             return HandoverState::Complete;
         }
-        // First, so that a record is either below the offset, or waits.
+        // Store the epoch first, so that each acks=1 record is either below the handover offset or waits for the ISR.
         self.handover_epoch.store(role.epoch, Ordering::SeqCst);
         let (acks_1_end, end) = (self.acks_1_end.load(Ordering::SeqCst), self.log().log_end_offset());
-        // A writer that waits for the ISR loses nothing, so a leader whose disk hangs does not wait for its records.
+        // Records that wait for the ISR are not acknowledged yet and cannot be lost, so the handover does not wait for them. That
+        // matters if the leader's disk hangs.
         let offset = if self.commits_after_sync.load(Ordering::Relaxed) { acks_1_end } else { end };
         state.note_requests(|follower| view.last_request(follower));
         state.hand_over((offset, end), view.now(), view.lag_max())
@@ -33,7 +34,7 @@ impl Partition {
             return false;
         }
         self.acks_1_end.fetch_max(end, Ordering::SeqCst);
-        // One may have begun meanwhile.
+        // Check again, because a handover may have begun meanwhile.
         !self.may_miss_handover(epoch)
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use imbl::Vector;
 use uuid::Uuid;
 
-/// A set that has missed more changes resolves all its partitions.
+/// The number of invalidations that are kept. A fetch set that has missed more resolves all its partitions again.
 const REMEMBERED: usize = 4096;
 
 /// A partition that was removed or replaced, or whose replicas, leader or ISR have changed.
@@ -45,7 +45,7 @@ impl Invalidations {
 
     /// The invalidations after the first `count`; none if they are more than `limit`, or may concern any partition.
     pub(crate) fn since(&self, count: u64, limit: usize) -> Option<impl Iterator<Item = &Invalidated>> {
-        // A request may have an older registry than the one before it.
+        // `count` may exceed `self.count`, because a request may use an older topic registry than the previous request did.
         let missed = usize::try_from(self.count.checked_sub(count)?).ok()?;
         (missed <= limit.min(self.latest.len())).then(|| self.latest.iter().rev().take(missed))
     }

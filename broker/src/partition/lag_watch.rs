@@ -15,7 +15,8 @@ impl Partition {
         }
     }
 
-    /// Whether time alone can change nothing: all followers are in the ISR and have the whole log, or this broker leads none.
+    /// Whether the partition needs no lag check: all followers are in the ISR and have the whole log, or this broker leads no
+    /// followers.
     fn is_settled(&self) -> bool {
         let is_settled = self.with_leader(|leader| {
             let end = self.log().log_end_offset();
@@ -51,7 +52,7 @@ impl View {
     pub(crate) fn check_lags(&self) -> usize {
         let watched = std::mem::take(&mut *self.lag_watched.lock());
         for partition in watched.iter().filter_map(|partition| partition.upgrade()) {
-            // First, so that a change which this check misses adds the partition again.
+            // Clear the flag first, so that a change which this check misses adds the partition again.
             partition.is_lag_watched.store(false, Ordering::SeqCst);
             if !partition.is_settled() && !partition.log().is_deleted() {
                 partition.update_replicas();

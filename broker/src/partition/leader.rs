@@ -1,12 +1,12 @@
-//! Pure: what a leader knows of its followers, and what follows from it: the high watermark, and which replicas are in
-//! sync.
+//! A leader's state of its followers, from which it computes the high watermark and the ISR. No I/O.
 //!
-//! A fetch offset means: the follower has everything below it on its disk. So the high watermark, the least of the
-//! fetch offsets of all in-sync replicas, is where their disks agree. Only a fetch offset below the high watermark may be unsynced.
+//! A fetch offset means that the follower has synced all records below it. So the records below the high watermark, the lowest
+//! fetch offset in the ISR, are on the disks of all in-sync replicas. Only a fetch offset below the high watermark may be
+//! unsynced.
 //!
-//! A change of the in-sync replicas counts when the controller has committed it. Until then the leader believes in the
-//! larger of the two sets where that is the safe side: for the high watermark, all of both (the "maximal ISR" of
-//! KIP-497); for `min.insync.replicas`, the committed one.
+//! An ISR change takes effect when the controller has committed it. Until then the leader uses whichever set is safer: for the
+//! high watermark, the union of the old and the new ISR (the "maximal ISR" of KIP-497); for `min.insync.replicas`, the committed
+//! ISR.
 //!
 //! A follower joins only if it has reached the last computed high watermark, even one that is not in effect yet, and the start of
 //! this leader epoch, which covers what an earlier leader computed.
@@ -29,75 +29,77 @@ use handover::Handover;
 pub(crate) use handover::HandoverState;
 pub(crate) use session::SessionActivity;
 
-/// A refused change is not asked for again before: the controller may have to learn something first.
+/// The backoff after the controller has rejected an ISR change, because the controller may first have to learn of another change.
 const REFUSED_PAUSE: Duration = Duration::from_millis(500);
 
-/// How often a leader looks who holds up those who wait.
+/// How often a leader checks for stalled followers while requests wait for acknowledgement.
 pub const LOOK_EVERY: Duration = TICK;
 /// The default of `replica.stall.time.max.ms`.
 const DEFAULT_STALL_MAX: Duration = Duration::from_millis(1200);
 
-/// What the rules need from outside.
+/// The inputs, other than the leader's own state, of its decisions on the high watermark and the ISR.
 #[derive(Clone, Copy)]
 pub struct Surroundings<'a> {
     /// Monotonic time.
     pub now: Duration,
     /// The leader's log end offset.
     pub end: i64,
-    /// The high watermark now in force.
+    /// The log's current high watermark.
     pub high_watermark: i64,
     /// `replica.lag.time.max.ms`.
     pub lag_max: Duration,
     /// `min.insync.replicas`, or the number of replicas if that is less.
     pub min_isr: usize,
-    /// The epoch of a broker that may be in sync: registered, not fenced, not shutting down.
+    /// Returns a broker's epoch if the broker may be in the ISR: it is registered, not fenced and not shutting down.
     pub active: &'a dyn Fn(i32) -> Option<i64>,
 }
 
 impl Surroundings<'_> {
-    /// The ISR does not shrink below this size for a slow replica. One disk is not enough for that, whatever the minimum.
+    /// The ISR does not shrink below this size because of a slow replica. It is at least 2, even with `min.insync.replicas=1`.
     fn smallest_isr(&self) -> usize {
         self.min_isr.max(2)
     }
 }
 
-/// One replica on another broker.
+/// The leader's state of one follower.
 #[derive(Clone, Debug)]
 pub struct Follower {
-    /// Its broker.
+    /// The follower's broker id.
     pub id: i32,
-    /// The epoch of the broker that fetched last; -1 if it has not fetched from this leadership.
+    /// The broker epoch of the follower's last fetch; -1 if it has not fetched in this leader epoch.
     pub broker_epoch: i64,
-    /// Its last fetch offset; none before its first fetch.
+    /// The follower's last fetch offset; `None` before its first fetch.
     pub end: Option<i64>,
-    /// Where its log starts.
+    /// The follower's log start offset.
     pub log_start: i64,
     caught_up_at: Option<Duration>,
     fetched_at: Duration,
-    /// When the fetch before that came.
+    /// When the follower's second-to-last fetch arrived.
     fetched_before: Duration,
-    /// The fetch session of the last one, if that went on in one.
+    /// The id of the fetch session that the last fetch continued, if any.
     session: Option<i32>,
-    /// The times of the session that repeats its last fetch. They count as if each request had named this partition.
+    /// The request times of the session that repeats the follower's last fetch. They count as if each request had named this
+    /// partition.
     activity: Option<Arc<SessionActivity>>,
-    /// It was here then, and followed.
+    /// The latest time at which the follower is known to have followed this leader.
     followed_at: Duration,
-    /// The leader's log end at the last fetch.
+    /// The leader's log end offset at the follower's last fetch.
     leader_end_then: i64,
-    /// Since then it lacks records, and has taken none.
+    /// Since when the follower has lacked records without making progress.
     stands_since: Option<Duration>,
-    /// When the last request of its broker arrived, for any partition.
+    /// When the last request of the follower's broker arrived, for any partition.
     requested_at: Option<Duration>,
-    /// It was to leave for that, and has not gone on since.
+    /// The follower stalled or was proposed for removal from the ISR, and has made no progress since.
     is_stuck: bool,
-    /// It reports that its log directory is degraded.
+    /// The follower reports that its log directory is degraded.
     is_degraded: bool,
-    /// It has asked since it left the replicas in sync, if it did.
+    /// False from when the follower leaves the ISR until its next fetch.
     asks: bool,
-    /// When it last made progress, if it is copying the log: it was empty or behind the removal offset in this leader epoch,
-    /// and has not caught up yet.
+    /// When the follower last made progress, if it is copying the log: it was empty or below the removal offset in this leader
+    /// epoch, and has not caught up yet.
     copied_at: Option<Duration>,
-    /// Its end offset when `copied_at` was set, if it was not empty then: only the follower knows whether it may continue.
+    /// The follower's log end offset when its copy began, if its log was not empty then. In that case, only the follower knows
+    /// whether it may keep its log.
     resumed_from: Option<i64>,
     allowance: Allowance,
 }
@@ -138,7 +140,7 @@ impl Follower {
             Some(end) if offset == end && self.copied_at.is_some() => self.copied_at,
             _ if is_empty => Some(now),
             Some(end) if offset > end => self.copied_at.map(|_| now),
-            // If it has lost records, compaction may have passed its new end.
+            // If the follower has lost records, compaction may already have passed its new log end offset.
             _ => None,
         };
     }
@@ -148,14 +150,14 @@ impl Follower {
             || self.caught_up_at().is_some_and(|at| around.now.saturating_sub(at) <= around.lag_max)
     }
 
-    /// When it last had everything.
+    /// When the follower was last caught up with the leader's log end offset.
     #[must_use]
     pub fn caught_up_at(&self) -> Option<Duration> {
         let session = self.activity.as_ref().filter(|_| self.was_at_end());
         self.caught_up_at.max(session.map(|session| session.fetched_at.get()))
     }
 
-    /// Whether its last recorded fetch was at the leader's log end offset.
+    /// Whether the follower's last recorded fetch was at the leader's log end offset.
     fn was_at_end(&self) -> bool {
         self.end.is_some_and(|end| end >= self.leader_end_then)
     }
@@ -164,7 +166,7 @@ impl Follower {
         self.activity.as_ref().map_or(self.followed_at, |session| self.followed_at.max(session.followed_at.get()))
     }
 
-    /// Since when it has lacked records, and its broker has been silent; zero if it lacks none and was never heard.
+    /// Since when the follower has both lacked records and sent no request; zero if it lacks none and has never sent a request.
     fn silent_since(&self) -> Duration {
         self.stands_since.max(self.requested_at).unwrap_or_default()
     }
@@ -175,33 +177,33 @@ impl Follower {
         self.activity = None;
     }
 
-    /// Offset and broker epoch come of one fetch: so a broker that was restarted is not taken for the one that had
-    /// caught up (KAFKA-15221).
+    /// Whether the follower has fetched with its broker's current epoch. The offset and the broker epoch come from the same
+    /// fetch, so a restarted broker is not considered caught up because of a fetch from before its restart (KAFKA-15221).
     fn may_be_in_sync(&self, around: &Surroundings<'_>) -> bool {
         self.end.is_some() && (around.active)(self.id) == Some(self.broker_epoch)
     }
 }
 
-/// A change of the in-sync replicas that the controller is asked for.
+/// An ISR change that the leader proposes to the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
-    /// Tells the answers of different proposals apart.
+    /// A sequence number that matches the controller's response to this proposal.
     pub number: u64,
-    /// Epoch of this leadership.
+    /// The leader epoch of the proposing leader.
     pub leader_epoch: i32,
-    /// The partition epoch that it starts from.
+    /// The partition epoch that the change is based on.
     pub partition_epoch: i32,
-    /// The new set, each with the epoch of the broker as this leader knows it; -1 where it does not.
+    /// The new ISR, as pairs of broker id and broker epoch. The epoch is -1 if the leader does not know it.
     pub isr: Vec<(i32, i64)>,
-    /// Those who join.
+    /// The brokers that join the ISR.
     pub added: Vec<i32>,
-    /// Those who leave.
+    /// The brokers that leave the ISR.
     pub removed: Vec<i32>,
-    /// `min.insync.replicas` by which this leader acknowledges.
+    /// The value of `min.insync.replicas` that this leader applies to acknowledgements.
     pub min_isr: usize,
 }
 
-/// What became of a proposal.
+/// The outcome of a proposed ISR change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// The partition as the controller has committed it.
@@ -211,35 +213,35 @@ pub enum Answer {
         /// The partition epoch.
         partition_epoch: i32,
     },
-    /// Certainly not done: the old set stands, and another proposal may follow.
+    /// The controller rejected the change: the old ISR remains, and another proposal may follow.
     Refused,
-    /// Superseded, or perhaps done: the metadata will tell. Until then the larger set counts.
+    /// The change was superseded, or may have been committed. Until the metadata shows which, the maximal ISR applies.
     Unknown,
 }
 
-/// Why a fetch of a replica is not taken into account.
+/// Why the leader rejects a follower's fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FetchRefused {
-    /// No such replica.
+    /// The fetching broker is not a replica of the partition.
     #[error("broker {0} is not a replica of the partition")]
     NotAReplica(i32),
-    /// The broker was restarted since.
+    /// The fetch has a stale broker epoch: its broker has registered again since sending it.
     #[error("the fetch has stale broker epoch {epoch}: an earlier fetch had broker epoch {known}")]
     StaleBroker {
-        /// Of the fetch.
+        /// The broker epoch of the rejected fetch.
         epoch: i64,
-        /// Seen before.
+        /// The newer broker epoch of an earlier fetch.
         known: i64,
     },
 }
 
-/// A leadership of one partition, from its election to the next.
+/// The replication state of one partition's leader, for one leader epoch.
 #[derive(Clone, Debug)]
 pub struct Leader {
     node: i32,
     node_epoch: i64,
     epoch: i32,
-    /// Log end when the leadership began: a follower that has not come so far does not know what is committed.
+    /// The log end offset when this leader epoch began. A follower below it may lack records that an earlier leader committed.
     epoch_start: i64,
     partition_epoch: i32,
     followers: Vec<Follower>,
@@ -251,24 +253,25 @@ pub struct Leader {
     /// The number of the last proposal of [`Leader::propose_without_stuck`].
     last_for_silence: u64,
     proposed_at: Duration,
-    /// When it was last looked who holds up writers.
+    /// When the leader last checked for stalled followers.
     looked: Duration,
-    /// When the last proposal was made, if it was refused.
+    /// When the last proposal was created, if the controller rejected it.
     refused: Option<Duration>,
-    /// The high watermark as it was worked out last. It may not be in force yet.
+    /// The last computed high watermark, which may not be applied to the log yet.
     committed: i64,
-    /// A client was told that the records below are deleted: a replica that joins must have deleted them.
+    /// The records below this offset may have been reported to a client as deleted, so a replica must delete them to join the
+    /// ISR.
     deleted: i64,
     /// `replica.stall.time.max.ms`.
     stall_max: Duration,
-    /// The last one, which may have expired.
+    /// The last handover, which may have expired.
     handover: Option<Handover>,
     /// Set once the partition has been diskless in this leader epoch.
     windows: Option<Box<Windows>>,
 }
 
 impl Leader {
-    /// A leadership that begins: replicas in sync by the metadata are taken for caught up.
+    /// Creates the state for a new leader epoch. The followers in `isr` start as caught up.
     #[must_use]
     pub fn new(
         (node, node_epoch): (i32, i64),
@@ -323,7 +326,7 @@ impl Leader {
         self.epoch
     }
 
-    /// Log end when the leadership began.
+    /// The log end offset when this leader epoch began.
     #[must_use]
     pub fn epoch_start(&self) -> i64 {
         self.epoch_start
@@ -347,13 +350,13 @@ impl Leader {
         &self.followers
     }
 
-    /// Whether a change waits for the controller.
+    /// The proposed ISR change that waits for the controller, if any.
     #[must_use]
     pub fn proposed(&self) -> Option<&Proposal> {
         self.proposed.as_ref()
     }
 
-    /// Whether acks=all can be promised: enough replicas are in sync.
+    /// Whether the ISR has at least `min_isr` replicas, as acks=all requires.
     #[must_use]
     pub fn has_min_isr(&self, min_isr: usize) -> bool {
         self.isr.len() >= min_isr
@@ -369,7 +372,7 @@ impl Leader {
         self.committed
     }
 
-    /// Whether nobody else is in sync, or may be by now, or one of them has followed this leader since then.
+    /// Whether a follower in the maximal ISR has followed this leader since `then`, or the maximal ISR has no followers.
     #[must_use]
     pub fn is_followed_since(&self, then: Duration) -> bool {
         let mut others = self.followers.iter().filter(|follower| self.counts(follower.id)).peekable();
@@ -394,16 +397,16 @@ impl Leader {
         self.followers.iter().all(|follower| follower.end.is_some() || !self.counts(follower.id))
     }
 
-    /// Where the log of a follower starts, as far as it has said.
+    /// A follower's log start offset, as it last reported it.
     #[must_use]
     pub fn log_start_of(&self, id: i32) -> Option<i64> {
         self.followers.iter().find(|follower| follower.id == id).map(|follower| follower.log_start)
     }
 
-    /// A follower asks for records from `offset` on.
+    /// Records a follower's fetch at `offset`.
     ///
     /// # Errors
-    /// It is no replica, or not of the broker's newest epoch: nothing has changed.
+    /// The broker is not a replica, or its broker epoch is stale. The state is then unchanged.
     pub fn fetched(
         &mut self,
         id: i32,
@@ -427,10 +430,10 @@ impl Leader {
         if offset >= leader_end {
             follower.caught_up_at = Some(now);
         } else if offset >= follower.leader_end_then && follower.end.is_some() {
-            // It has all that was there when it asked last.
+            // The follower has reached the leader's log end offset as of its previous fetch, so it was caught up at that time.
             follower.caught_up_at = follower.caught_up_at.max(Some(follower.fetched_at));
         } else if has_backlog {
-            // It may be throttled, so the high watermark must not wait for it.
+            // A follower with a backlog may be throttled, so the high watermark must not wait for it.
             follower.caught_up_at = None;
         }
         if offset >= leader_end || follower.end.is_none_or(|end| offset > end) {
@@ -446,8 +449,9 @@ impl Leader {
         Ok(())
     }
 
-    /// The fetch of this follower, just taken in, goes on in this session. Then it has had the answer to the one before, and
-    /// followed when that came. The arrival itself says nothing of when it was sent: a frozen process finds requests of before.
+    /// Records the session of the follower's latest fetch. A fetch that continues a session proves that the follower received the
+    /// previous response, so it still followed when the previous fetch arrived. The arrival time of the latest fetch proves
+    /// nothing: a process that was paused finds old requests.
     pub fn went_on(&mut self, id: i32, session: Option<i32>) {
         let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id) else { return };
         if session.is_some() && follower.session == session {
@@ -456,10 +460,11 @@ impl Leader {
         follower.session = session;
     }
 
-    /// From now on, each request of `session` repeats the fetch of this follower that was just recorded. So the caller has
-    /// to record the next fetch itself if the log or the fetch has changed, before it updates the session.
+    /// Links a follower to `session`: each later request of the session counts as a repetition of the fetch that was just
+    /// recorded. So if the log or the fetch has changed, the caller must record the next fetch itself before it updates the
+    /// session.
     ///
-    /// Returns whether it replaces another session of the follower.
+    /// Returns whether `session` replaces another session of the follower.
     pub(super) fn join_session(&mut self, id: i32, session: &Arc<SessionActivity>) -> bool {
         let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id) else { return false };
         if follower.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session)) {
@@ -471,13 +476,13 @@ impl Leader {
         replaces
     }
 
-    /// The requests of `session` no longer fetch this partition.
+    /// Unlinks the followers from `session`, whose requests no longer fetch this partition.
     pub(super) fn leave_session(&mut self, session: &Arc<SessionActivity>) {
         let is_in = |f: &&mut Follower| f.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session));
         self.followers.iter_mut().filter(is_in).for_each(Follower::leave_session);
     }
 
-    /// Whether recording a follower's unchanged fetch again would add nothing to the times of its session.
+    /// Whether a follower's unchanged fetch need not be recorded again, because the request times of its session are sufficient.
     pub(super) fn is_idle(&self, id: i32, session: &Arc<SessionActivity>) -> bool {
         let is_in = |f: &Follower| f.activity.as_ref().is_some_and(|known| Arc::ptr_eq(known, session));
         let is_settled = |f: &Follower| f.is_degraded || self.isr.contains(&id);
@@ -488,12 +493,14 @@ impl Leader {
         self.followers.iter_mut().filter(|f| f.id == id).for_each(|f| f.is_degraded = is_degraded);
     }
 
-    /// Whether a follower outside the ISR should join it. A degraded one would slow it down, and only replaces a missing replica.
+    /// Whether a follower outside the ISR should join it. A degraded follower would delay commits, so it joins only if the ISR is
+    /// too small.
     fn is_wanted(&self, follower: &Follower, around: &Surroundings<'_>) -> bool {
         !follower.is_stuck && (!follower.is_degraded || self.isr.len() < around.smallest_isr())
     }
 
-    /// Whether a follower outside the ISR has all that is committed, and has fetched in this leader epoch and since it left.
+    /// Whether a follower outside the ISR has all committed records, and has fetched in this leader epoch and since it left the
+    /// ISR.
     fn can_join(&self, follower: &Follower, around: &Surroundings<'_>) -> bool {
         let committed = around.high_watermark.max(self.epoch_start).max(self.committed);
         !self.isr.contains(&follower.id)
@@ -503,11 +510,11 @@ impl Leader {
             && follower.may_be_in_sync(around)
     }
 
-    /// The high watermark that the offsets known allow; none where it must stay what it is. Below
-    /// `min.insync.replicas` it does not move at all (KIP-966): committed records are on as many disks as were asked
-    /// for, so that losing all but one loses nothing.
+    /// Computes the high watermark from the followers' offsets; `None` if it must not change. While the ISR is smaller than
+    /// `min.insync.replicas`, it does not advance (KIP-966): committed records are on at least that many disks, so losing all but
+    /// one of them loses nothing.
     ///
-    /// A replica that joins from now on must have every record below it, even before it is in force.
+    /// A replica that joins the ISR later must have every record below the result, even before the result is applied to the log.
     #[must_use]
     pub fn high_watermark(&mut self, around: &Surroundings<'_>) -> Option<i64> {
         if self.is_unconfirmed || !self.has_min_isr(around.min_isr) {
@@ -521,7 +528,7 @@ impl Leader {
                 && follower.is_caught_up(around)
                 && follower.may_be_in_sync(around)
             {
-                // About to join: would the high watermark run ahead of it, it could not.
+                // This follower is about to join the ISR, and could not if the high watermark advanced past it.
                 least = least.min(follower.end?);
             }
         }
@@ -529,8 +536,9 @@ impl Leader {
         Some(least)
     }
 
-    /// Records below are deleted on all replicas that lead or may lead next, this leader's own log starting at `own`; a follower
-    /// that is not `active` in the epoch it came in has not said yet what it has.
+    /// The low watermark: the offset below which all replicas in the maximal ISR have deleted their records. `own` is the
+    /// leader's log start offset. The result is -1 while an `active` follower has not fetched in its current broker epoch,
+    /// because its log start offset is unknown.
     pub fn deleted_below(&mut self, own: i64, active: impl Fn(i32) -> Option<i64>) -> i64 {
         let others = self.followers.iter().filter(|follower| self.counts(follower.id)).filter_map(|follower| {
             let epoch = active(follower.id)?;
@@ -541,9 +549,10 @@ impl Leader {
         deleted
     }
 
-    /// Precedes a fetch of follower `id`, when this log starts at `own`. An earlier leader may have acknowledged a deletion up
-    /// to there, so a follower that is new to this leader must have followed it before it joins the ISR. So must one that has
-    /// restarted, perhaps with another log: this log has no epochs below its start, so it cannot find a divergence there.
+    /// Must be called before recording a fetch of follower `id`; `own` is the leader's log start offset. An earlier leader may
+    /// have acknowledged a deletion up to `own`, so a follower that is new to this leader must apply that deletion before it
+    /// joins the ISR. So must a follower that has restarted, perhaps with another log: the leader has no epochs below `own`, so
+    /// it cannot detect a divergence there.
     #[doc(hidden)]
     pub fn inherit_deletions(&mut self, id: i32, broker_epoch: i64, own: i64) {
         let is_new = |follower: &Follower| follower.end.is_none() || follower.broker_epoch < broker_epoch;
@@ -566,8 +575,8 @@ impl Leader {
         copying.filter_map(|follower| follower.end).min().unwrap_or(i64::MAX)
     }
 
-    /// Treats a follower that has fetched at `offset`, behind the removal offset, as copying the log. Returns its end offset when
-    /// that began; none if it was empty.
+    /// Marks a follower that has fetched at `offset`, below the removal offset, as copying the log. Returns its log end offset
+    /// when the copy began; `None` if its log was empty then.
     pub(super) fn keep_ahead_of(&mut self, id: i32, offset: i64, now: Duration) -> Option<i64> {
         let follower = self.followers.iter_mut().find(|follower| follower.id == id && follower.end == Some(offset))?;
         if follower.copied_at.is_none() {
@@ -593,14 +602,14 @@ impl Leader {
         self.followers.iter_mut().find(|follower| follower.id == id).map(|follower| &mut follower.allowance)
     }
 
-    /// Whether a replica is in sync, or will be if what is proposed is committed.
+    /// Whether a replica is in the maximal ISR: it is in the committed ISR, or the pending proposal adds it.
     pub(super) fn counts(&self, id: i32) -> bool {
         self.isr.contains(&id) || self.proposed.as_ref().is_some_and(|proposed| proposed.added.contains(&id))
     }
 
-    /// Who should join the in-sync replicas or leave them, if anybody, and if no such question is open. A replica joins
-    /// once it has all that is committed and has come into this leadership's epoch. One that the controller has taken
-    /// out, since its disk has failed, say, joins only after it has asked again.
+    /// Proposes an ISR change if one is needed and no other proposal is pending. A replica joins once it has all committed
+    /// records and has reached the start of this leader epoch. A replica that the controller has removed, for example because its
+    /// disk failed, joins only after it has fetched again.
     pub fn propose(&mut self, around: &Surroundings<'_>) -> Option<Proposal> {
         if !self.may_propose(around.now) {
             return None;
@@ -608,10 +617,11 @@ impl Leader {
         let out = |f: &&Follower| self.isr.contains(&f.id) && f.end != Some(around.end) && !f.is_caught_up(around);
         let back = |f: &&Follower| self.can_join(f, around) && self.is_wanted(f, around);
         let added: Vec<i32> = self.followers.iter().filter(back).map(|f| f.id).collect();
-        // One thing at a time: a replica that joins is good news, and needs no clock.
+        // A proposal either expands or shrinks the ISR. Expansion comes first, because it does not depend on a timeout.
         let removed: Vec<i32> =
             if added.is_empty() { self.followers.iter().filter(out).map(|f| f.id).collect() } else { Vec::new() };
-        // Below the minimum nothing is committed any more: it would join again at once, and leave again, without end.
+        // Below `min.insync.replicas` the high watermark stops, so without this a removed follower would rejoin and leave in an
+        // endless cycle.
         self.set_stuck(&removed);
         self.propose_change(around, added, removed)
     }
@@ -629,13 +639,14 @@ impl Leader {
         }
     }
 
-    /// Proposes to remove the followers that alone block acks=all: they have sent no request for `replica.stall.time.max.ms`, and the
-    /// others, at least two and `min.insync.replicas`, have more. That is a broker that is frozen or partitioned. A busy one sends
-    /// requests, also while it waits for its disk, and reports that disk itself. A degraded follower replaces one that could not leave
-    /// otherwise. The high watermark stops waiting for a follower outside the ISR that makes no progress for the same time.
+    /// Proposes to remove the followers that alone block acks=all: they have sent no request for `replica.stall.time.max.ms`,
+    /// while the remaining replicas, at least two and at least `min.insync.replicas`, have more records. Such a broker is frozen
+    /// or partitioned: a busy one still sends requests while it waits for its disk, and reports a slow disk itself. A degraded
+    /// follower replaces a stalled one if the ISR would otherwise be too small. The high watermark also stops waiting for a
+    /// follower outside the ISR that makes no progress for the same time.
     ///
-    /// To be called every [`LOOK_EVERY`] while somebody waits. After a longer pause it was this process that stood still, and
-    /// everybody gets the whole time again.
+    /// Must be called every [`LOOK_EVERY`] while requests wait. A longer gap means that this process was paused, so the stall
+    /// timers of all followers restart.
     pub fn propose_without_stuck(&mut self, around: &Surroundings<'_>) -> Option<Proposal> {
         let has_paused = around.now.saturating_sub(self.looked) > 3 * LOOK_EVERY;
         self.looked = around.now;
@@ -671,12 +682,12 @@ impl Leader {
         self.propose_change(around, added, removed).inspect(|proposal| self.last_for_silence = proposal.number)
     }
 
-    /// Whether the latest proposal removes its followers for their silence, and not for their lag.
+    /// Whether `proposal` removes followers because they sent no requests, and not because they lag.
     pub(crate) fn is_for_silence(&self, proposal: &Proposal) -> bool {
         self.last_for_silence == proposal.number
     }
 
-    /// They join again only after they have taken something.
+    /// Marks these followers as stuck: they rejoin the ISR only after they have made progress.
     fn set_stuck(&mut self, removed: &[i32]) {
         self.followers.iter_mut().filter(|f| removed.contains(&f.id)).for_each(|f| f.is_stuck = true);
     }
@@ -708,10 +719,10 @@ impl Leader {
         self.followers.iter().find(|f| f.id == id).map_or(-1, |f| f.broker_epoch)
     }
 
-    /// The controller's answer to a proposal; whether anything changed.
+    /// Applies the controller's response to proposal `number`. Returns whether the state changed.
     pub fn answered(&mut self, number: u64, answer: Answer) -> bool {
         if self.proposed.as_ref().is_none_or(|proposed| proposed.number != number) {
-            return false; // the metadata was faster
+            return false; // a metadata update has already resolved the proposal
         }
         match answer {
             Answer::Committed { isr, partition_epoch } if partition_epoch >= self.partition_epoch => {
@@ -725,13 +736,13 @@ impl Leader {
                 self.refused = Some(self.proposed_at);
                 true
             }
-            // An older state than the one known: its news is on the way.
+            // The response is outdated or inconclusive, so the proposal stays pending until a metadata update resolves it.
             Answer::Committed { .. } | Answer::Unknown => false,
         }
     }
 
-    /// The metadata's word on the partition, in the same leadership; whether anything changed. An older one, which a
-    /// direct answer has overtaken, is none.
+    /// Applies a metadata update within the same leader epoch, and returns whether the state changed. An update is ignored unless
+    /// its partition epoch is newer, because the controller's direct response may have arrived first.
     pub fn learned(&mut self, partition_epoch: i32, replicas: &[i32], isr: &[i32], now: Duration) -> bool {
         if partition_epoch <= self.partition_epoch {
             return false;
@@ -756,9 +767,9 @@ impl Leader {
         }
     }
 
-    /// A replica that left had everything a moment ago, and is not about to join for that: writers do not wait for it
-    /// to catch up. One that joins has the committed records, and `lag_max` to get the rest: else it would leave again
-    /// at once.
+    /// Replaces the ISR. A replica that leaves no longer counts as caught up, so producers do not wait for it as for one that is
+    /// about to join. A replica that joins has the committed records, and gets `lag_max` to fetch the rest; otherwise it would be
+    /// removed again at once.
     fn set_isr(&mut self, isr: Vec<i32>) {
         let before = std::mem::replace(&mut self.isr, isr);
         for follower in &mut self.followers {
@@ -773,7 +784,7 @@ impl Leader {
         }
     }
 
-    /// This broker registered again, and goes on leading.
+    /// Updates this broker's epoch after it has registered again and remained the leader.
     pub fn set_node_epoch(&mut self, epoch: i64) {
         self.node_epoch = epoch;
     }

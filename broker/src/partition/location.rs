@@ -41,7 +41,8 @@ impl LogLocation {
     }
 }
 
-/// A partition's log at one moment. One that was moved away meanwhile can still be read, and takes nothing more.
+/// A reference to a partition's log. If the log is moved meanwhile, this reference can still read the old log, but not append to
+/// it.
 pub struct LogRef(Guard<Arc<LogLocation>>);
 
 impl LogRef {
@@ -49,7 +50,7 @@ impl LogRef {
         LogRef(location)
     }
 
-    /// The sync threads of the directory that this log is in. Those of the partition may be others by now.
+    /// The sync threads of this log's directory. After a move, they differ from the partition's current ones.
     pub fn flusher(&self) -> &Arc<Flusher> {
         &self.0.flusher
     }

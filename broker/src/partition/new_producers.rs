@@ -12,7 +12,7 @@ use jackdaw_broker_core::budget::Largest;
 use jackdaw_security::Principal;
 use parking_lot::Mutex;
 
-/// How many postponed batches a broker remembers at least.
+/// The minimum number of postponed batches that a broker remembers.
 const POSTPONED_BATCHES: usize = 1 << 16;
 
 /// A map by hash that keeps its `N` newest entries at least, and twice as many at most.
@@ -32,7 +32,7 @@ impl<V, const N: usize> RecentMap<V, N> {
         self.young.get(&key).or_else(|| self.old.get(&key))
     }
 
-    /// Returns whether it evicted other entries.
+    /// Inserts an entry, and returns whether that evicted other entries.
     pub(crate) fn insert(&mut self, key: u64, value: V) -> bool {
         self.young.insert(key, value);
         self.young.len() >= N && !std::mem::replace(&mut self.old, std::mem::take(&mut self.young)).is_empty()
@@ -42,11 +42,11 @@ impl<V, const N: usize> RecentMap<V, N> {
 /// How many more producers may be admitted.
 #[derive(Clone, Copy)]
 pub(crate) struct Capacity {
-    /// For any principal and log.
+    /// The number of producers that may be admitted for any principal and any log.
     pub(crate) free: usize,
-    /// Including the reserve for principals. A principal may hold as many producers as remain of it.
+    /// `free` plus the reserve for principals. A principal may use the reserve while it has fewer producers than this number.
     pub(crate) with_reserve: usize,
-    /// A log with fewer producers always admits one.
+    /// A log with fewer producers than this always admits a new one.
     pub(crate) reserved_per_log: usize,
 }
 
@@ -63,7 +63,7 @@ impl Capacity {
     }
 }
 
-/// The estimated producers of one principal.
+/// The estimated number of producers of one principal.
 #[derive(Default)]
 struct Held {
     total: usize,
@@ -72,7 +72,7 @@ struct Held {
 
 #[derive(Default)]
 struct Admissions {
-    /// Since startup.
+    /// The number of producers admitted since startup.
     count: usize,
     capacity: Capacity,
     by_principal: HashMap<Principal, Held>,
@@ -86,7 +86,7 @@ pub(crate) struct NewProducers {
 }
 
 impl NewProducers {
-    /// Counts one more producer for a log of `topic` that has `in_log`. Returns false if there is no memory for it.
+    /// Admits a new producer to a log of `topic` that already has `in_log` producers. Returns false if there is no memory for it.
     pub(crate) fn admit(&self, principal: Option<&Principal>, topic: &Arc<str>, in_log: usize) -> bool {
         let Admissions { count, capacity, by_principal } = &mut *self.admissions.lock();
         let held = || principal.and_then(|principal| by_principal.get(principal)).map_or(0, |held| held.total);

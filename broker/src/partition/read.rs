@@ -43,7 +43,7 @@ pub(crate) struct FollowerRead<'a> {
     pub(crate) recovery_rate: &'a dyn Fn() -> f64,
     /// Whether the controller may elect the follower as a replica that has every acknowledged record.
     pub(crate) is_electable: &'a dyn Fn(&Partition) -> bool,
-    /// If it accepts pointers: the size of the slices that the response may still point to.
+    /// Set if the follower accepts pointers to diskless records: the number of bytes that the response may still point to.
     pub(crate) pointer_budget: Option<&'a Cell<usize>>,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct Limit {
 /// What the caller knows about the page cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cache {
-    /// Probe it, and return no records that would have to come from the disk.
+    /// The cache state is unknown: probe it, and return no records that would have to come from the disk.
     Unknown,
     /// The records are being loaded: return none.
     Loading,
@@ -136,7 +136,7 @@ pub(crate) enum ReadFailure {
     MovedToTieredStorage {
         local_start: i64,
     },
-    /// A follower gets the log start offset, at which it can resume.
+    /// The fetch offset is outside the log. A follower also gets the log start offset, at which it can resume.
     OutOfRange {
         log_start_offset: Option<i64>,
     },
@@ -220,7 +220,7 @@ impl Partition {
         if read.is_redirect() {
             return Ok(());
         }
-        // A successor may have further records, and an empty response would keep the consumer here.
+        // A new leader may have more records, and an empty response would keep the consumer on this isolated broker.
         if consumer.is_isolated && offset >= read.bound && self.is_cut_off() {
             return Err(NotServed::NotLeader { leader: -1, epoch: self.leader_epoch() }.into());
         }
@@ -346,14 +346,14 @@ impl Partition {
             && self.with_leader(|leader| !leader.isr().contains(&follower.id)) == Some(true)
     }
 
-    /// Must be called after the follower's records were read.
+    /// The compaction state to send to a follower. Must be called after the follower's records were read.
     fn compaction_for(&self, follower: &FollowerRead<'_>, params: &Params) -> Result<Compaction, ReadFailure> {
         let mut compaction = Compaction::default();
         if self.with_config(|config| config.compact) {
             compaction.replicated_offset = self.with_leader(Leader::replicated_offset);
         }
         let behind = self.behind_removal(follower.id, params.fetch_offset);
-        // That check is valid only with the state of the leader epoch that the follower fetches in.
+        // The result of `behind_removal` is valid only if the leader epoch is still that of the follower's fetch.
         self.check_leader(params.current_leader_epoch)?;
         let Some(behind) = behind else { return Ok(compaction) };
         compaction.removal_offset = Some(behind.removal_offset);
@@ -437,7 +437,7 @@ fn read_records(
             Cache::Loading => true,
             Cache::Loaded => false,
         };
-    // A read up to its own offset checks that offset, and touches no segment.
+    // With the fetch offset as its bound, the read only validates that offset, and touches no segment.
     let bound = if is_wanted && !read.is_cold { read.bound } else { offset };
     read.records = log.read(offset, max_bytes, limit.at_least_one, bound)?.bytes;
     Ok(())

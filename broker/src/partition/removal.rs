@@ -44,7 +44,8 @@ impl RemovalLimits {
         RemovalLimits { replicated_offset: leader.replicated_offset(), copy_offset, wait }
     }
 
-    /// Whether the batch that ends at `offset` may lose its tombstones or marker, `expired_ms` after its delete horizon.
+    /// Whether compaction may remove the tombstones or the marker of the batch that ends at `offset`, `expired_ms` after its
+    /// delete horizon.
     pub(crate) fn allow(&self, offset: i64, expired_ms: i64) -> bool {
         let has_waited = u64::try_from(expired_ms).is_ok_and(|ms| Duration::from_millis(ms) >= self.wait);
         offset < self.replicated_offset || (has_waited && offset < self.copy_offset)
@@ -91,8 +92,9 @@ impl Partition {
         (fetch_offset < removal_offset).then_some(BehindRemoval { removal_offset, must_start_over: !may_continue })
     }
 
-    /// On the leader, before records are read for a follower; none unless it is behind the cleaned offset. Compaction then keeps
-    /// what a follower behind the removal offset still needs, in case it continues.
+    /// On the leader: describes its log for a follower that fetches below the cleaned offset; otherwise `None`. Must be called
+    /// before the records are read. If the follower is below the removal offset, compaction then keeps the records that it still
+    /// needs, in case it continues its copy.
     #[cold]
     pub(crate) fn copy_source(&self, replica: i32, params: &Params) -> Option<Box<Source>> {
         let (log, offset) = (self.log(), params.fetch_offset);
@@ -112,13 +114,14 @@ impl Partition {
         self.copied.lock().as_deref().map_or(Resume::StartOver, resume)
     }
 
-    /// On a follower, after it has appended records from `source` to a log with the offsets `before`.
+    /// On a follower: updates the state of its copy after an append of records from `source`. `before` is the log's previous
+    /// offset range.
     pub(crate) fn extend_copy(&self, before: std::ops::Range<i64>, source: Source, end_offset: i64) {
         let mut copied = self.copied.lock();
         *copied = Copied::extend(copied.as_deref(), before, source, end_offset).map(Box::new);
     }
 
-    /// On a follower, after a truncation.
+    /// On a follower: shortens the state of its copy to the log end offset, after a truncation.
     pub(crate) fn shorten_copy(&self) {
         if let Some(copied) = self.copied.lock().as_deref_mut() {
             copied.shorten(self.log().log_end_offset());

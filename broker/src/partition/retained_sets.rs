@@ -20,7 +20,7 @@ pub(crate) type SharedSet = Arc<Mutex<FetchSet>>;
 
 struct Retained {
     set: SharedSet,
-    /// The number of its partitions.
+    /// The number of partitions in the set.
     size: usize,
     since_ms: u64,
 }
@@ -28,7 +28,7 @@ struct Retained {
 /// The sets of all connections, with at most [`MAX_CACHED_PARTITIONS`] partitions together.
 #[derive(Default)]
 pub(crate) struct RetainedSets {
-    /// By connection id.
+    /// The retained sets, keyed and sharded by connection id.
     shards: [Mutex<HashMap<u64, Retained>>; SHARDS],
     partitions: AtomicUsize,
 }
@@ -41,7 +41,7 @@ impl RetainedSets {
         Some(retained.set)
     }
 
-    /// Keeps a set of `size` partitions if there is capacity, and returns whether it did. `now_ms` is of the coarse clock.
+    /// Retains a set of `size` partitions if there is capacity, and returns whether it did. `now_ms` comes from the coarse clock.
     pub(crate) fn put(&self, connection: u64, set: SharedSet, size: usize, now_ms: u64) -> bool {
         if size > PARTITIONS_PER_CONNECTION {
             return false;

@@ -1,7 +1,7 @@
-//! What this broker is to a partition: its leader or a follower, and until when.
+//! This broker's role for a partition, leader or follower, and the operations that depend on it.
 //!
-//! A role belongs to a leader epoch. Every append, a leader's or a follower's, is made in an epoch, and the log refuses
-//! epochs that have ended. `role_change` has the rules for a change while a write is in flight.
+//! A role belongs to a leader epoch. Every append, a leader's or a follower's, carries an epoch, and the log rejects epochs that
+//! have ended. `role_change` has the rules for a change while a write is in flight.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -19,34 +19,34 @@ use super::location::LogLocation;
 use super::traffic::Flow;
 use super::{NotDurable, Partition, View, follower};
 
-/// Why a request is not for this replica.
+/// Why this replica cannot serve a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotServed {
-    /// Another broker leads, or none (-1).
+    /// Another broker is the leader, or the partition has no leader.
     #[error("broker {leader} is the leader in leader epoch {epoch}")]
     NotLeader {
-        /// By what this broker knows.
+        /// The leader according to this broker's metadata; -1 if there is none.
         leader: i32,
         /// The leader epoch.
         epoch: i32,
     },
-    /// The one who asks knows an older epoch.
+    /// The request has an older leader epoch than this broker.
     #[error("leader epoch {known} is fenced: the current leader epoch is {epoch}")]
     FencedEpoch {
-        /// That of the request.
+        /// The leader epoch in the request.
         known: i32,
-        /// That of now.
+        /// This broker's current leader epoch.
         epoch: i32,
     },
-    /// The one who asks knows a newer epoch.
+    /// The request has a newer leader epoch than this broker.
     #[error("leader epoch {known} is newer than this broker's leader epoch {epoch}")]
     UnknownEpoch {
-        /// That of the request.
+        /// The leader epoch in the request.
         known: i32,
-        /// That of now.
+        /// This broker's current leader epoch.
         epoch: i32,
     },
-    /// It leads, and does not know yet what is committed (KIP-207).
+    /// This broker is a new leader, and its high watermark has not reached the start of its epoch yet (KIP-207).
     #[error("the high watermark is not yet known in leader epoch {epoch}")]
     OffsetNotAvailable {
         /// The leader epoch.
@@ -54,7 +54,7 @@ pub enum NotServed {
     },
 }
 
-/// What a broker does for a partition in one epoch.
+/// This broker's role for a partition in one leader epoch.
 pub(super) struct Role {
     pub(super) epoch: i32,
     pub(super) leader: i32,
@@ -66,25 +66,25 @@ pub(super) struct Role {
 }
 
 pub(super) enum Kind {
-    /// It leads, and there is no other replica: all records of its log are committed.
+    /// This broker is the leader and the only replica: all records of its log are committed.
     Alone,
-    /// It leads others.
+    /// This broker is the leader, and the partition has followers.
     Leading(Box<Leading>),
-    /// It follows, or waits for a leader.
+    /// This broker is a follower, or waits for a leader.
     Following,
 }
 
 pub(super) struct Leading {
     pub(super) view: Arc<View>,
-    /// One for the whole leadership, however many replicas come and go: nobody decides on a copy that is out of date.
+    /// Shared by all `Role` values of one leader epoch, even if the replicas change, so that no decision uses an outdated copy.
     pub(super) state: Arc<Mutex<Leader>>,
     pub(super) replicas: usize,
-    /// It is looked after those who wait, every now and then.
+    /// Whether the partition is in the periodic check for stalled followers, which runs while requests wait for acknowledgement.
     pub(super) is_watched: AtomicBool,
 }
 
 impl Role {
-    /// As the only replica in epoch 0: what a partition begins as.
+    /// The initial role of a partition: the only replica, in leader epoch 0.
     pub(super) fn alone() -> Role {
         Role { epoch: 0, leader: -1, leading_since: 0, kind: Kind::Alone, is_suspended: false }
     }
@@ -93,7 +93,7 @@ impl Role {
         !matches!(self.kind, Kind::Following)
     }
 
-    /// Whether it follows this leader, or none, in this epoch.
+    /// Whether this is a follower's role, not suspended, with this `leader` (-1 for none) and leader epoch.
     pub(super) fn follows(&self, leader: i32, epoch: i32) -> bool {
         !self.leads() && !self.is_suspended && (self.leader, self.epoch) == (leader, epoch)
     }
@@ -113,9 +113,9 @@ impl Role {
 /// What a replica is to do after a change of the metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RoleTask {
-    /// Nothing: others fetch from it.
+    /// The replica is the leader, and fetches nothing.
     Lead,
-    /// Fetch from this broker, in this epoch.
+    /// The replica must fetch from `leader` in `epoch`.
     Follow {
         /// The leader.
         leader: i32,
@@ -127,9 +127,8 @@ pub enum RoleTask {
 }
 
 impl Partition {
-    /// Takes the role that the metadata give this broker. To be called after each change of the partition, in order; an
-    /// older state than one seen before changes nothing. Where the leader changes, it waits for a write or truncation
-    /// that is in flight.
+    /// Takes the role that the metadata assigns to this broker. Must be called after each change of the partition, in order; an
+    /// image with an older leader epoch is ignored. If the leader changes, this waits for any write or truncation in flight.
     pub fn update_role(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage) -> RoleTask {
         let (leader, before) = (view.leader_of(image), self.role.load_full());
         if before.follows(leader, image.leader_epoch) {
@@ -154,7 +153,7 @@ impl Partition {
             return Some(self.task_of(&before));
         }
         let is_new_leader = leader == node && (before.leader, before.epoch) != (node, image.leader_epoch);
-        // An append in flight raises the high watermark by the role that it began in.
+        // Becoming the only replica needs an idle log, because an append in flight advances the high watermark by its old role.
         let becomes_alone = *image.replicas == [node] && before.leading().is_some();
         let checks_head = is_new_leader && self.tier.exists();
         let needs_idle_log = leader != node || !before.leads() || becomes_alone || checks_head;
@@ -188,7 +187,7 @@ impl Partition {
                         self.fetchers.wake_all();
                     }
                 }
-                // With fewer replicas that have to be in sync by the settings, more is committed.
+                // If `min.insync.replicas` was lowered, the high watermark may advance.
                 self.update_replicas();
                 return Some(RoleTask::Lead);
             }
@@ -219,7 +218,7 @@ impl Partition {
             drop(paused.take());
             self.abort_interrupted_transactions(view, &location, undeleted_in, image.leader_epoch)?;
         }
-        // A step of tiering may find that the replica was suspended in a later epoch.
+        // This fails if a tiered storage task has meanwhile suspended the replica in a later leader epoch.
         let Some(before) = self.set_role(role) else { return Some(RoleTask::Wait) };
         drop(paused);
         self.entered(&before, task);
@@ -271,14 +270,15 @@ impl Partition {
         }
     }
 
-    /// Whether this broker leads, and the one who asks knows the same epoch; -1 for one that tells none.
+    /// Checks that this broker is the leader, and that the request's leader epoch is current. An epoch of -1 is not checked.
     pub fn check_leader(&self, known_epoch: i32) -> Result<(), NotServed> {
         let role = self.role.load();
         check_epoch(known_epoch, role.epoch)?;
         if role.leads() { Ok(()) } else { Err(role.not_leader()) }
     }
 
-    /// Whether a consumer may read here: from the leader or from a follower (KIP-392), of the epoch that it knows.
+    /// Checks that a consumer may read from this replica, as the leader or a follower (KIP-392), and that its leader epoch is
+    /// current.
     pub fn check_replica(&self, known_epoch: i32) -> Result<(), NotServed> {
         let role = self.role.load();
         check_epoch(known_epoch, role.epoch)?;
@@ -288,8 +288,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Whether the high watermark is that of this leadership: until it has come to where the epoch began, what was
-    /// committed before may lie above it (KIP-207).
+    /// Checks that the high watermark has reached the start of this leader epoch. Until then, records that an earlier leader
+    /// committed may be above it (KIP-207).
     pub fn check_high_watermark(&self) -> Result<(), NotServed> {
         let role = self.role.load();
         match role.leading() {
@@ -300,7 +300,7 @@ impl Partition {
         }
     }
 
-    /// Whether acks=all can be promised now: `min.insync.replicas` are in sync.
+    /// Whether the ISR has at least `min.insync.replicas` replicas, as acks=all requires.
     pub fn has_min_isr(&self) -> bool {
         let role = self.role.load();
         role.leading().is_none_or(|leading| leading.state.lock().has_min_isr(self.min_isr(leading)))
@@ -312,7 +312,7 @@ impl Partition {
         role.leading().is_some_and(|leading| leading.state.lock().awaits_confirmation(self.min_isr(leading)))
     }
 
-    /// How many replicas must be in sync, and how many are.
+    /// The minimum and the current size of the ISR.
     pub fn in_sync(&self) -> (usize, usize) {
         let role = self.role.load();
         role.leading().map_or((1, 1), |leading| (self.min_isr(leading), leading.state.lock().isr().len()))
@@ -334,9 +334,9 @@ impl Partition {
         self.changing_role.lock()
     }
 
-    /// Whether this broker leads, and has had a sign of it lately: the controller lets it go on, or followers in sync ask it
-    /// for records. Others may have been made leader while it was frozen or cut off; an answer from its memory then, without
-    /// asking any replica, may be overtaken.
+    /// Whether this broker is the leader and has recent proof of it: a response from the controller, or fetches from in-sync
+    /// followers. Without that, another broker may have been elected while this one was frozen or partitioned, and a response
+    /// from local state alone may be stale.
     pub fn leadership_confirmed(&self) -> bool {
         let role = self.role.load();
         let Some(leading) = role.leading() else { return role.leads() };
@@ -345,47 +345,50 @@ impl Partition {
         view.is_heard() || (!self.is_alone_with_elr(leading) && leading.state.lock().is_followed_since(since))
     }
 
-    /// Then no follower can tell that this broker leads, and yet others may be elected: those that are eligible.
+    /// Whether the leader is alone in the ISR while other replicas are eligible (ELR). No follower can then confirm its
+    /// leadership, although another replica may be elected.
     fn is_alone_with_elr(&self, leading: &Leading) -> bool {
         let (min_isr, state) = (self.min_isr(leading), leading.state.lock());
         state.isr().len() == 1 && (min_isr > 1 || state.awaits_confirmation(min_isr))
     }
 
-    /// Whether others may lead what this broker takes itself for the leader of: neither the controller nor any follower in sync
-    /// answers it.
+    /// Whether this leader may have been replaced without knowing it, because it reaches neither the controller nor an in-sync
+    /// follower.
     pub(super) fn is_cut_off(&self) -> bool {
         let role = self.role.load();
         role.leading().is_some_and(|leading| leading.view.is_unanswered()) && !self.leadership_confirmed()
     }
 
-    /// Whether the log ends here where the partition does: not on a follower, nor on a leader that others may have replaced.
-    /// A consumer begins again if it is told that its offset lies behind the end.
+    /// Whether this log's end is known to be the partition's end. That is false on a follower, and on a leader that may have been
+    /// replaced. It matters because a consumer resets its position if its offset is reported as beyond the end.
     pub fn knows_end(&self) -> bool {
-        // The active controller's broker has a sign only when it asks for one: else it would never tell.
+        // The active controller's own broker gets a confirmation only on demand, so without this case it would never know the
+        // end.
         let is_undisputed = |leading: &Leading| self.is_alone_with_elr(leading) && !leading.view.is_unanswered();
         self.leadership_confirmed() || self.role.load().leading().is_some_and(is_undisputed)
     }
 
-    /// The disk is full here: others may have room.
+    /// On a leader with followers: reports to the controller that this replica is blocked, as by a full disk, so that another can
+    /// lead.
     pub(crate) fn tell_full(self: &Arc<Self>) {
         if let Some(leading) = self.role.load().leading() {
             leading.view.tell_full(self);
         }
     }
 
-    /// The leader by what this broker knows, and its epoch.
+    /// The leader and the leader epoch, according to this broker's metadata.
     pub fn leader_and_epoch(&self) -> (i32, i32) {
         let role = self.role.load();
         (role.leader, role.epoch)
     }
 
-    /// Whether other brokers have replicas that this one leads.
+    /// Whether this broker is the leader of a partition that has followers.
     pub fn leads_others(&self) -> bool {
         self.role.load().leading().is_some()
     }
 
-    /// Whether a sync of the log would hold up a commit that involves other brokers. That of a follower which is catching up does not,
-    /// but it counts if its directory `is_degraded`, which has no other samples.
+    /// Whether a sync of the log would delay a commit that involves other brokers. The sync of a follower that is catching up
+    /// does not, but it counts if `is_degraded`, because a degraded directory has no other samples.
     pub(super) fn delays_commits(&self, is_degraded: bool) -> bool {
         let log = self.log();
         let is_awaited = match self.role.load().kind {
@@ -396,21 +399,21 @@ impl Partition {
         is_awaited && self.on_disk_of(&log) < log.log_end_offset()
     }
 
-    /// Looks at the leader's state, if this broker leads others.
+    /// Calls `look` with the leader's state, if this broker is a leader with followers.
     pub fn with_leader<T>(&self, look: impl FnOnce(&Leader) -> T) -> Option<T> {
         let role = self.role.load();
         role.leading().map(|leading| look(&leading.state.lock()))
     }
 
-    /// Changes the leader's state, if this broker leads others.
+    /// Changes the leader's state, if this broker is a leader with followers.
     pub(crate) fn change_leader_state(&self, change: impl FnOnce(&mut Leader)) {
         if let Some(leading) = self.role.load().leading() {
             change(&mut leading.state.lock());
         }
     }
 
-    /// The replica in `rack` that a consumer should rather read from: in sync, one that `serves` what it asks for, and of
-    /// several the one that has most. None where that is the leader, or nothing is to be chosen.
+    /// The preferred read replica for a consumer in `rack`: of the in-sync followers in that rack for which `serves` is true, the
+    /// one with the highest offset. `None` if the leader is in that rack, no follower qualifies, or selection by rack is off.
     pub fn near(&self, rack: &str, serves: impl Fn(&Follower) -> bool) -> Option<i32> {
         let role = self.role.load();
         let leading = role.leading().filter(|leading| leading.view.selects_by_rack())?;
@@ -422,7 +425,7 @@ impl Partition {
         let state = leading.state.lock();
         let in_sync = state.followers().iter().filter(|follower| {
             let broker = brokers.get(&follower.id);
-            // One that was fenced, or restarted, is not there, or not what it was (KAFKA-15390).
+            // Skip a fenced broker, which may be down, and a restarted one, whose offsets are outdated (KAFKA-15390).
             let is_active = broker.is_some_and(|broker| broker.is_active && broker.epoch == follower.broker_epoch);
             is_active && state.isr().contains(&follower.id) && is_there(follower.id) && serves(follower)
         });
@@ -446,10 +449,10 @@ impl Partition {
         })
     }
 
-    /// A replica that knows this leader epoch requests records from `offset` on, with the fetch session that it continues.
+    /// Records a follower's fetch at `offset` in leader epoch `epoch`. `session` is the fetch session that the request continues.
     ///
     /// # Errors
-    /// It is no replica, or not of the newest epoch of its broker; or this broker does not lead.
+    /// The broker is not a replica, its broker epoch is stale, or this broker is not the leader in `epoch`.
     pub fn replica_fetched(
         self: &Arc<Self>,
         epoch: i32,
@@ -485,7 +488,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Records below are deleted for good: on this broker, which leads, and on all in sync, which may lead next.
+    /// The offset below which records are deleted on the leader and on all in-sync replicas, so that no election brings them
+    /// back.
     ///
     /// # Errors
     /// Another broker leads.
@@ -501,15 +505,15 @@ impl Partition {
         Ok(leading.state.lock().deleted_below(own, active))
     }
 
-    /// Follows from what is known of the replicas: moves the high watermark, ends waits, and asks the controller where
-    /// somebody has caught up or fallen behind.
+    /// Acts on the followers' state: advances the high watermark, completes waiting appends, and proposes an ISR change if a
+    /// follower has caught up or fallen behind.
     pub fn update_replicas(self: &Arc<Self>) {
         let role = self.role.load();
         let Some(leading) = role.leading() else { return };
         let proposal = self.around(leading, |around| {
             let committed = leading.state.lock().high_watermark(around);
             if let Some(offset) = committed.filter(|offset| *offset > around.high_watermark) {
-                // Those who wait are told, and that looks at the state: it must not be held.
+                // The leader state must not be locked here, because completing the waiting appends locks it.
                 self.raise_high_watermark(&role, self.limit_to_own_sync(offset));
             }
             let now = Surroundings { high_watermark: self.log().high_watermark(), ..*around };
@@ -533,7 +537,8 @@ impl Partition {
         }
     }
 
-    /// Asks for fewer replicas in sync where writers wait for one that has stopped; whether anybody waits still.
+    /// The periodic check while appends wait for acknowledgement: proposes to remove stalled followers from the ISR. Returns
+    /// whether appends were still waiting.
     pub(crate) fn look_after_waits(self: &Arc<Self>) -> bool {
         let role = self.role.load();
         let Some(leading) = role.leading() else { return false };
@@ -541,7 +546,7 @@ impl Partition {
             return false;
         }
         if self.is_cut_off() {
-            // Clients are to ask the others who leads.
+            // Fail the waiting requests, so that their clients look up the leader at other brokers.
             self.synced(Err(NotDurable::CutOff));
         }
         let propose = |around: &Surroundings<'_>| {
@@ -558,7 +563,7 @@ impl Partition {
         true
     }
 
-    /// The controller's answer to a proposal.
+    /// Applies the controller's response to a proposed ISR change.
     pub fn isr_answered(self: &Arc<Self>, proposal: &Proposal, answer: Answer) {
         let role = self.role.load();
         let Some(leading) = role.leading().filter(|_| role.epoch == proposal.leader_epoch) else { return };
@@ -569,14 +574,15 @@ impl Partition {
         }
     }
 
-    /// Whether a proposal still waits for its answer.
+    /// Whether `proposal` is still pending.
     pub fn is_proposed(&self, proposal: &Proposal) -> bool {
         let role = self.role.load();
         role.epoch == proposal.leader_epoch
             && role.leading().is_some_and(|leading| leading.state.lock().proposed() == Some(proposal))
     }
 
-    /// Where there is no other replica, what was appended is committed; false where there is one by now.
+    /// Raises the high watermark to `end` if this is the only replica. Returns false, and changes nothing, if the role has
+    /// changed.
     pub(super) fn raise_alone(self: &Arc<Self>, location: &Arc<LogLocation>, end: i64) -> bool {
         let stays_alone = self.raising_alone.lock();
         if !matches!(self.role.load().kind, Kind::Alone) {
@@ -593,7 +599,7 @@ impl Partition {
         true
     }
 
-    /// Readers see what is below; acks=all that waited for it is answered.
+    /// Raises the high watermark, unless the role has changed. Notifies consumers, and completes the acks=all requests below it.
     fn raise_high_watermark(self: &Arc<Self>, role: &Arc<Role>, offset: i64) {
         let (role_stays, location) = (self.raising_alone.lock(), self.location.load());
         let is_raised = Arc::ptr_eq(role, &self.role.load()) && location.log.raise_high_watermark(offset);
@@ -605,7 +611,7 @@ impl Partition {
         }
     }
 
-    /// Appends what the leader of `epoch` has sent; returns the log end.
+    /// Appends batches that were fetched from the leader of `epoch`, and returns the log end offset.
     pub fn append_as_follower(
         self: &Arc<Self>,
         epoch: i32,
@@ -644,8 +650,8 @@ impl Partition {
         Ok(end)
     }
 
-    /// Takes over what the leader of `epoch` says of the high watermark and the log start, for a log that holds what came
-    /// with it.
+    /// Adopts the high watermark and the log start offset from a response of the leader of `epoch`. The records of that response
+    /// must already be appended.
     pub fn follow(&self, epoch: i32, high_watermark: i64, log_start: i64) -> Result<(), StorageError> {
         let _stays = self.changing_role.lock();
         if !self.follows_in(epoch) {
@@ -664,7 +670,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Cuts the log where it parts from that of the leader of `epoch`; whether this broker still follows it.
+    /// Truncates the log to `offset`, where it diverges from that of the leader of `epoch`. Returns false, and changes nothing,
+    /// if this broker no longer follows in that epoch.
     pub fn truncate(&self, epoch: i32, offset: i64) -> Result<bool, StorageError> {
         self.truncate_for(epoch, offset, Reason::Diverged)
     }
@@ -681,12 +688,13 @@ impl Partition {
         Ok(follows)
     }
 
-    /// Drops everything: the log of the leader of `epoch` starts at `offset`, beyond the end of this one.
+    /// Discards the whole log and restarts it at `offset`, the log start offset of the leader of `epoch`. Returns false, and
+    /// changes nothing, if this broker no longer follows in that epoch.
     pub fn restart_at(&self, epoch: i32, offset: i64) -> Result<bool, StorageError> {
         self.restart_for(epoch, offset, Reason::Diverged)
     }
 
-    /// [`Partition::restart_at`] for any reason.
+    /// [`Partition::restart_at`] with the reason that the discarded records are listed with.
     pub(crate) fn restart_for(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);
@@ -703,18 +711,18 @@ impl Partition {
     }
 }
 
-/// Why a replica's fetch is refused.
+/// Why a follower's fetch is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplicaRefused {
     /// This broker does not lead.
     #[error(transparent)]
     NotServed(#[from] NotServed),
-    /// It is not taken for a replica.
+    /// The fetching broker is not a replica, or its broker epoch is stale.
     #[error(transparent)]
     Fetch(#[from] FetchRefused),
 }
 
-/// KIP-320: one who knows an older or newer epoch must refresh its metadata first.
+/// KIP-320: rejects a request whose leader epoch is older or newer than this broker's, so that the client refreshes its metadata.
 fn check_epoch(known: i32, epoch: i32) -> Result<(), NotServed> {
     match known {
         known if known < 0 || known == epoch => Ok(()),

@@ -77,8 +77,8 @@ impl Partition {
         self.role.load().is_suspended
     }
 
-    /// Replaces the role, unless that has a later epoch, and returns the previous one. The fence rises first, so that no
-    /// append in the old epoch follows one in the new epoch.
+    /// Replaces the role and returns the previous one, unless the current role has a later epoch. The log's epoch fence is raised
+    /// first, so that no append in the old epoch follows one in the new epoch.
     pub(super) fn set_role(&self, role: Role) -> Option<Arc<Role>> {
         let _role_stays = self.raising_alone.lock();
         if role.epoch < self.leader_epoch() {
@@ -88,7 +88,7 @@ impl Partition {
         Some(self.role.swap(Arc::new(role)))
     }
 
-    /// The role, after any change that has raised the fence so far.
+    /// The current role, after waiting for any role change that has already raised the log's epoch fence.
     pub(super) fn settled_role(&self) -> Arc<Role> {
         let _role_stays = self.raising_alone.lock();
         self.role.load_full()
@@ -104,7 +104,8 @@ impl Partition {
         }
     }
 
-    /// Must follow each rise of the high watermark. If a slow write holds the append lock, a sync thread does it later.
+    /// Advances the last stable offset. Must follow each rise of the high watermark. If a slow write holds the append lock, a
+    /// sync thread does this later.
     #[inline]
     pub(super) fn advance_stable_offset(self: &Arc<Self>, location: &LogLocation) {
         if location.log.has_unreplicated_marker() && !location.try_advance_stable_offset() {

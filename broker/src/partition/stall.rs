@@ -1,4 +1,4 @@
-//! Locks that are held during a write. They are free within microseconds, unless the disk is slow.
+//! Bounded waits for locks that are held during a write. Such a lock is free within microseconds, unless the disk is slow.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

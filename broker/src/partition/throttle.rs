@@ -5,7 +5,7 @@ use std::time::Duration;
 use jackdaw_broker_core::config::Config;
 use parking_lot::Mutex;
 
-/// After so long without a response, what was produced meanwhile counts as backlog.
+/// If a follower has had no response for this long, the records produced meanwhile count as backlog.
 const ALLOWANCE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The limit of this broker's recovery traffic in each direction, in bytes a second.
@@ -14,7 +14,8 @@ pub(crate) fn recovery_rate(config: &Config) -> f64 {
     names.iter().find_map(|name| config.get(name)?.trim().parse().ok()).unwrap_or(f64::MAX)
 }
 
-/// A replica that is catching up gets as much as is produced in addition to the recovery rate, so it catches up at any rate.
+/// Lets a replica that is catching up receive newly produced records on top of the recovery rate, so that it catches up however
+/// fast producers write.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Allowance {
     /// How much of the produced total has been granted, and when. Boxed, because few replicas have it.
@@ -34,24 +35,24 @@ impl Allowance {
 
 #[derive(Debug, Default)]
 struct Bucket {
-    /// Bytes that may pass; below zero after a large answer.
+    /// The bytes that may still be transferred; negative after a large response.
     left: f64,
     at: Duration,
 }
 
-/// What has passed, against a rate. One for each direction of a broker.
+/// A token bucket that limits replication traffic to a rate. A broker has one for each direction.
 #[derive(Debug, Default)]
 pub struct Throttle(Mutex<Bucket>);
 
 impl Throttle {
-    /// Whether something may pass at this rate, in bytes a second.
+    /// Whether more bytes may be transferred at `rate`, in bytes a second.
     pub fn is_open(&self, rate: f64, now: Duration) -> bool {
         let mut bucket = self.0.lock();
         bucket.fill(rate, now);
         bucket.left > 0.0
     }
 
-    /// So much has passed.
+    /// Records that `bytes` were transferred.
     pub fn spend(&self, bytes: usize) {
         self.0.lock().left -= bytes as f64;
     }
@@ -61,7 +62,7 @@ impl Bucket {
     fn fill(&mut self, rate: f64, now: Duration) {
         let since = now.saturating_sub(self.at).as_secs_f64();
         self.at = now;
-        // A second's worth may be saved up.
+        // The bucket holds at most one second's worth of bytes.
         self.left = (self.left + rate * since).min(rate);
     }
 }

@@ -5,7 +5,7 @@ use std::ops::{AddAssign, Index};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What is counted. As in Kafka, a request counts once for each of its partitions.
+/// The kinds of traffic counter. As in Kafka, a request counts once for each of its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flow {
     /// Bytes of batches appended as the leader.
@@ -26,7 +26,7 @@ pub(crate) enum Flow {
 
 const FLOWS: usize = Flow::FailedFetchRequests as usize + 1;
 
-/// Where a client or a follower is, compared with this broker.
+/// The rack of a client or a follower, compared with this broker's rack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Locality {
     SameRack,
@@ -34,7 +34,7 @@ pub(crate) enum Locality {
     Unknown,
 }
 
-/// Why bytes were exchanged with it.
+/// Why bytes were exchanged with a client or a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
     Produce,
@@ -49,14 +49,14 @@ pub(crate) enum Cause {
 }
 
 const CAUSES: usize = Cause::DisklessPointers as usize + 1;
-/// The bytes of each cause for other racks, then those for unknown racks.
+/// The number of transfer counters: one for each cause for other racks, then one for each cause for unknown racks.
 const TRANSFERS: usize = 2 * CAUSES;
 
 /// The counters of one topic.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     flows: [AtomicU64; FLOWS],
-    /// Allocated with the first byte, so idle topics and brokers without a rack have none.
+    /// The cross-rack byte counters. Allocated on first use, so idle topics and brokers without a rack have none.
     transfers: OnceLock<Box<[AtomicU64; TRANSFERS]>>,
 }
 

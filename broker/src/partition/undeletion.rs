@@ -1,8 +1,9 @@
 //! Aborts the transactions that were open in a log when its topic was deleted. Their coordinators skipped their markers.
 //!
-//! This precedes a leader's first append: a producer's next transaction would otherwise continue the open one, and both would
-//! get the same result. The log's epochs identify them, so each new leader completes what its predecessor did not replicate.
-//! The coordinators abort the transactions that are still running (`txn::Shard::abort_interrupted`).
+//! This precedes a leader's first append: a producer's next transaction would otherwise continue the open one, and both would get
+//! the same result. The log's leader epochs identify these transactions, so each new leader aborts those whose markers its
+//! predecessor did not replicate. The coordinators abort the transactions that are still running
+//! (`txn::Shard::abort_interrupted`).
 
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_protocol::records::{Batch, EndTransactionMarker};
@@ -23,7 +24,8 @@ impl Partition {
         (!has_led && is_writable).then_some(epoch)
     }
 
-    /// Appends the markers in `leader_epoch`, to an idle log. After `None`, the replica must not lead yet.
+    /// Appends the abort markers in `leader_epoch`, to an idle log. Returns `None` on failure; the replica must then not lead
+    /// yet.
     pub(super) fn abort_interrupted_transactions(
         &self,
         view: &View,

@@ -17,29 +17,29 @@ use parking_lot::Mutex;
 
 pub(crate) mod legacy;
 
-/// Why the records of a batch are not taken.
+/// Why the records of a produced batch are rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IntakeError {
-    /// The records do not unpack, or are no records.
+    /// The records cannot be decompressed or parsed.
     #[error("{0}")]
     Malformed(DecodeError),
-    /// They unpack to more than is allowed.
+    /// The decompressed records exceed the size limit.
     #[error(
         "the records decompress to more than {max} bytes: send smaller batches{}",
         if *uncompressed { ", or raise max.message.bytes, which also bounds what is stored uncompressed" } else { "" }
     )]
     Unpacked {
-        /// The bound.
+        /// The size limit, in bytes.
         max: usize,
-        /// It is that of the batch as it would be stored.
+        /// Whether the limit is `max.message.bytes`, because the topic stores its batches uncompressed.
         uncompressed: bool,
     },
-    /// In the topic's codec the batch is larger than a batch may be.
+    /// After recompression with the topic's codec, the batch exceeds `max.message.bytes`.
     #[error(
         "the batch has {size} bytes after its compression with {codec} (compression.type), max.message.bytes is {max}"
     )]
     Repacked {
-        /// Its size then.
+        /// The size of the recompressed batch.
         size: usize,
         /// The topic's codec.
         codec: Codec,
@@ -49,32 +49,32 @@ pub enum IntakeError {
     /// The codec failed.
     #[error(transparent)]
     Codec(CompressionError),
-    /// Some records are refused, and the batch with them. The faults are the first of `count`, in order.
+    /// Some records are invalid, so the whole batch is rejected.
     #[error("One or more records have been rejected due to {count} record errors in total; the first: {}", faults.first().map_or("", |fault| fault.reason.as_str()))]
     Records {
-        /// The first of them.
+        /// The first invalid records, in order.
         faults: Vec<RecordFault>,
-        /// How many there are.
+        /// The total number of invalid records.
         count: usize,
-        /// A timestamp is among what is wrong.
+        /// Whether any record has an invalid timestamp.
         timestamps: bool,
     },
 }
 
-/// A record that is refused.
+/// An invalid record in a produced batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordFault {
-    /// Its place in the batch.
+    /// The record's index in the batch.
     pub index: usize,
-    /// Why.
+    /// Why the record is invalid.
     pub reason: String,
 }
 
-/// Large batches are unpacked one at a time, so that many of them at once cannot take all memory.
+/// Large batches are decompressed one at a time under this lock, so that concurrent ones cannot exhaust the memory.
 pub(crate) static LARGE: Mutex<()> = Mutex::new(());
 
-/// The batch as the topic stores it, its records checked; `None` if that takes so long, or so much memory, that it is
-/// better done by [`take_in`] where nobody else waits.
+/// Validates a batch on a request worker, and returns it as the topic stores it. `None` if that needs too much time or memory;
+/// the caller must then run [`take_in`] on a thread that may block.
 pub fn take_in_at_once(batch: &Batch, config: &TopicConfig, now_ms: i64) -> Option<Result<Batch, IntakeError>> {
     let max = limits::UNPACKED_INLINE_BYTES;
     if batch.size_in_bytes() > max
@@ -88,7 +88,7 @@ pub fn take_in_at_once(batch: &Batch, config: &TopicConfig, now_ms: i64) -> Opti
     }
 }
 
-/// The batch as the topic stores it, its records checked.
+/// Validates a batch of any size, and returns it as the topic stores it.
 pub fn take_in(batch: &Batch, config: &TopicConfig, now_ms: i64) -> Result<Batch, IntakeError> {
     let max = limits::UNPACKED_BATCH_BYTES.max(config.max_message_bytes);
     let (batch, is_numbered) = check(batch, config, now_ms, max)?;
@@ -103,12 +103,12 @@ fn is_too_large(error: &DecodeError) -> bool {
     matches!(error, DecodeError::Compression(CompressionError::TooLarge { .. }))
 }
 
-/// The codec that the topic asks for with its level, where it is not the batch's own.
+/// The codec and level that the topic's `compression.type` requires, if that codec differs from the batch's.
 pub(crate) fn target(batch: &Batch, config: &TopicConfig) -> Option<(Codec, Option<i32>)> {
     let (codec, level) = match config.compression_type {
         CompressionType::Producer => return None,
         CompressionType::Uncompressed => (Codec::None, None),
-        // -1 is zlib's own default.
+        // A level of -1 selects zlib's default.
         CompressionType::Gzip => (Codec::Gzip, Some(config.compression_gzip_level).filter(|&level| level >= 0)),
         CompressionType::Snappy => (Codec::Snappy, None),
         CompressionType::Lz4 => (Codec::Lz4, Some(config.compression_lz4_level)),
@@ -117,8 +117,8 @@ pub(crate) fn target(batch: &Batch, config: &TopicConfig) -> Option<(Codec, Opti
     (codec != own_codec(batch)).then_some((codec, level))
 }
 
-/// Walks over the records, which may unpack to `max` bytes; the batch with their largest timestamp in its head, and
-/// whether they count from 0.
+/// Validates the records, which may decompress to at most `max` bytes. Returns the batch with the correct maximum timestamp in
+/// its header, and whether its offset deltas count up from 0.
 fn check(batch: &Batch, config: &TopicConfig, now_ms: i64, max: usize) -> Result<(Batch, bool), IntakeError> {
     if is_trusted(batch, config) {
         return Ok((batch.clone(), true));
@@ -155,15 +155,16 @@ fn check(batch: &Batch, config: &TopicConfig, now_ms: i64, max: usize) -> Result
     }
 }
 
-/// The batch with records that count from 0. Consumers go by the offset of each: of records that share one they would
-/// pass over all but the first, and behind one that is too large over those of the next batch.
+/// Rewrites the batch with offset deltas that count up from 0. Consumers track each record's offset: they would skip all but the
+/// first of records that share an offset, and after an offset that is too large they would skip records of the next batch.
 fn renumber(batch: &Batch, max: usize) -> Result<Batch, IntakeError> {
     let _alone = LARGE.lock();
     let numbered = records(batch, max).and_then(|decoded| decoded.renumbered()).map_err(IntakeError::Malformed)?;
     repack(&numbered, own_codec(batch), None, batch.header().max_timestamp()).map_err(IntakeError::Codec)
 }
 
-/// Whether `log.check.compressed.records` lets the batch pass, and nothing else asks for its records.
+/// Whether the scan can be skipped: the batch is compressed, `log.check.compressed.records` is false, and no other check needs
+/// its records.
 fn is_trusted(batch: &Batch, config: &TopicConfig) -> bool {
     !config.check_compressed_records
         && own_codec(batch) != Codec::None
@@ -172,7 +173,7 @@ fn is_trusted(batch: &Batch, config: &TopicConfig) -> bool {
         && !batch.header().is_unlabelled()
 }
 
-/// What is wrong with a record that is refused.
+/// The error message for an invalid record.
 #[cold]
 fn reason(index: i32, record: &RecordMark, times: &std::ops::RangeInclusive<i64>) -> String {
     if !times.contains(&record.timestamp) && record.timestamp != -1 {
@@ -183,7 +184,7 @@ fn reason(index: i32, record: &RecordMark, times: &std::ops::RangeInclusive<i64>
     }
 }
 
-/// The batch in the codec that the topic asks for.
+/// Recompresses the batch if the topic's `compression.type` requires another codec.
 fn pack(batch: Batch, config: &TopicConfig) -> Result<Batch, IntakeError> {
     let Some((codec, level)) = target(&batch, config) else { return Ok(batch) };
     let uncompressed = codec == Codec::None;

@@ -1,4 +1,4 @@
-//! What partitions need to know of the cluster, and where they put what the controller is to be asked.
+//! The cluster state that partitions read, and the queues of their requests to the controller and to background tasks.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, AtomicUsize, Ordering};
@@ -31,21 +31,21 @@ const LONG_HIGH_WATERMARK_PAUSE: Duration = Duration::from_millis(100);
 /// A registered broker, as leaders see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerView {
-    /// Its broker epoch.
+    /// The broker epoch.
     pub epoch: i64,
-    /// It may be in sync, and be read from: neither fenced nor about to stop.
+    /// Whether the broker may be in an ISR and serve reads: it is neither fenced nor shutting down.
     pub is_active: bool,
     /// `broker.rack`.
     pub rack: Option<String>,
 }
 
-/// How a broker treats clients, by what it knows of its own replacement as a leader.
+/// How a broker treats clients, depending on whether other brokers may have replaced it as a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientAccess {
     Open,
-    /// It reaches no other node: it may be replaced, or the only one left.
+    /// The broker reaches no other node: it may have been replaced, or be the only one left.
     Isolated,
-    /// It is replaced, and its metadata does not show that.
+    /// The broker has been replaced as a leader, but its own metadata does not show that yet.
     Closed,
 }
 
@@ -64,7 +64,7 @@ impl ClientAccess {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct DiscardedAcks {
     pub(crate) records: u64,
-    /// The monotonic time of the last ones.
+    /// The monotonic time when such records were last discarded.
     pub(crate) last_at: Duration,
 }
 
@@ -73,19 +73,20 @@ pub type Brokers = HashMap<i32, BrokerView>;
 
 /// A change of in-sync replicas that waits to be sent.
 pub struct IsrRequest {
-    /// Whose.
+    /// The partition whose ISR is to change.
     pub partition: Weak<Partition>,
-    /// What is asked for.
+    /// The proposed ISR change.
     pub proposal: Proposal,
 }
 
-/// What partitions are to do since somebody asked last, by topic id and partition.
+/// The role changes that the replication task has not taken yet, by topic id and partition index.
 type RoleTasks = HashMap<(Uuid, i32), (Arc<Partition>, RoleTask)>;
 
-/// Replicas that could not take something for want of space, by topic id and partition, with the leader epoch of then.
+/// The replicas that a full disk or a failed upload blocks, by topic id and partition index, with the leader epoch at that time.
 type Full = HashMap<(Uuid, i32), (Arc<Partition>, i32)>;
 
-/// Leaders whose followers are stalled by a corrupt batch, by topic id and partition, with the leader epoch and its offset.
+/// Leaders whose followers are stalled by a corrupt batch, by topic id and partition, with the leader epoch and the batch's
+/// offset.
 type CorruptBatches = HashMap<(Uuid, i32), (Arc<Partition>, i32, i64)>;
 
 /// What partitions see of the cluster. One for each broker.
@@ -96,11 +97,11 @@ pub struct View {
     node_epoch: AtomicI64,
     clock: Arc<Clock>,
     lag_max: Duration,
-    /// `u64::MAX` if slow replicas are not removed.
+    /// `replica.stall.time.max.ms`, or `u64::MAX` if slow replicas are not removed.
     stall_max_ms: AtomicU64,
     client_access: AtomicU8,
     session: Duration,
-    /// In milliseconds of the monotonic clock.
+    /// Until when the controller's last confirmation of this broker is valid, in milliseconds of the monotonic clock.
     heard_until: AtomicU64,
     selects_by_rack: bool,
     brokers: ArcSwap<Brokers>,
@@ -113,35 +114,35 @@ pub struct View {
     has_isr_requests: Notify,
     role_tasks: Mutex<RoleTasks>,
     has_role_tasks: Notify,
-    /// Tiered partitions whose logs are not in line with their heads.
+    /// The tiered partitions whose local logs must be reconciled with their heads, which describe their tiered records.
     tier_steps: Mutex<Vec<Weak<Partition>>>,
     has_tier_steps: Notify,
     /// Diskless partitions whose followers wait for an upload.
     pub(crate) uploads: UploadQueue<Weak<Partition>>,
-    /// Of what this broker sends to replicas that are throttled.
+    /// The throttle for the bytes that this broker sends to throttled replicas.
     pub(crate) sent: Throttle,
-    /// Of the recovery traffic in each direction.
+    /// The throttles for the recovery traffic that this broker sends and receives.
     pub(crate) recovery_sent: Throttle,
     pub(crate) recovery_received: Throttle,
     /// Partitions that this broker leads and where writers wait for followers.
     waited_for: Mutex<Vec<Arc<Partition>>>,
     has_waits: Notify,
-    /// Brokers that do not answer this one, which follows them.
+    /// The leaders that do not respond to this broker's fetches.
     missed: Mutex<BTreeSet<i32>>,
     /// When the last Fetch request of each follower arrived.
     last_requests: Mutex<HashMap<i32, Duration>>,
     discarded_acks: Mutex<DiscardedAcks>,
-    /// Since then the controller has not answered a heartbeat, in milliseconds of the monotonic clock; 0 if it has.
+    /// When the oldest heartbeat without a response was sent, in milliseconds of the monotonic clock; 0 if there is none.
     unanswered_since: AtomicU64,
     full: Mutex<Full>,
     has_full: Notify,
     corrupt_batches: Mutex<CorruptBatches>,
-    /// The log of a follower starts elsewhere than before.
+    /// Notified when a follower reports a new log start offset.
     pub(crate) log_starts: Notify,
 }
 
 impl View {
-    /// A cluster of which nothing is known yet.
+    /// Creates a view that knows no brokers yet.
     pub fn new(config: &Config, clock: Arc<Clock>) -> Arc<View> {
         Arc::new(View {
             node: config.node_id,
@@ -182,30 +183,30 @@ impl View {
         })
     }
 
-    /// This broker.
+    /// This broker's node id.
     pub fn node(&self) -> i32 {
         self.node
     }
 
-    /// This start of the process.
+    /// The incarnation id, which is new at each startup of the process.
     pub fn incarnation(&self) -> Uuid {
         self.incarnation
     }
 
-    /// Whether the metadata still speak of an earlier start of this broker. It leads the partitions of that life no more,
-    /// for it may have lost what it had not synced, and a leader that goes on in the same epoch makes another history of
-    /// it: followers that still have the first one would not notice.
+    /// Whether `image` still has this broker's registration from before its restart. The broker must then not lead any partition:
+    /// it may have lost unsynced records, and if it appended others in the same leader epoch, its followers could not detect the
+    /// divergence.
     pub fn is_of_former_life(&self, image: &Image) -> bool {
         let own = image.brokers.get(&self.node);
         own.is_some_and(|own| own.registration.incarnation != self.incarnation)
     }
 
-    /// The same, of the metadata that were learned last.
+    /// Whether the last applied metadata still has this broker's registration from before its restart.
     pub fn is_in_former_life(&self) -> bool {
         self.in_former_life.load(Ordering::Acquire)
     }
 
-    /// The epoch that this broker is registered with; -1 before.
+    /// This broker's current broker epoch; -1 before its registration.
     pub fn node_epoch(&self) -> i64 {
         self.node_epoch.load(Ordering::Acquire)
     }
@@ -215,36 +216,37 @@ impl View {
         self.clock.monotonic()
     }
 
-    /// A controller on another node let this broker go on, by a heartbeat that was sent `at`: for a while from then on, it makes
-    /// nobody else leader because this broker is not heard, or is missed.
+    /// Records that the controller confirmed this broker, in response to a request that was sent `at`. For a short lease from
+    /// that time, the controller does not replace this broker as a leader for being unresponsive.
     pub(crate) fn heard(&self, at: Duration) {
         let until = u64::try_from((at + self.session.min(SURE_FOR)).as_millis()).unwrap_or(u64::MAX);
         self.heard_until.fetch_max(until, Ordering::AcqRel);
     }
 
-    /// Whether that while lasts. Not after a freeze, of which this process cannot know by itself.
+    /// Whether the lease from the controller's last confirmation is still valid. It expires during a freeze, which this process
+    /// could not otherwise detect.
     pub fn is_heard(&self) -> bool {
         self.clock.monotonic().as_millis() < u128::from(self.heard_until.load(Ordering::Acquire))
     }
 
-    /// A heartbeat was sent `at`.
+    /// Records that a heartbeat was sent to the controller at the time `at`.
     pub(crate) fn asks_controller(&self, at: Duration) {
         let at = u64::try_from(at.as_millis()).unwrap_or(u64::MAX).max(1);
         let _ = self.unanswered_since.compare_exchange(0, at, Ordering::AcqRel, Ordering::Relaxed);
     }
 
-    /// And was answered.
+    /// Records that the controller has responded to a heartbeat.
     pub(crate) fn controller_answered(&self) {
         self.unanswered_since.store(0, Ordering::Release);
     }
 
-    /// Whether the controller is silent: it leaves heartbeats without an answer, or there is none.
+    /// Whether heartbeats have had no response for too long, because the controller is unreachable or there is none.
     pub(crate) fn is_unanswered(&self) -> bool {
         let since = self.unanswered_since.load(Ordering::Acquire);
         since > 0 && self.clock.monotonic().saturating_sub(Duration::from_millis(since)) >= SILENCE
     }
 
-    /// A replica here cannot take more: its disk is full. The controller hears of it at once.
+    /// Records that a replica is blocked, as by a full disk, and triggers an immediate report to the controller.
     pub(crate) fn tell_full(&self, partition: &Arc<Partition>) {
         let (key, epoch) = ((partition.topic_id(), partition.index()), partition.leader_epoch());
         let before = self.full.lock().insert(key, (partition.clone(), epoch));
@@ -253,15 +255,16 @@ impl View {
         }
     }
 
-    /// Returns when there is one more such replica.
+    /// Waits until another replica is reported as blocked, by a full disk or by corruption.
     pub(crate) async fn new_full_partition(&self) {
         self.has_full.notified().await;
     }
 
-    /// Replicas that cannot take more or cannot upload, and that `count` for others.
+    /// The replicas that are still blocked by a full disk or cannot upload, and for which `counts` is true.
     pub(crate) fn full_partitions(&self, counts: impl Fn(Uuid, i32) -> bool) -> Vec<(Uuid, i32)> {
         let mut full = self.full.lock();
-        // Under another leader it may lack nothing. If it does, it says so again.
+        // Drop the entries of earlier leader epochs: under a new leader the replica may need no space, and otherwise reports
+        // again.
         full.retain(|(id, index), (partition, epoch)| {
             let is_blocked =
                 partition.flusher().dir().is_full() || (partition.is_leader() && partition.tier().blocks_uploads());
@@ -278,7 +281,7 @@ impl View {
         before.is_none_or(|(_, before, _)| before != epoch)
     }
 
-    /// The partitions that this broker still leads with such a batch, and whether it blocks their high watermark.
+    /// The partitions that this broker still leads with a corrupt batch, and whether that batch blocks the high watermark.
     pub(crate) fn corrupt_leaders(&self) -> Vec<((Uuid, i32), bool)> {
         let mut batches = self.corrupt_batches.lock();
         batches.retain(|_, (partition, epoch, offset)| {
@@ -291,8 +294,8 @@ impl View {
             .collect()
     }
 
-    /// How long after it was asked for records by a follower a leader may take that for a sign that it leads still: much
-    /// longer than a follower waits between two, much less than a session.
+    /// For how long a follower's fetch proves that this broker is still the leader: longer than the interval between two fetches,
+    /// and much shorter than the broker session timeout.
     pub(crate) fn asked_within(&self) -> Duration {
         limits::FOLLOWERS_ASK_WITHIN.min(self.session / 2)
     }
@@ -307,7 +310,7 @@ impl View {
         Duration::from_millis(self.stall_max_ms.load(Ordering::Relaxed))
     }
 
-    /// `None` if slow replicas are not removed.
+    /// Sets `replica.stall.time.max.ms`; `None` if slow replicas are not removed.
     pub(crate) fn set_stall_max(&self, stall_max: Option<Duration>) {
         self.stall_max_ms.store(millis_or_max(stall_max), Ordering::Relaxed);
     }
@@ -337,12 +340,12 @@ impl View {
         if self.selects_by_rack { limits::HIGH_WATERMARK_PAUSE } else { LONG_HIGH_WATERMARK_PAUSE }
     }
 
-    /// The largest batch that any broker takes for a topic that has no `max.message.bytes` of its own.
+    /// The largest batch that any broker accepts for a topic that has no `max.message.bytes` of its own.
     pub fn largest_batch(&self) -> usize {
         self.largest_batch.load(Ordering::Relaxed)
     }
 
-    /// The brokers as of now.
+    /// The registered brokers, as of the last applied metadata.
     pub fn brokers(&self) -> Guard<Arc<Brokers>> {
         self.brokers.load()
     }
@@ -391,7 +394,7 @@ impl View {
         self.has_isr_requests.notify_one();
     }
 
-    /// Waits until the controller has to be asked something, and takes all of it.
+    /// Waits until ISR changes are queued for the controller, and takes all of them.
     pub async fn isr_requests(&self) -> Vec<IsrRequest> {
         loop {
             let asked = self.has_isr_requests.notified();
@@ -403,7 +406,7 @@ impl View {
         }
     }
 
-    /// What the controller is to be asked now.
+    /// Takes the queued ISR changes, without waiting.
     pub fn isr_requests_now(&self) -> Vec<IsrRequest> {
         std::mem::take(&mut *self.isr_requests.lock())
     }
@@ -434,8 +437,8 @@ impl View {
         self.has_waits.notify_one();
     }
 
-    /// Looks after writers that wait for followers; returns once there are any, and whether this broker may not lead any more what
-    /// they write to.
+    /// Waits until some partition has appends that wait for followers, then checks those partitions for stalled followers.
+    /// Returns whether this broker's leadership of any of them is unconfirmed.
     pub(crate) async fn look_after_waits(&self) -> bool {
         loop {
             let waited = self.has_waits.notified();
@@ -450,13 +453,13 @@ impl View {
         }
     }
 
-    /// A broker that this one follows does not answer, or does so again; whether that is news.
+    /// Records whether a leader that this broker fetches from is unresponsive. Returns whether that has changed.
     pub(crate) fn miss(&self, broker: i32, is_missed: bool) -> bool {
         let mut missed = self.missed.lock();
         if is_missed { missed.insert(broker) } else { missed.remove(&broker) }
     }
 
-    /// Brokers that do not answer this one, which follows them.
+    /// The leaders that do not respond to this broker's fetches.
     pub(crate) fn missed(&self) -> Vec<i32> {
         self.missed.lock().iter().copied().collect()
     }
@@ -474,12 +477,12 @@ impl View {
         *discarded = DiscardedAcks { records: discarded.records + records, last_at: self.now() };
     }
 
-    /// Since startup.
+    /// The acks=1 records that this broker has acknowledged and then discarded, since startup.
     pub(crate) fn discarded_acks(&self) -> DiscardedAcks {
         *self.discarded_acks.lock()
     }
 
-    /// Waits until roles have changed, and takes all that partitions are to do now.
+    /// Waits until roles have changed, and takes the latest task of each affected partition.
     pub async fn role_tasks(&self) -> Vec<(Arc<Partition>, RoleTask)> {
         loop {
             let changed = self.has_role_tasks.notified();
@@ -496,7 +499,7 @@ fn millis_or_max(time: Option<Duration>) -> u64 {
     time.and_then(|it| it.as_millis().try_into().ok()).unwrap_or(u64::MAX)
 }
 
-/// `replica.selector.class` names Kafka's selector by racks, the one that there is.
+/// Whether `replica.selector.class` names Kafka's `RackAwareReplicaSelector`, the only supported selector.
 fn selects_by_rack(class: Option<&str>) -> bool {
     class.is_some_and(|class| class.rsplit('.').next() == Some("RackAwareReplicaSelector"))
 }

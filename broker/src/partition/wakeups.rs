@@ -1,8 +1,8 @@
 //! Delays wakeups to the end of a request, so that the request is the unit of work.
 //!
-//! Without that, the first partition of a request would wake a follower, a consumer or the sync thread, which would take that one
-//! alone and leave the others for a second round. Only the wakeup is delayed: every change is visible at once, and whatever is
-//! awake for another reason handles it.
+//! Otherwise the first partition of a request would wake a follower, a consumer or the sync thread, which would handle that
+//! partition alone and leave the others for a second round. Only the wakeup is delayed: every change is visible at once, and a
+//! task that is already awake handles it.
 
 use std::cell::RefCell;
 use std::marker::PhantomData;
@@ -18,8 +18,8 @@ struct Delayed {
     wakers: Vec<Waker>,
 }
 
-/// While one exists, the wakeups of this thread are delayed. They are delivered when the outermost one is dropped, so it must not
-/// span an await.
+/// A guard that delays the wakeups which this thread issues. They are delivered when the outermost guard is dropped, so a guard
+/// must not be held across an await.
 pub(crate) struct Wakeups(PhantomData<*const ()>);
 
 impl Wakeups {
@@ -62,7 +62,7 @@ pub(super) fn wake_task(waker: Waker) {
     });
 }
 
-/// The same for a fetch or a sync thread.
+/// Wakes a fetch or a sync thread, at once or when this thread's `Wakeups` guard is dropped.
 pub(super) fn wake<T: Wake + Send + Sync + 'static>(sleeper: &Arc<T>) {
     wake_task(Waker::from(sleeper.clone()));
 }

@@ -21,7 +21,7 @@ const WATCHDOG_INTERVAL: Duration = Duration::from_millis(50);
 const PARKED: u8 = 0;
 /// No append has begun since the watchdog's last check.
 const QUIET: u8 = 1;
-/// An append has begun since that check.
+/// An append has begun since the watchdog's last check.
 const ACTIVE: u8 = 2;
 
 /// The workers share the limit in stripes of this size, so that the appends of many cores do not update one counter.
@@ -33,7 +33,7 @@ thread_local! {
     static THREAD: usize = NEXT_THREAD.fetch_add(1, Ordering::Relaxed);
 }
 
-/// A part of the limit, in its own cache line.
+/// One share of the limit on concurrently appending workers, with its counter in its own cache line.
 #[repr(align(128))]
 pub(super) struct Stripe {
     limit: usize,
@@ -65,7 +65,8 @@ pub(crate) struct Workers {
 }
 
 impl Workers {
-    /// For the current runtime, with its watchdog. Outside a runtime, this is [`Workers::unlimited`].
+    /// Creates the counters for the current runtime, and starts their watchdog. Outside a runtime, this is
+    /// [`Workers::unlimited`].
     pub(crate) fn start(supervisor: &Arc<Supervisor>) -> std::io::Result<Arc<Workers>> {
         let Ok(runtime) = Handle::try_current() else { return Ok(Workers::unlimited()) };
         let workers = Workers::with_limit(runtime.metrics().num_workers() - 1);
@@ -76,7 +77,7 @@ impl Workers {
         Ok(workers)
     }
 
-    /// For callers that append on their own threads.
+    /// An instance without a limit or a watchdog, for callers that append on their own threads.
     pub(crate) fn unlimited() -> Arc<Workers> {
         Workers::with_limit(usize::MAX)
     }
@@ -94,7 +95,8 @@ impl Workers {
         self.limit.div_ceil(2).max(3)
     }
 
-    /// `None` if the calling worker may not append. Otherwise it must call [`Stripe::leave`] afterwards.
+    /// Counts the calling worker as appending; it must call [`Stripe::leave`] afterwards. `None` if too many workers are
+    /// appending.
     pub(super) fn enter(&self) -> Option<&Stripe> {
         let (before, from_own) = self.stripes.split_at(THREAD.with(|thread| *thread) % self.stripes.len());
         let stripe = from_own.iter().chain(before).find(|stripe| stripe.enter())?;

@@ -1,6 +1,6 @@
 use super::*;
 
-/// After a turn of the journal that has left so many logs.
+/// A scheduler whose journal job has left `count` logs that need a flush.
 fn with_left(count: usize) -> Turns<usize> {
     let mut turns = Turns::default();
     turns.ask(0);

@@ -19,7 +19,7 @@ fn append(partition: &Partition) {
     out.remove(0).unwrap();
 }
 
-/// A partition alone in its directory, with settings of its own.
+/// A partition in its own log directory, with these topic settings.
 fn partition_with(dir: &std::path::Path, settings: &[(&str, &str)]) -> Arc<Partition> {
     let own = settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let config = Arc::new(TopicConfig::resolve(&own, &Config::default()));
@@ -63,7 +63,7 @@ fn what_nobody_waits_for_is_synced_when_flush_ms_is_over() {
     partition.flusher().stop();
 }
 
-/// Appends one record and waits until it is acknowledged; whether the journal alone has it then.
+/// Appends one record and waits until it is acknowledged. Returns whether it was synced through the journal, without a flush.
 fn is_journaled(partition: &Arc<Partition>) -> bool {
     partition.flusher().dir().run_checkpointer().unwrap();
     produce(partition);

@@ -2,7 +2,7 @@
 use super::*;
 use proptest::prelude::*;
 
-/// The epoch of each record.
+/// A model log that stores only the leader epoch of each record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Model {
     start: i64,
@@ -19,7 +19,7 @@ impl Model {
         self.epochs.last().copied().unwrap_or(-1)
     }
 
-    /// What a leader in `current` answers a follower at `offset`, whose last record is of `last_epoch` (KIP-595).
+    /// The diverging epoch that a leader in epoch `current` returns for a fetch at `offset` with `last_epoch` (KIP-595).
     fn divergence(&self, current: i32, last_epoch: i32, offset: i64) -> Option<(i32, i64)> {
         if last_epoch < 0 {
             return None;
@@ -62,14 +62,14 @@ fn fine() -> Answer {
 
 #[test]
 fn what_lies_above_the_high_watermark_is_kept_where_the_epochs_agree() {
-    // KIP-101: a follower that was restarted, with a high watermark that lags, must not cut what may be acknowledged.
+    // KIP-101: a restarted follower whose high watermark lags must not truncate records that may be acknowledged.
     let log = Model::of(&[(1, 10)]);
     assert_eq!(judge(&fine(), &log, 0), NextStep::Append);
 }
 
 #[test]
 fn the_high_watermark_is_not_taken_over_from_an_answer_that_found_a_divergence() {
-    // KAFKA-14704. Only `Append` takes it over; a divergence leads elsewhere, whatever else the answer holds.
+    // KAFKA-14704. Only `Append` adopts the leader's high watermark, and a response with a divergence never results in `Append`.
     let log = Model::of(&[(1, 5), (2, 5)]);
     let diverging = Answer { diverging: Some((1, 7)), high_watermark: 9, ..fine() };
     assert_eq!(judge(&diverging, &log, 0), NextStep::Truncate(5));
@@ -112,7 +112,7 @@ fn a_follower_below_the_leaders_log_start_goes_on_there() {
 
 #[test]
 fn what_a_leader_has_deleted_is_not_kept_where_the_logs_may_have_parted_in_it() {
-    // The leader's epoch 0 ended at 5, and of that it knows only that it ended before 8.
+    // The leader's epoch 0 ended at offset 5, but its log starts at 8, so it can report only 8 as the end of that epoch.
     let diverging = Answer { diverging: Some((0, 8)), log_start: 8, ..fine() };
     let mut log = Model::of(&[(0, 9)]);
     assert_eq!(judge(&diverging, &log, 7), NextStep::RestartAt(8));
@@ -132,7 +132,7 @@ fn a_newer_leader_is_heard_of_from_the_metadata_only() {
     assert_eq!(judge(&unknown, &Model::of(&[(1, 1)]), 0), NextStep::BackOff);
 }
 
-/// A log of some epochs: what leaders have appended, each in its own epoch, on top of a common beginning.
+/// Generates a follower's and a leader's log with a common prefix and different epochs after it, and the length of that prefix.
 fn histories() -> impl Strategy<Value = (Model, Model, usize)> {
     let runs = || prop::collection::vec((1usize..4, any::<bool>()), 0..6);
     (prop::collection::vec(1usize..4, 0..4), runs(), runs()).prop_map(|(common, ours, theirs)| {
@@ -144,7 +144,7 @@ fn histories() -> impl Strategy<Value = (Model, Model, usize)> {
         }
         let at = shared.epochs.len();
         let (mut log, mut leader) = (shared.clone(), shared);
-        // An epoch has one leader: each is in one of the two logs.
+        // An epoch has only one leader, so each later epoch appears in only one of the two logs.
         for (i, (count, skip)) in ours.into_iter().enumerate() {
             let epoch = epoch + 1 + 2 * i as i32 + i32::from(skip) * 20;
             if epoch >= log.last_epoch() {

@@ -6,30 +6,31 @@ use jackdaw_broker_core::limits;
 
 use super::{Follower, Leader};
 
-/// When acks=1 stops waiting for the ISR, unless the handover is prolonged. It covers the commit of the change on a busy disk.
+/// The time after which a handover expires unless it is prolonged, and acks=1 stops waiting for the ISR. It is long enough to
+/// commit the leader change on a busy disk.
 const EXPIRY: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Handover {
-    /// No later record was acknowledged without the ISR.
+    /// The offset that followers must reach. No later record was acknowledged without the ISR.
     offset: i64,
     began_at: Duration,
     expires_at: Duration,
 }
 
-/// How far the replicas that could be elected have come.
+/// The progress of a handover: whether the followers that could be elected have all acknowledged records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HandoverState {
-    /// Each has all acknowledged records.
+    /// Every electable follower has all acknowledged records.
     Complete,
-    /// One that lacks some is still sending requests.
+    /// A follower lacks acknowledged records, but is still sending requests.
     CatchingUp,
-    /// Those that lack some are silent, or are behind by `replica.lag.time.max.ms`.
+    /// The followers that lack records have stopped sending requests, or have not caught up within `replica.lag.time.max.ms`.
     Failed,
 }
 
 impl Leader {
-    /// Begins a handover at `offset`, or prolongs the current one at its own. `end` is the log end offset.
+    /// Begins a handover at `offset`, or prolongs the current handover, which keeps its offset. `end` is the log end offset.
     pub(in crate::partition) fn hand_over(
         &mut self,
         (offset, end): (i64, i64),

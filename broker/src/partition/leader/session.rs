@@ -1,4 +1,4 @@
-//! What a follower's fetch session shows about all of its partitions at once, so that a request need not visit idle ones.
+//! The request times of a follower's fetch session. They apply to all of its partitions, so a request need not visit idle ones.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

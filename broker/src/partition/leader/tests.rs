@@ -7,7 +7,7 @@ fn at(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// Brokers 1 to 9, each in the epoch of ten times its id.
+/// Every broker is active, with a broker epoch of ten times its id.
 fn all_active(id: i32) -> Option<i64> {
     Some(i64::from(id) * 10)
 }
@@ -40,7 +40,7 @@ fn the_high_watermark_is_the_least_offset_that_all_in_sync_replicas_have_on_thei
 
 #[test]
 fn below_min_isr_the_high_watermark_stays_where_it_is() {
-    // KIP-966: records committed then must not be on fewer disks than min.insync.replicas.
+    // KIP-966: a committed record must be on at least min.insync.replicas disks.
     let mut leader = leader(&[1]);
     assert_eq!(leader.high_watermark(&around(0, 120, 100)), None);
     let relaxed = Surroundings { min_isr: 1, ..around(40, 120, 100) };
@@ -49,7 +49,7 @@ fn below_min_isr_the_high_watermark_stays_where_it_is() {
 
 #[test]
 fn a_shrink_that_is_committed_lets_the_high_watermark_advance() {
-    // KAFKA-13091, KAFKA-9491: nobody looked again, and acks=all hung.
+    // KAFKA-13091, KAFKA-9491: acks=all hangs if the high watermark is not computed again after the ISR shrinks.
     let mut leader = leader(&[1, 2, 3]);
     fetch(&mut leader, 2, 120, 120, 40);
     let proposal = leader.propose(&around(40, 120, 100)).unwrap();
@@ -65,12 +65,12 @@ fn a_follower_that_keeps_up_with_a_moving_end_stays_in_sync() {
     let mut leader = leader(&[1, 2, 3]);
     for now in 1..100 {
         let end = 100 + now as i64 * 10;
-        // One round behind, always.
+        // Follower 2 always lags by one fetch.
         fetch(&mut leader, 2, end - 10, end, now);
         fetch(&mut leader, 3, end, end, now);
         assert_eq!(leader.propose(&around(now, end, 100)), None, "at {now}");
     }
-    // 3 goes on; 2 asks for the same again and again.
+    // Follower 3 keeps up, while follower 2 repeats the same fetch offset.
     for now in 100..140 {
         let end = 100 + now as i64 * 10;
         fetch(&mut leader, 2, 1_080, end, now);
@@ -122,12 +122,12 @@ fn a_follower_that_left_holds_up_nobody_while_it_catches_up() {
     let mut leader = leader(&[1, 2, 3]);
     fetch(&mut leader, 2, 120, 120, 1);
     fetch(&mut leader, 3, 120, 120, 1);
-    // Broker 3 was away for a moment, and lacks what came meanwhile.
+    // Broker 3 leaves the ISR briefly, and lacks the records that are appended meanwhile.
     assert!(leader.learned(8, &[1, 2, 3], &[1, 2], at(2)));
     fetch(&mut leader, 2, 500, 500, 5);
     fetch(&mut leader, 3, 120, 500, 5);
     assert_eq!(leader.high_watermark(&around(5, 500, 120)), Some(500));
-    // By now it has what there was when it asked last: it is about to join, and is waited for.
+    // Follower 3 reaches the log end offset as of its previous fetch: it is about to join, so the high watermark waits for it.
     fetch(&mut leader, 2, 510, 510, 6);
     fetch(&mut leader, 3, 500, 510, 6);
     assert_eq!(leader.high_watermark(&around(6, 510, 500)), Some(500));
@@ -138,7 +138,7 @@ fn a_follower_that_left_holds_up_nobody_while_it_catches_up() {
 fn a_follower_that_the_controller_has_taken_out_joins_again_only_after_it_has_asked_for_more() {
     let mut leader = leader(&[1, 2, 3]);
     fetch(&mut leader, 3, 120, 120, 1);
-    // It has everything, for nothing is written; but its disk has failed.
+    // Follower 3 has all records, because nothing is produced, but the controller removes it because its disk has failed.
     assert!(leader.learned(8, &[1, 2, 3], &[1, 2], at(2)));
     assert_eq!(leader.propose(&around(2, 120, 120)), None);
     fetch(&mut leader, 3, 120, 120, 3);
@@ -160,7 +160,7 @@ fn while_a_join_is_in_flight_the_high_watermark_waits_for_the_one_who_joins() {
 
 #[test]
 fn a_proposal_without_an_answer_counts_until_the_metadata_tell() {
-    // A timeout leaves a stale partition epoch: the change may have been made.
+    // After a timeout, the leader's partition epoch may be stale, because the controller may have committed the change.
     let mut leader = leader(&[1, 2]);
     fetch(&mut leader, 2, 150, 150, 1);
     fetch(&mut leader, 3, 150, 150, 1);
@@ -186,7 +186,7 @@ fn the_metadata_do_not_take_back_what_an_answer_has_brought() {
 
 #[test]
 fn a_fenced_or_restarted_broker_is_not_put_back() {
-    // KIP-841, KIP-903: its disk may have less now than it had.
+    // KIP-841, KIP-903: a fenced or restarted broker may have lost records since its last fetch.
     let mut leader = leader(&[1, 2]);
     fetch(&mut leader, 2, 150, 150, 1);
     fetch(&mut leader, 3, 150, 150, 1);
@@ -224,7 +224,7 @@ mod random {
     enum Step {
         Append(i64),
         Fetch(i32),
-        /// The follower loses its disk's tail and is restarted.
+        /// The follower loses its records and restarts.
         Restart(i32),
         Propose,
         Answer(bool),
@@ -243,14 +243,13 @@ mod random {
     }
 
     proptest! {
-        /// Whatever happens, each record below the high watermark is on every committed in-sync replica that was not
-        /// restarted since, and was on at least `min_isr` of them when it got there.
+        /// In any history, each record below the high watermark is on every replica in the committed ISR.
         #[test]
         fn what_is_committed_is_on_every_in_sync_replica(steps in prop::collection::vec(step(), 1..80)) {
             let mut leader = Leader::new((1, 10), (5, 0), 0, &[1, 2, 3], &[1, 2, 3], at(0));
             let (mut end, mut high_watermark, mut now) = (0i64, 0i64, 0u64);
             let (mut ends, mut epochs) = ([0i64; 4], [0i64, 10, 20, 30]);
-            // What the controller has committed.
+            // The ISR and the partition epoch that the controller has committed.
             let (mut isr, mut partition_epoch) = (vec![1, 2, 3], 0);
             for step in steps {
                 match step {
@@ -258,10 +257,11 @@ mod random {
                     Step::Fetch(id) => {
                         let i = id as usize;
                         leader.fetched(id, epochs[i], ends[i], 0, end, at(now)).unwrap();
-                        ends[i] = end; // read, synced, and told with its next fetch
+                        ends[i] = end; // the follower syncs the records, and reports this offset in its next fetch
                     }
                     Step::Restart(id) => {
-                        // It comes back empty; the controller has taken it out before it serves again.
+                        // The follower restarts with an empty log. The controller removes it from the ISR before it fetches
+                        // again.
                         let i = id as usize;
                         (ends[i], epochs[i]) = (0, epochs[i] + 1);
                         isr.retain(|&member| member != id);
@@ -306,7 +306,7 @@ fn whoever_joins_has_what_was_worked_out_to_be_committed_though_it_is_not_in_for
     let mut leader = leader(&[1, 2]);
     fetch(&mut leader, 2, 120, 120, 1);
     assert_eq!(leader.high_watermark(&around(1, 120, 100)), Some(120));
-    // Between that and its being in force, broker 3 comes to what was committed before.
+    // Before the new high watermark is applied, broker 3 passes the old one.
     fetch(&mut leader, 3, 110, 120, 1);
     assert_eq!(leader.propose(&around(1, 120, 100)), None);
     fetch(&mut leader, 3, 120, 120, 1);
@@ -323,7 +323,7 @@ fn what_the_controller_has_refused_is_asked_for_again_after_a_pause() {
     assert_eq!(leader.propose(&around(2, 120, 100)).unwrap().added, [3]);
 }
 
-/// Looks as often as it should, from one time to another; the first proposal, with its time.
+/// Runs the check for stalled followers every 200 ms from `from_ms` to `to_ms`. Returns the first proposal and its time.
 fn look(leader: &mut Leader, from_ms: u64, to_ms: u64, high_watermark: i64) -> Option<(u64, Proposal)> {
     (from_ms..=to_ms).step_by(200).find_map(|ms| {
         let around = Surroundings { now: Duration::from_millis(ms), ..around(0, 120, high_watermark) };
@@ -336,7 +336,7 @@ fn writers_go_on_without_a_follower_that_takes_nothing_where_enough_others_have_
     let mut leader = leader(&[1, 2, 3]);
     fetch(&mut leader, 2, 100, 100, 1);
     fetch(&mut leader, 3, 100, 100, 1);
-    // Twenty records came, and one of the two has them.
+    // Twenty records were appended, and only follower 2 has them.
     fetch(&mut leader, 2, 120, 120, 2);
     let (ms, proposal) = look(&mut leader, 2000, 9000, 100).unwrap();
     assert_eq!((proposal.removed.as_slice(), ms), (&[3][..], 3200));
@@ -344,7 +344,7 @@ fn writers_go_on_without_a_follower_that_takes_nothing_where_enough_others_have_
     let now = around(4, 120, 100);
     assert_eq!(leader.high_watermark(&now), Some(120), "though it had everything a moment ago");
     assert_eq!(leader.propose(&now), None);
-    // It goes on, and comes back.
+    // Follower 3 catches up, and rejoins the ISR.
     fetch(&mut leader, 3, 120, 120, 5);
     assert_eq!(leader.propose(&around(5, 120, 120)).unwrap().added, [3]);
 }
@@ -373,7 +373,7 @@ fn a_follower_that_takes_nothing_stays_where_too_few_others_have_the_records() {
     assert_eq!(look(&mut all_stand, 1000, 9000, 100), None);
     let mut no_use = leader(&[1, 2, 3]);
     for second in 1..9 {
-        // The other one has what is committed, and asks for the first record again and again.
+        // Follower 2 has only the committed records too, and keeps fetching at the same offset.
         fetch(&mut no_use, 2, 100, 100, second);
         assert_eq!(look(&mut no_use, second * 1000, second * 1000 + 800, 100), None);
     }
@@ -441,7 +441,7 @@ fn a_follower_of_an_idle_partition_stays_caught_up_through_its_session() {
     let (mut leader, session) = leader_with_session();
     session.fetched(at(1_000), true);
     assert_eq!(leader.clone().propose(&around(1_001, 120, 100)).unwrap().removed, [2], "only 3 has kept fetching");
-    // Once it lacks records, the session's requests no longer count.
+    // Once follower 3 lacks records, the requests of its session no longer keep it caught up.
     fetch(&mut leader, 3, 100, 120, 1_001);
     session.fetched(at(2_000), true);
     assert_eq!(leader.followers()[1].caught_up_at(), Some(at(1_000)));
@@ -497,7 +497,7 @@ fn the_stall_time_is_a_setting() {
 fn follower_joins_only_after_the_deletions_of_earlier_leaders() {
     let mut leader = leader(&[1, 2]);
     fetch(&mut leader, 2, 120, 120, 1);
-    // Retention moves the leader's start meanwhile, which the follower need not reach.
+    // Retention advances the leader's log start offset meanwhile. The follower need not reach the new one.
     for (own, log_start, joins) in [(50, 0, false), (60, 50, true)] {
         leader.inherit_deletions(3, 30, own);
         leader.fetched(3, 30, 120, log_start, 120, at(1)).unwrap();
@@ -519,7 +519,7 @@ fn restarted_follower_joins_only_without_records_that_the_leader_cannot_compare(
 #[test]
 fn high_watermark_does_not_wait_for_the_backlog_of_a_follower_that_was_recently_caught_up() {
     let mut leader = leader(&[1, 2]);
-    // Its last fetch before a restart.
+    // The last fetch of follower 3 before its restart.
     leader.fetched(3, 29, 120, 0, 120, at(1)).unwrap();
     fetch(&mut leader, 2, 900, 900, 2);
     assert_eq!(leader.high_watermark(&around(2, 900, 120)), Some(900));
@@ -609,7 +609,7 @@ fn handover_waits_for_a_follower_that_makes_progress_until_it_has_reached_the_fi
     }
     fetch(&mut leader, 3, 120, 140, 20);
     assert_eq!(hand_over(&mut leader, 140, 20), HandoverState::Complete);
-    // It has expired meanwhile, so acks=1 may have acknowledged the rest.
+    // The handover has expired, so acks=1 may have acknowledged the later records, and a new handover must wait for them.
     assert!(!leader.is_handing_over(at(40)));
     assert_eq!(hand_over(&mut leader, 140, 40), HandoverState::CatchingUp);
 }

@@ -6,7 +6,8 @@
 //! - **Markers.** A transaction that is open in the copy may have lost its marker in the leader's log, unless it was read from
 //!   that leader while it kept its markers for this follower. The follower truncates any other.
 //!
-//! The follower keeps this in memory only. After its restart, just the leader of the same epoch lets it continue.
+//! The follower keeps this state in memory only. After a restart, it can continue only under the same leader in the same leader
+//! epoch.
 
 pub(crate) use jackdaw_protocol::extensions::values::CopySource as Source;
 use jackdaw_storage::Log;
@@ -17,11 +18,12 @@ pub(crate) const EPOCHS: usize = 16;
 /// What a follower knows of a log that it has copied from its start.
 #[derive(Debug)]
 pub(crate) struct Copied {
-    /// The log end offset that this is valid for. Records from any other source change it.
+    /// The log end offset that this state is valid for. An append from any other source changes the log end offset, and
+    /// invalidates it.
     end_offset: i64,
     /// The copy holds no record that the leader's log supersedes below this offset.
     clean_below: i64,
-    /// Those of the latest source.
+    /// The leader epochs, with their end offsets, of the leader that the follower last copied from.
     epochs: Vec<(i32, i64)>,
 }
 
@@ -29,7 +31,7 @@ pub(crate) struct Copied {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Resume {
     Continue,
-    /// It continues from this offset, where a transaction begins.
+    /// The follower truncates its log to this offset, where an open transaction begins, and continues from there.
     Truncate(i64),
     StartOver,
 }
@@ -46,19 +48,19 @@ impl Copied {
         Some(Copied { end_offset, clean_below: clean_below.min(source.cleaned_offset), epochs: source.epochs })
     }
 
-    /// Follows a truncation. What holds for a copy holds for its beginning.
+    /// Must be called after a truncation. The state stays valid, because it also holds for any prefix of the copy.
     pub(super) fn shorten(&mut self, end_offset: i64) {
         self.end_offset = self.end_offset.min(end_offset);
     }
 
-    /// `clean_below` for the log of `source`, which has other records after an unclean election.
+    /// The value of `clean_below` relative to the log of `source`, whose records may differ after an unclean election.
     fn clean_below(&self, end_offset: i64, source: &Source) -> Option<i64> {
         let end_of = |epoch| Some(self.epochs.iter().find(|known| known.0 == epoch)?.1);
         let shared_end = source.epochs.iter().find_map(|&(epoch, end)| Some(end_of(epoch)?.min(end)))?;
         (end_offset == self.end_offset).then_some(self.clean_below.min(shared_end))
     }
 
-    /// Decides for a log with these `offsets`, whose oldest open transaction begins at `first_open`.
+    /// Decides whether a follower's log with these `offsets` can be kept. Its oldest open transaction begins at `first_open`.
     pub(super) fn resume(
         &self,
         offsets: std::ops::Range<i64>,

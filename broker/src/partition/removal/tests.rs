@@ -61,7 +61,7 @@ struct Replica {
 }
 
 impl Replica {
-    /// The offset of each key's value.
+    /// The offset of the latest record of each key, except for deleted keys.
     fn table(&self) -> BTreeMap<u8, i64> {
         let last: BTreeMap<_, _> = self.log.iter().map(|(offset, entry)| (entry.key, (*offset, entry))).collect();
         last.into_iter().filter(|(_, (_, entry))| !entry.is_tombstone).map(|(key, (offset, _))| (key, offset)).collect()
@@ -180,7 +180,7 @@ impl History {
     }
 }
 
-/// Whether every replica that has caught up has the right table, throughout this history.
+/// Whether every caught-up replica has the right value for each key, throughout the random history of `seed`.
 fn replicas_agree(seed: u64, without: Without) -> bool {
     let (mut random, now) = (SmallRng::seed_from_u64(seed), Duration::ZERO);
     let (replicas, table) = (Default::default(), BTreeMap::new());
@@ -195,7 +195,7 @@ fn replicas_agree(seed: u64, without: Without) -> bool {
 #[test]
 fn replicas_agree_in_random_histories_and_each_rule_is_needed() {
     assert_eq!((0..400).find(|seed| !replicas_agree(*seed, Without::Nothing)), None);
-    // Only one history in 300 needs the inherited offset, so that search begins near one.
+    // Only one history in 300 needs the inherited removal offset, so that search starts near a seed that does.
     for (without, first_seed) in [
         (Without::StartingOver, 0),
         (Without::InheritingTheRemovalOffset, 740),

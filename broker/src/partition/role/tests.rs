@@ -12,7 +12,7 @@ use super::*;
 use crate::partition::Flusher;
 use crate::partition::{BrokerView, Brokers};
 
-/// Broker 1, with a replica of `t-0`. Brokers 1 to 3 are active, in the epochs 10, 20 and 30.
+/// Broker 1, with a replica of `t-0`. Brokers 1 to 3 are active, with the broker epochs 10, 20 and 30.
 struct Here {
     _temp: tempfile::TempDir,
     flusher: Arc<Flusher>,
@@ -74,7 +74,7 @@ impl Here {
     }
 }
 
-/// Never longer than a test may take.
+/// Awaits `future`, and fails the test if that takes more than 20 seconds.
 async fn soon<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(20), future).await.expect("it hangs")
 }
@@ -98,7 +98,7 @@ async fn acks_all_is_answered_once_every_replica_in_sync_has_the_record_on_its_d
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_syncs_for_acks_all_when_a_follower_is_sent_the_records() {
-    // Every sync that was asked for is done when the threads have ended.
+    // Stopping the flusher completes every sync that was requested.
     let synced = |here: &Here| {
         here.flusher.stop();
         here.partition.log().flushed_offset()
@@ -118,7 +118,7 @@ async fn a_leader_syncs_for_acks_all_when_a_follower_is_sent_the_records() {
     let (here, _durable) = waiting(2);
     here.fetch(2, 3, 1);
     assert_eq!(synced(&here), 1, "it has it already");
-    // Sent before anybody waited, or while nobody did.
+    // The leader also syncs if the follower was sent the record before the producer began to wait.
     let here = self::here(2);
     here.is(1, 3);
     let (_, epoch) = here.append("a");
@@ -138,7 +138,7 @@ async fn a_leader_that_is_left_alone_in_sync_waits_for_no_follower_to_ask() {
     soon(durable).await.unwrap();
     let (_, epoch) = here.append("b");
     soon(here.partition.durable(2, epoch)).await.unwrap();
-    // The only replica of all.
+    // The wait also ends when the leader becomes the only replica.
     here.partition.update_role(&here.view, &PartitionImage { partition_epoch: 5, ..image(1, 3, &[1, 2]) });
     here.append("c").0.unwrap();
     let durable = here.partition.durable(3, epoch);
@@ -156,7 +156,7 @@ async fn who_waits_is_told_when_another_broker_leads() {
     assert_eq!(here.is(2, 4), RoleTask::Follow { leader: 2, epoch: 4 });
     assert!(matches!(soon(waiting).await, Err(NotDurable::NotLeader)));
     assert!(matches!(here.append("late").0, Err(AppendError::Fenced { .. })));
-    // It leads again, and what was appended in epoch 3 may be something else by now.
+    // Broker 1 leads again, but the records that it appended in epoch 3 may have been replaced meanwhile.
     here.is(1, 5);
     assert!(matches!(soon(here.partition.durable(1, epoch)).await, Err(NotDurable::NotLeader)));
 }
@@ -174,7 +174,7 @@ async fn a_replica_that_is_deleted_follows_nobody_though_its_last_records_were_n
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_does_not_say_what_is_latest_before_its_high_watermark_has_come_to_its_epoch() {
-    // KIP-207.
+    // KIP-207: the latest offset must not go backwards after a change of leader.
     let here = here(2);
     here.is(1, 3);
     here.append("a").0.unwrap();
@@ -188,19 +188,19 @@ async fn a_new_leader_does_not_say_what_is_latest_before_its_high_watermark_has_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_started_again_does_not_lead_in_the_epochs_of_its_former_life() {
-    // It may have lost what followers of that epoch have on their disks: with other records in the same epoch the logs part
-    // unnoticed. Found by power cuts of all nodes.
+    // A restarted leader may have lost records that its followers have synced, as after a power failure of all nodes. If it
+    // appended other records in the same leader epoch, the logs would diverge undetected.
     let here = here(1);
     here.view.set_former_life(true);
     assert_eq!(here.is(1, 3), RoleTask::Wait);
     assert!(matches!(here.append("of another history").0, Err(AppendError::Fenced { .. })));
     assert_eq!(here.partition.check_leader(3), Err(NotServed::NotLeader { leader: -1, epoch: 3 }));
-    // Registered: from now on every leader has a later epoch.
+    // The broker has registered again, so every later election has a newer leader epoch.
     here.view.set_former_life(false);
     assert_eq!(here.is(-1, 3), RoleTask::Wait);
     assert_eq!(here.is(1, 4), RoleTask::Lead);
     here.append("a").0.unwrap();
-    // As the only replica, too.
+    // A restarted broker also waits if it has the only replica.
     let alone = PartitionImage { leader_epoch: 5, ..PartitionImage::new([1].into()) };
     here.view.set_former_life(true);
     assert_eq!(here.partition.update_role(&here.view, &alone), RoleTask::Wait);
@@ -208,7 +208,7 @@ async fn a_broker_that_started_again_does_not_lead_in_the_epochs_of_its_former_l
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whom_neither_controller_nor_followers_have_given_a_sign_lately_is_not_sure_to_lead() {
-    // Frozen for longer than its session, say: then others lead, and it does not know.
+    // A leader that was frozen for longer than its session timeout, for example, has been replaced without knowing it.
     let here = here(1);
     here.is(1, 3);
     assert!(!here.partition.leadership_confirmed());
@@ -274,7 +274,7 @@ async fn who_waits_at_a_leader_that_nobody_answers_is_told_to_look_for_another_o
         matches!(here.partition.known_epoch_end(4), Err(NotServed::NotLeader { .. })),
         "they would read all of it again"
     );
-    // One follower that goes on shows that it leads.
+    // One follower that continues its fetch session proves that this broker is still the leader.
     let waiting = here.partition.durable(1, epoch);
     here.fetch_in(Some(9), 2, 3, 0);
     here.fetch_in(Some(9), 2, 3, 0);
@@ -292,7 +292,7 @@ async fn who_waits_for_a_replica_that_was_about_to_join_waits_no_longer_than_tha
     let join = here.view.isr_requests_now().remove(0).proposal;
     let (_, epoch) = here.append("a");
     let waiting = here.partition.durable(1, epoch);
-    // The controller knows already that broker 2 has ended; this one learns of it only now.
+    // The controller already knows that broker 2 has shut down, but the leader learns that only after its proposal.
     here.partition.isr_answered(&join, Answer::Refused);
     let known = |id: i32| (id, BrokerView { epoch: i64::from(id) * 10, is_active: id != 2, rack: None });
     here.view.set_brokers((1..=3).map(known).collect::<Brokers>());
@@ -371,7 +371,7 @@ async fn epochs_older_and_newer_than_the_partitions_are_told_apart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_this_broker_leads_is_never_cut_for_a_leader_of_before() {
-    // KAFKA-10706's cousin: a fetcher that is late truncates a partition that is not its any more.
+    // Similar to KAFKA-10706: a late fetcher must not truncate a partition that is no longer assigned to it.
     let here = here(1);
     here.is(1, 3);
     here.append("a").0.unwrap();
@@ -477,7 +477,7 @@ fn a_transaction_that_begins_while_the_log_is_moved_may_write_to_the_new_one() {
             partition.ticket(&batch, true, Ticket::new(1))
         }));
         begun.recv().unwrap();
-        // It comes as far as it can: nothing can be asked of the old log now.
+        // Let the other thread run until it blocks on the old log, which the move has locked.
         (0..1000).for_each(|_| std::thread::yield_now());
         from.partition.move_to(log.clone(), to.flusher.clone());
     });
@@ -514,7 +514,7 @@ fn a_log_that_is_moved_while_the_leader_changes_takes_nothing_of_the_last_one() 
             partition.update_role(&view, &image(3, 4, &[1, 2, 3]))
         }));
         begun.recv().unwrap();
-        // It comes as far as it can: the old log is held.
+        // Let the other thread run until it blocks on the old log, which the move has locked.
         (0..1000).for_each(|_| std::thread::yield_now());
         from.partition.move_to(log.clone(), to.flusher.clone());
     });
@@ -581,7 +581,7 @@ fn record_of_acks_all_is_not_readable_before_the_leader_has_synced_it() {
     here.is(1, 3);
     let (_, epoch) = here.append("a");
     let _durable = here.partition.durable(1, epoch);
-    // Without `fetch`, which would start the sync.
+    // Record the followers' offsets directly, because `fetch` would start the leader's sync.
     here.partition.change_leader_state(|leader| {
         [2, 3].into_iter().for_each(|id| leader.fetched(id, i64::from(id) * 10, 1, 0, 1, Duration::ZERO).unwrap());
     });

@@ -23,7 +23,8 @@ pub(crate) enum SetError {
     TooLarge { size: usize, max: usize },
 }
 
-/// The batch that the topic stores; `None` if that takes too long for a request worker, and needs [`convert`].
+/// Converts a message set to the batch that the topic stores. `None` if that takes too long for a request worker; the caller must
+/// then use [`convert`].
 pub(crate) fn convert_inline(set: &[u8], config: &TopicConfig, now_ms: i64) -> Option<Result<Batch, SetError>> {
     if set.len() > limits::UNPACKED_INLINE_BYTES {
         return None;
@@ -39,7 +40,7 @@ pub(crate) fn convert_inline(set: &[u8], config: &TopicConfig, now_ms: i64) -> O
     }
 }
 
-/// The batch that the topic stores. Large sets wait for each other, which bounds their memory.
+/// Converts a message set to the batch that the topic stores. Large sets are converted one at a time, which bounds their memory.
 pub(crate) fn convert(set: &[u8], config: &TopicConfig, now_ms: i64) -> Result<Batch, SetError> {
     let (max, small) = (config.max_message_bytes, limits::UNPACKED_AT_ONCE_BYTES);
     if set.len() <= small {
@@ -71,7 +72,7 @@ fn validate(converted: &Converted, config: &TopicConfig, now_ms: i64) -> Result<
         Some((codec, level)) => compress(codec, level)?,
         None if config.compression_type == CompressionType::Uncompressed => plain.clone(),
         None => match converted.compressed().map_err(IntakeError::Codec)? {
-            // The fast level must not be the reason for a rejection.
+            // Retry at gzip's default level, so that the batch is not rejected only because the fast level compresses less.
             fast if fast.size_in_bytes() > max && converted.codec == Codec::Gzip => compress(Codec::Gzip, None)?,
             fast => fast,
         },

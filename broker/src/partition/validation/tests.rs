@@ -27,7 +27,7 @@ fn batch(codec: Codec, records: &[Given<'_>]) -> Batch {
     Batch::check(builder.build()).unwrap()
 }
 
-/// The batch with other bytes and a right CRC.
+/// Applies `change` to the bytes of a batch, and recomputes its CRC.
 fn changed(batch: &Batch, change: impl FnOnce(&mut Vec<u8>)) -> Batch {
     let mut bytes = batch.bytes().to_vec();
     change(&mut bytes);
@@ -154,7 +154,7 @@ fn records_that_share_an_offset_get_those_of_their_places() {
     let shared = changed(&plain(Codec::None), |bytes| {
         let mut at = 61;
         while at < bytes.len() {
-            // Behind its length, its attributes and its timestamp, of one byte each.
+            // Zero the record's offset delta, which follows its length, attributes and timestamp delta of one byte each.
             bytes[at + 3] = 0;
             at += 1 + usize::from(bytes[at] >> 1);
         }

@@ -8,7 +8,7 @@ fn source(cleaned_offset: i64, kept_from: Option<i64>, epochs: &[(i32, i64)]) ->
     COPY_SOURCE.decode(&Source { cleaned_offset, kept_from, epochs: epochs.to_vec() }.to_packed()).unwrap()
 }
 
-/// Offsets 0 to 10 of a log that is cleaned below 80.
+/// A copy of offsets 0 to 10 from a log that is compacted below offset 80.
 fn copied() -> Copied {
     Copied::extend(None, 0..0, source(80, None, &[(1, 100), (0, 30)]), 10).unwrap()
 }
