@@ -1,4 +1,4 @@
-//! Transport that the servers and the clients share.
+//! The transport layer that the broker's servers and its outbound clients share.
 //!
 //! - `bind`, `stream`, `tls`: sockets and TLS.
 //! - `buffers`, `outgoing`, `request_budget`, `unsent`, `backlogs`: memory for requests and responses.

@@ -1,8 +1,9 @@
-//! Replication by Kafka's leader and follower fetch.
+//! Replication as in Kafka: followers fetch from the partition's leader.
 //!
-//! - `fetchers`, `fetcher`, `round`: the tasks that follow other brokers. `assigned`, `replicas`: the partitions of one
-//!   fetcher, and which of them have changed. `session`: pure, what goes into a request. `silence`: whether either side is silent.
-//! - `isr`: asks the controller for changes of ISRs. `corruption`: finds the corrupt batches that stall followers.
+//! - `fetchers`, `fetcher`, `round`: the tasks that fetch from other brokers. `assigned`, `replicas`: the partitions of one
+//!   fetcher, and which of them have changed. `session`: the follower's side of a fetch session, without IO. `silence`: detects
+//!   an unresponsive leader, and shows the leader that a busy follower is alive.
+//! - `isr`: requests ISR changes from the controller. `corruption`: finds the corrupt batches that stall followers.
 //! - `leader_offsets`: reads high watermarks and record times from the leaders, for the lag of groups.
 //!
 //! The decisions of leaders and followers, and their roles, are in [`crate::partition`]; the leader's side of a fetch is
@@ -17,19 +18,23 @@
 //!
 //! # The fault model
 //!
-//! A disk keeps what it has synced, or shows that it has not (`docs/durability.md`). A new rule must name a fault inside that model.
-//! `tests/model` checks the first four of these six:
+//! A disk keeps the data that it has synced, or the loss is detectable (`docs/durability.md`). A new rule must name a fault
+//! inside that model.
+//! `tests/model` checks the first four of these six rules:
 //!
-//! 1. A record is committed when the whole ISR has synced it, and has the minimum size (`partition/leader.rs`).
-//! 2. A replica stays eligible until a leader may have committed without it, also through a crash. A leader confirms a smaller ISR
-//!    before it uses it (`broker/core/src/metadata/eligibility.rs`).
+//! 1. A record is committed when the whole ISR has synced it, and the ISR has its minimum size (`partition/leader.rs`).
+//! 2. A replica stays eligible to lead, even across a crash, until a leader may have committed without it. A leader confirms a
+//!    smaller ISR before it uses it (`broker/core/src/metadata/eligibility.rs`).
 //! 3. Startup gives each log one verdict: intact, suspect or absent (`topics/verdict.rs`).
-//! 4. Only the controller elects: a running eligible replica at once, or else the best log when all have reported. Anything else
-//!    needs an operator or the unclean setting (`broker/core/src/controller/log_election.rs`).
+//! 4. Only the controller elects leaders: a running eligible replica at once, or else the best log when all replicas have
+//!    reported theirs. Any other election needs an operator or `unclean.leader.election.enable`
+//!    (`broker/core/src/controller/log_election.rs`).
 //! 5. Records are set aside before they are erased, and only a possible loss raises an alarm (`storage/src/discard.rs`).
-//! 6. Moves add before they remove, and a working leader is replaced only when its successor has its records (`control_plane/handover.rs`).
+//! 6. A reassignment adds replicas before it removes any, and a working leader is replaced only when its successor has its
+//!    records (`control_plane/handover.rs`).
 //!
-//! The ISR may shrink at any time without breaking them, so a replica that alone delays commits leaves it (`control_plane/health.rs`).
+//! The ISR may shrink at any time without breaking these rules, so a replica that alone delays commits leaves the ISR
+//! (`control_plane/health.rs`).
 //!
 //! # Invariants
 //!
@@ -41,7 +46,7 @@
 //! - A suspect replica is neither opened nor created while it is in the ISR or the ELR, or its previous broker epoch
 //!   could join them (`topics/verdict/suspects.rs`). Its registration removes it from both, even as their last member
 //!   (`broker/core/src/controller/registration/suspects.rs`).
-//! - No log is created beside a stray with its topic id: the stray is taken back as a suspect replica, or marked as
+//! - No log is created while a stray log with the same topic id exists: the stray is restored as a suspect replica, or marked as
 //!   superseded (`topics/verdict/strays.rs`).
 //! - A request in a follower's session counts as a fetch of each idle partition in it, for the ISR and for confirming
 //!   the leadership (`partition/leader/session.rs`). A partition that is removed from the session, or fails, stops
@@ -59,8 +64,8 @@
 //! - A partition gets its settings before its role. If one publication raises `min.insync.replicas` and makes a replica eligible,
 //!   the higher minimum thus applies before the smaller ISR does.
 //! - A truncation takes the lock that a flush holds throughout, so no sync that began before it counts for the records after it.
-//! - A report of a log counts only in its broker epoch and leader epoch, and a log that is not reported is never taken
-//!   for an empty one.
+//! - A replica's report of its log for an election counts only in its broker epoch and leader epoch, and an unreported log is
+//!   never treated as empty.
 //! - A broker leads and coordinates nothing before its own registration is applied. A crash may have lost the end of a
 //!   log that it led, and it would write a second history in the same leader epoch.
 //! - A Fetch with a replica id is accepted only on the inter-broker listener, from a registered broker in its current
@@ -104,7 +109,7 @@ const MISSING_LOGS_EVERY: Duration = Duration::from_secs(5);
 
 /// The long-lived tasks of replication, for the caller to spawn.
 pub(crate) fn tasks(broker: &Arc<Broker>) -> [BoxFuture<'static, ()>; 7] {
-    // The first three take their work from queues, so a restart would lose some of it.
+    // The first three tasks take their work from queues, so restarting them would lose some of that work.
     [
         broker.supervise("fetcher-assignment", OnFailure::ShutDown, fetchers::run),
         broker.supervise("isr-changes", OnFailure::ShutDown, isr::run),
@@ -116,24 +121,26 @@ pub(crate) fn tasks(broker: &Arc<Broker>) -> [BoxFuture<'static, ()>; 7] {
     ]
 }
 
-/// Writers wait for the slowest replica in sync, but not for one that has stopped, nor at a broker that is cut off.
+/// Shrinks the ISR when acks=all writes wait for a stalled follower, and fails those writes if this broker is partitioned from
+/// the cluster.
 async fn look_after_waits(broker: Arc<Broker>) {
     loop {
         if broker.topics.view().look_after_waits().await {
-            // The answer tells.
+            // This broker's leadership is in doubt. Send a heartbeat immediately, because the controller's response will settle
+            // it.
             broker.lifecycle.hurry();
         }
         tokio::time::sleep(leader::LOOK_EVERY).await;
     }
 }
 
-/// A replica without a log follows nobody.
+/// Periodically retries creating the logs that could not be created, because a replica without a log cannot fetch.
 async fn make_missing_logs(broker: Arc<Broker>) {
     loop {
         broker.pause(MISSING_LOGS_EVERY).await;
         if broker.topics.registry().unmade().len() > 0 {
             let broker = broker.clone();
-            // Had it panicked, the panic hook has told.
+            // Ignore the error, because the panic hook has already logged any panic.
             let _ = spawn::blocking(move || broker.topics.make_missing_logs()).await;
         }
     }

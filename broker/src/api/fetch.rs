@@ -1,4 +1,4 @@
-//! Fetch, 0 to 18. [`legacy`] serves 0 to 3.
+//! The Fetch API, versions 0 to 18. [`legacy`] serves 0 to 3.
 //!
 //! Version notes: 5 adds the log start offset, 7 sessions (KIP-227), 9 leader epochs (KIP-320), 10 zstd, 11 the rack
 //! (KIP-392), 12 is flexible and finds divergence, 13 names topics by id, 15 moves the replica id to a tagged field,
@@ -8,9 +8,9 @@
 //! partitions, until [`fetch_wait`] decides to respond. The first partition with records always returns one whole batch,
 //! however small the limits (KIP-74).
 //!
-//! A follower's request without a session and without partitions ends the poll before it on the same connection. The follower
-//! can then add partitions to its session at once. On any connection it also counts as progress of that follower, which sends it
-//! while a long response arrives (`replication/silence.rs`).
+//! A follower's request without a session and without partitions ends the preceding long poll on the same connection. The
+//! follower can then add partitions to its session immediately. On any connection, such a request also shows that the follower is
+//! alive, so the follower sends one while it receives a long response (`replication/silence.rs`).
 
 mod legacy;
 mod replica;
@@ -46,7 +46,7 @@ use response::Response;
 
 const READ_COMMITTED: i8 = 1;
 
-/// Handles one request body. Unlike other APIs, it decodes and encodes without the codec where it can.
+/// Handles one Fetch request. Unlike other APIs, it uses a handwritten decoder and encoder instead of the codec where it can.
 pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &mut Outgoing) -> Served {
     let version = ctx.api_version;
     if version < BATCHES_SINCE {
@@ -78,7 +78,7 @@ fn decode(version: i16, body: Bytes, flags: &mut FollowerFlags) -> Result<Reques
     }
 }
 
-/// For callers that have the codec's types. Connections use [`serve`], which alone has versions 0 to 3.
+/// The handler for callers that use the codec's message types. Connections use [`serve`], which also supports versions 0 to 3.
 impl Handler for FetchRequest {
     const MIN: i16 = 0;
     const ASKS_QUOTAS: bool = true;
@@ -97,7 +97,7 @@ impl Handler for FetchRequest {
     }
 }
 
-/// Begins a request and runs its first round. Returns the response, or the fetch that has to wait.
+/// Begins a Fetch and reads its partitions once. Returns the response, or the fetch if it has to wait for more data.
 fn fetch(request: &Request, flags: FollowerFlags, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Progress)> {
     let fetch = match Fetch::begin(request, flags, ctx) {
         Ok(fetch) => fetch,
@@ -107,13 +107,13 @@ fn fetch(request: &Request, flags: FollowerFlags, ctx: &Context<'_>) -> ControlF
     ControlFlow::Continue((fetch, progress))
 }
 
-/// How a request relates to a session.
+/// How a request relates to a fetch session.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Session {
     None,
-    /// A full request that asks for a new session.
+    /// A full request that opens a new fetch session if the cache has capacity.
     Requested,
-    /// An incremental request in the session of this id.
+    /// An incremental request in the session with this id.
     Resumed(i32),
 }
 
@@ -125,7 +125,7 @@ struct Fetch {
     client: Client,
     session: Session,
     set: SharedSet,
-    /// Its number among the requests of the set.
+    /// The sequence number of this request within its fetch set.
     number: u64,
     bounds: Bounds,
     /// `max_bytes` of the request, before any limit of the broker.
@@ -151,7 +151,7 @@ impl Fetch {
         let (shared, mut session) = find_set(request, ctx)?;
         let mut set = shared.lock();
         merge(&mut set, &mut session, request, ctx)?;
-        // Loaded before the ACLs are checked: if those are newer, the next request resolves everything again.
+        // Load the metadata before the ACLs are checked: if the ACLs are newer, the next request resolves all partitions again.
         let registry = broker.topics.glance();
         resolve(&mut set, &client, &registry, ctx);
         if let Some(((id, epoch), arrived)) = replica {
@@ -164,7 +164,7 @@ impl Fetch {
         }
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.config().fetch_max_bytes);
         let max_bytes = quota.as_ref().map_or(max_bytes, |quota| max_bytes.min(quota.most_bytes(broker)));
-        // No fetch waits for records that would not fit.
+        // Cap `min_bytes` at the size limits, so that a fetch never waits for more bytes than its response can hold.
         let fits = usize::try_from(set.partitions.max_bytes()).unwrap_or(usize::MAX).min(max_bytes);
         let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0);
         let max_wait_ms = if min_bytes == 0 { 0 } else { u64::try_from(request.max_wait_ms).unwrap_or(0) };
@@ -191,13 +191,13 @@ impl Fetch {
         fetch_wait::wait(&waiter, self.max_wait, progress, stopping, |wakeup| self.round(wakeup)).await
     }
 
-    /// Reads the pending partitions, and responds if that is enough.
+    /// Reads the pending partitions, and returns the response if the fetch need not wait any longer.
     fn round(&self, wakeup: Wakeup) -> ControlFlow<Response, Progress> {
         let mut set = self.set.lock();
         if let Session::Resumed(session_id) = self.session
             && set.request != self.number
         {
-            // The wakeup may have been meant for the later request.
+            // A later request has taken over the session. Pass the wakeup on, because it may have been meant for that request.
             set.waiter().wake();
             return ControlFlow::Break(Response::session_error(
                 self.version,
@@ -239,7 +239,7 @@ impl Fetch {
         let session_id = self.keep(set, &round, throttle_time_ms == 0);
         let head = ResponseHead { throttle_time_ms, error_code: 0, session_id };
         if throttle_time_ms > 0 {
-            // The client waits and repeats its request, so the partitions stay pending.
+            // The throttled client waits and repeats its request, so the partitions stay pending.
             return Response::empty(self.version, head);
         }
         if bytes > 0 && self.client.follower.is_none() {
@@ -264,13 +264,13 @@ impl Fetch {
         encoder.encode(head, set, round.visits, is_incremental)
     }
 
-    /// Where the client is; none without `broker.rack`. Only the connection's task knows that.
+    /// The client's rack relative to this broker's; `None` without `broker.rack`. It must be called on the connection's task.
     #[inline]
     fn locality(&self) -> Option<Locality> {
         Some(racks::of_fetcher(self.broker.clients.rack.as_deref()?, &self.client, self.broker.topics.view()))
     }
 
-    /// Keeps the set for the next request, in a session or else for the connection. Returns the session id.
+    /// Keeps the fetch set for the next request, in a session or else with the connection. Returns the session id.
     fn keep(&self, set: &FetchSet, round: &Round, may_create: bool) -> i32 {
         let (broker, size) = (&self.broker, set.partitions.len());
         match self.session {
@@ -299,7 +299,7 @@ impl Fetch {
     }
 }
 
-/// Makes the waiting request of the connection's session respond.
+/// Ends the long poll of this connection's fetch session, so that the waiting request responds immediately.
 #[cold]
 fn end_poll(ctx: &Context<'_>) {
     let Some(set): Option<SharedSet> = ctx.broker.fetch_sessions.of_connection(ctx.connection.id) else { return };
@@ -308,7 +308,7 @@ fn end_poll(ctx: &Context<'_>) {
     set.waiter().wake();
 }
 
-/// The set that a request continues, or a new one.
+/// Returns the fetch set of the request's session, or else the set that its connection has retained, or a new one.
 fn find_set(request: &Request, ctx: &Context<'_>) -> Result<(SharedSet, Session), SessionError> {
     let (broker, id) = (ctx.broker, request.session_id);
     let session = match request.session_epoch {
@@ -324,7 +324,7 @@ fn find_set(request: &Request, ctx: &Context<'_>) -> Result<(SharedSet, Session)
     Ok((broker.retained_fetches.take(ctx.connection.id).unwrap_or_default(), session))
 }
 
-/// Merges a request into its set. A session that loses its last partition is closed.
+/// Merges a request's partitions into its fetch set. A session that loses its last partition is closed.
 fn merge(set: &mut FetchSet, session: &mut Session, request: &Request, ctx: &Context<'_>) -> Result<(), SessionError> {
     let keys = |topics: &[Topic]| -> Vec<(TopicKey, usize)> {
         let key = |topic: &Topic| match ctx.api_version >= TOPIC_ID_SINCE {
@@ -374,7 +374,8 @@ fn params(named: &PartitionRequest) -> Params {
     Params { fetch_offset, log_start_offset, max_bytes, current_leader_epoch, last_fetched_epoch }
 }
 
-/// Resolves and authorizes the partitions that need it. Consecutive partitions of a topic share one lookup.
+/// Looks up and authorizes the partitions that are new or whose metadata has changed. Consecutive partitions of a topic share one
+/// lookup.
 fn resolve(set: &mut FetchSet, client: &Client, registry: &Arc<Registry>, ctx: &Context<'_>) {
     let mut last: Option<(TopicKey, Result<&topics::Topic, i16>)> = None;
     set.resolve(client, &registry.invalidations, |wanted| {
@@ -398,7 +399,7 @@ fn find_topic<'a>(
     registry: &'a Registry,
     ctx: &Context<'_>,
 ) -> Result<&'a topics::Topic, ResponseError> {
-    // A follower was authorized for the cluster.
+    // A follower needs no topic ACL, because it was already authorized for ClusterAction.
     if client.follower.is_none() {
         match key {
             TopicKey::Name(name) => ctx.check(Operation::Read, ResourceType::Topic, name),

@@ -1,12 +1,12 @@
-//! Produce, 0 to 13.
+//! The Produce API, versions 0 to 13.
 //!
-//! Version notes: 1 adds the throttle time, 2 timestamps, 3 replaces message sets (see [`legacy`]) with batches,
-//! 4 knows the code for a failed disk, 5 adds the log start offset, 7 allows zstd, 8 explains errors
-//! (KIP-467), 9 is flexible, 10 names the new leader (KIP-951), 13 names topics by id (KIP-516).
+//! Version notes: 1 adds the throttle time, 2 timestamps, 3 replaces message sets (see [`legacy`]) with batches, 4 adds
+//! KAFKA_STORAGE_ERROR, 5 the log start offset, 7 allows zstd, 8 adds error messages (KIP-467), 9 is flexible, 10 names the new
+//! leader (KIP-951), 13 names topics by id (KIP-516).
 //!
-//! Requests that one connection sent together are one [`ProduceRun`]: each partition is appended to once per run, with
-//! one write, however many requests there are. Batches stay as received; their records are walked over, and taken out
-//! only where the topic's settings ask for it.
+//! Requests that arrived together on one connection form one [`ProduceRun`] (a *run*). A run appends to each partition once, with
+//! one write, however many requests it has. Batches are stored as received. Their records are validated in place, and are
+//! extracted only if the topic's settings require it.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -52,17 +52,18 @@ use transactions::{ADDS_SINCE, InTransaction};
 pub const KEY: i16 = ProduceRequest::KEY;
 /// Versions served.
 pub const VERSIONS: VersionRange = VersionRange { min: 0, max: ProduceRequest::VERSIONS.max };
-/// Lowest version named in ApiVersions.
+/// Lowest version advertised in ApiVersions.
 pub const ADVERTISED_MIN: i16 = 0;
 
-/// acks=all
+/// The value of `acks` for acks=all.
 const ALL: i16 = -1;
-/// Kafka ignores the timeout of acks=1, so a client may send one that is too short for a handover or a diskless upload.
+/// The minimum timeout with acks=1. Kafka ignores the timeout then, so a client may send one that is too short for a leader
+/// handover or a diskless upload.
 const MIN_DISKLESS_TIMEOUT: Duration = Duration::from_secs(30);
 const STORAGE_ERROR_SINCE: i16 = 4;
 const ZSTD_SINCE: i16 = 7;
 const TOPIC_ID_SINCE: i16 = 13;
-/// An idle connection keeps lists for about so many partitions' records.
+/// A connection keeps its vectors between runs only if they have capacity for at most this many partition responses.
 const KEPT_OUTCOMES: usize = 32;
 /// Clients with this id may write internal topics, as in Kafka.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
@@ -74,22 +75,22 @@ struct Pending {
     version: i16,
     acks: i16,
     timeout_ms: i32,
-    /// How long its client is to wait.
+    /// The throttle time for the response.
     throttle_ms: i32,
-    /// How many of the run's topics and outcomes are its.
+    /// The number of this request's entries in the run's `topics` and `outcomes`.
     topics: usize,
     outcomes: usize,
 }
 
-/// One batch of a run on its way to its partition, and where its result belongs.
+/// The target partition of one batch in a run, and the index of its result in `outcomes`.
 struct Item {
     partition: Arc<Partition>,
     outcome: usize,
-    /// Its request has acks=all.
+    /// The batch's request has acks=all.
     awaits_sync: bool,
 }
 
-/// The address of a partition, and which item of a run is for it: sorted, they stand as they are appended.
+/// The memory address of a partition, and the index of an item for it. Sorting these pairs gives the order of the appends.
 type Turn = (usize, usize);
 
 fn same_partition(a: &Turn, b: &Turn) -> bool {
@@ -99,49 +100,49 @@ fn same_partition(a: &Turn, b: &Turn) -> bool {
 /// Produce requests of one connection that are appended together.
 #[derive(Default)]
 pub struct ProduceRun {
-    /// The request being added; kept for its memory.
+    /// The request being decoded. It is a field so that its allocations are reused.
     request: Request,
     requests: Vec<Pending>,
-    /// Of all requests, one after the other.
+    /// The topics of all requests, concatenated in request order.
     topics: Vec<Topic>,
     outcomes: Vec<PartitionResponse>,
     items: Vec<Item>,
     batches: Vec<Batch>,
-    /// Of the append that is under way; both are kept for their memory.
+    /// `order` and `results` are scratch space for the current append. They are fields so that their allocations are reused.
     order: Vec<Turn>,
     results: Vec<Result<Appended, AppendError>>,
-    /// Of each item: its last offset, or -1 if it was refused.
+    /// The last offset of each item's batch, or -1 if the batch was rejected.
     last_offsets: Vec<i64>,
-    /// Of each item: the leader epoch that it was appended in.
+    /// The leader epoch in which each item's batch was appended.
     epochs: Vec<i32>,
     bytes: usize,
-    /// When its first request came; none once that may be long ago.
+    /// The time at which the run's first batch was validated; `None` after slow work that may have made it stale.
     now_ms: Option<i64>,
-    /// Items of transactions.
+    /// The items whose transactions must be verified.
     transactions: Vec<InTransaction>,
-    /// Those of them whose transaction is not open in their partition.
+    /// The indexes of the entries in `transactions` whose transaction is not yet open in their partition.
     unopened: Vec<usize>,
-    /// Items that could not be appended without waiting for the disk, sorted as `order` is.
+    /// The items that could not be appended without waiting for the disk, sorted by partition like `order`.
     queued: Vec<Turn>,
-    /// Items whose topics have a schema policy that they have not passed yet.
+    /// The items that still need validation against their topic's schema policy.
     unvalidated: Vec<usize>,
-    /// The previous run, while it waits for a disk, a coordinator or its validation.
+    /// The previous run, while it waits for a disk, a transaction coordinator or schema validation.
     before: Option<Unfinished>,
     rejections: Rejections,
 }
 
 impl ProduceRun {
-    /// An empty run, whose new producers count for the principal of `connection`.
+    /// Creates an empty run, whose new producers are charged to the principal of `connection`.
     pub(crate) fn of_connection(connection: Arc<ConnectionInfo>) -> ProduceRun {
         ProduceRun { rejections: Rejections::of_connection(connection), ..ProduceRun::default() }
     }
 
-    /// Requests in the run.
+    /// The number of requests in the run.
     pub fn len(&self) -> usize {
         self.requests.len()
     }
 
-    /// Whether there is none.
+    /// Whether the run has no requests.
     pub fn is_empty(&self) -> bool {
         self.requests.is_empty()
     }
@@ -151,14 +152,15 @@ impl ProduceRun {
         self.requests.len() >= limits::PRODUCE_RUN_REQUESTS || self.bytes >= limits::PRODUCE_RUN_BYTES
     }
 
-    /// Guards, decodes and checks one request; errors in a partition's records go into its answer. Returns for how many milliseconds
-    /// the connection is not to be read. An error is the reason to close it.
+    /// Decodes and validates one request, and adds it to the run. Errors in a partition's records go into the response. Returns
+    /// the throttle time in milliseconds, during which the connection must not be read. An error is the reason to close the
+    /// connection.
     pub fn add(&mut self, ctx: &Context<'_>, correlation_id: i32, body: Bytes) -> Result<i32, String> {
         self.add_request(None, 0, ctx, correlation_id, body)
     }
 
-    /// [`ProduceRun::add`] for a request of a connection, which ends when its response is ready. `waiting` earlier
-    /// requests of other runs have no response yet.
+    /// Like [`ProduceRun::add`], and records `in_flight` in the metrics when the response is ready. `waiting` is the number of
+    /// the connection's earlier requests, outside this run, that have no response yet.
     pub(crate) fn add_request(
         &mut self,
         in_flight: Option<InFlight>,
@@ -172,11 +174,11 @@ impl ProduceRun {
             decode(ctx.api_version, body, &mut self.request)?;
         }
         let (acks, timeout_ms) = (self.request.acks, self.request.timeout_ms);
-        // Some clients send an empty id for none.
+        // Some clients send an empty transactional id instead of null.
         let transactional_id = self.request.transactional_id.take().filter(|id| !id.is_empty());
         let transactional_id: Option<Arc<str>> = transactional_id.map(|id| id.as_str().into());
         let refused = match acks {
-            // Records of a transaction are its own alone.
+            // A transactional request needs Write permission on its transactional id.
             -1..=1 => transactional_id
                 .as_ref()
                 .and_then(|id| ctx.check(Operation::Write, ResourceType::TransactionalId, id).err()),
@@ -238,7 +240,7 @@ impl ProduceRun {
             self.count_transfers(outcomes);
         }
         if is_large && acks != 0 {
-            // The response may wait for the ISR, and a name that is a slice of the request would keep all of it in memory.
+            // The response may wait for the ISR. Copy the topic names, because a slice would keep the whole request in memory.
             for topic in &mut self.request.topics {
                 topic.name = StrBytes::from_string(topic.name.to_string());
             }
@@ -259,7 +261,8 @@ impl ProduceRun {
         Ok(throttle_ms)
     }
 
-    /// Counts the admitted batches of the last request, which has the last `outcomes`, by the producer's rack.
+    /// Counts the bytes of the last request's admitted batches by the producer's rack. `outcomes` is that request's number of
+    /// partitions.
     #[inline(never)]
     fn count_transfers(&self, outcomes: usize) {
         let (locality, first) = (racks::of_connection(), self.outcomes.len() - outcomes);
@@ -268,7 +271,7 @@ impl ProduceRun {
         }
     }
 
-    /// Appends everything and queues the answers in the order of the requests. An error is the reason to close.
+    /// Appends all batches and queues the responses in request order. An error is the reason to close the connection.
     pub fn finish(
         &mut self,
         broker: &Arc<Broker>,
@@ -278,10 +281,11 @@ impl ProduceRun {
         let before = self.before.take().and_then(|mut before| (!before.is_over()).then_some(before));
         let is_validated = self.unvalidated.is_empty() || self.validate_at_once(broker);
         let appends_now = is_validated && before.is_none();
-        // The response's waits are registered before a follower or the sync thread wakes.
+        // Delay wakeups, so that the responses register their waits before a follower or the sync thread wakes.
         let _wakeups = Wakeups::delay();
         if appends_now {
-            // Others may have appended while several batches were checked, and a later record has no earlier time.
+            // With several batches, read the clock again: other connections may have appended during validation, and append times
+            // must not decrease.
             let now_ms = self.now_ms.take().filter(|_| self.items.len() < 2);
             self.append(broker, now_ms.unwrap_or_else(|| broker.clock.now_ms()));
         }
@@ -343,7 +347,7 @@ impl ProduceRun {
                     let (own_topics, mut own_outcomes) = (own_topics.to_vec(), own_outcomes.to_vec());
                     let timeout = Duration::from_millis(u64::try_from(pending.timeout_ms).unwrap_or(0));
                     let timeout = if pending.acks == ALL { timeout } else { timeout.max(MIN_DISKLESS_TIMEOUT) };
-                    // Only for replicas may a client wait in vain.
+                    // Only a wait for replication can time out.
                     let deadline = waits_for_others.then(|| Box::pin(tokio::time::sleep(timeout)));
                     let (broker, connection) = (asker.broker.clone(), asker.connection.clone());
                     let response = Box::pin(async move {
@@ -457,7 +461,7 @@ impl ProduceRun {
         }
     }
 
-    /// Records what an item's partition has returned.
+    /// Records the result of one item's append, and converts an append error to a Kafka error.
     #[inline]
     fn settle_append(&mut self, broker: &Broker, item: usize, result: Result<Appended, AppendError>) {
         let failure =
@@ -465,7 +469,7 @@ impl ProduceRun {
         self.settle(item, result.map_err(failure));
     }
 
-    /// Notes what became of an item.
+    /// Stores an item's offsets or its error in the partition's response.
     fn settle(&mut self, item: usize, result: Result<Appended, Failure>) {
         let outcome = &mut self.outcomes[self.items[item].outcome];
         match result {
@@ -484,14 +488,14 @@ impl ProduceRun {
     }
 }
 
-/// Whether a write is acknowledged only when the ISR has it. The followers of a diskless partition lag by an upload, which
-/// every change of leader would lose with acks=1.
+/// Whether a write is acknowledged only when the ISR has it. This includes acks=1 on a diskless partition, whose followers lag by
+/// one upload, which every leader change would otherwise lose.
 #[inline]
 fn waits_for_isr(acks: i16, partition: &Partition) -> bool {
     acks == ALL || (partition.is_diskless() && acks == 1 && partition.leads_others())
 }
 
-/// Why the client may not write to a topic.
+/// The authorization error if the client lacks Write permission on the topic.
 fn denied(ctx: &Context<'_>, name: &str, id: uuid::Uuid) -> Option<Failure> {
     if ctx.api_version >= TOPIC_ID_SINCE {
         return ctx.check_topic_id(Operation::Write, id).err();
@@ -509,8 +513,8 @@ fn find(ctx: &Context<'_>, name: &str, id: uuid::Uuid, index: i32) -> Result<Arc
     topics.find(name, index).map_err(|error| errors::find(error).into())
 }
 
-/// The error for a partition of a mirror topic. It is retriable if the topic is about to become writable, or if the image
-/// does not have the partition's latest state yet.
+/// The error for a write to a read-only partition of a mirror topic. It is retriable if the topic is about to become writable, or
+/// if the metadata image does not have the partition's latest state yet.
 #[cold]
 fn not_writable(ctx: &Context<'_>, partition: &Partition) -> Failure {
     match read_only::check_writable(&ctx.broker.topics.image(), partition.topic_id()) {
@@ -519,7 +523,7 @@ fn not_writable(ctx: &Context<'_>, partition: &Partition) -> Failure {
     }
 }
 
-/// Checks one partition's records as Kafka does for clients: one batch of the current format, as a producer writes it.
+/// Validates one partition's records as Kafka does for clients: they must be exactly one batch in the current format.
 fn admit(
     ctx: &Context<'_>,
     partition: &Partition,
@@ -548,7 +552,7 @@ fn admit(
         .filter(|records| !records.is_empty())
         .ok_or_else(|| invalid("the request has no record batch for the partition"))?;
     if ctx.api_version < BATCHES_SINCE && is_message_set(&records) {
-        // Other connections may append during the conversion.
+        // Discard the cached time, because other connections may append during the conversion.
         *now_ms = None;
         *has_schema_policy = partition.with_config(|config| config.schema_policy().is_some());
         return legacy::admit(ctx, partition, &records);
@@ -587,14 +591,14 @@ fn admit(
         Ok(validation::take_in_at_once(&batch, config, now))
     })?;
     let taken = taken.unwrap_or_else(|| {
-        // Others append meanwhile.
+        // Discard the cached time, because other connections may append during the blocking validation.
         *now_ms = None;
         ctx.broker.blocking(|| validation::take_in(&batch, &partition.topic_config(), now))
     });
     taken.map_err(|error| errors::intake(&error))
 }
 
-/// The answer for a partition until its records are in the log.
+/// The initial response for a partition, before its records are appended.
 fn not_appended(index: i32) -> PartitionResponse {
     PartitionResponse {
         index,
@@ -607,7 +611,7 @@ fn not_appended(index: i32) -> PartitionResponse {
     }
 }
 
-/// Whether the coordinator of a transaction is asked before its first batch is taken.
+/// Whether a transaction is verified with its coordinator before its first batch is appended to a partition.
 fn is_verified(ctx: &Context<'_>) -> bool {
     ctx.api_version >= ADDS_SINCE || ctx.broker.config().transactions.verification
 }
@@ -623,7 +627,7 @@ fn fail(outcome: &mut PartitionResponse, failure: Failure) {
     outcome.error_message = failure.message.map(|message| StrBytes::from_string(message.into_owned()));
 }
 
-/// acks=0 has no answer in which to tell an error: Kafka closes the connection, so that the producer notices.
+/// With acks=0 there is no response to carry an error. As in Kafka, the connection is closed, so that the producer notices.
 fn close_on_error(outcomes: &[PartitionResponse]) -> Result<(), String> {
     match outcomes.iter().find(|outcome| outcome.error_code != 0) {
         None => Ok(()),
@@ -635,7 +639,7 @@ fn close_on_error(outcomes: &[PartitionResponse]) -> Result<(), String> {
     }
 }
 
-/// The outcomes with error codes that producers of the version know: they drop their records after any other code.
+/// Maps the error codes to those that producers of this version know, because they drop their records after an unknown code.
 #[inline]
 fn known(version: i16, outcomes: &[PartitionResponse]) -> Cow<'_, [PartitionResponse]> {
     if version >= STORAGE_ERROR_SINCE || outcomes.iter().all(|outcome| outcome.error_code == 0) {
@@ -648,7 +652,7 @@ fn known(version: i16, outcomes: &[PartitionResponse]) -> Cow<'_, [PartitionResp
     Cow::Owned(known)
 }
 
-/// Who is answered.
+/// The broker and connection that are needed to encode a response.
 struct Asker<'a> {
     broker: &'a Arc<Broker>,
     connection: &'a Arc<ConnectionInfo>,
@@ -674,7 +678,7 @@ impl Asker<'_> {
         })
     }
 
-    /// The leaders of the partitions that were refused because another broker leads them.
+    /// The current leaders of the partitions that were rejected with NOT_LEADER_OR_FOLLOWER (KIP-951).
     fn leaders(&self, version: i16, topics: &[Topic], outcomes: &[PartitionResponse]) -> Leaders {
         let asks_elsewhere =
             |outcome: &PartitionResponse| outcome.error_code == ResponseError::NotLeaderOrFollower.code();
@@ -692,7 +696,7 @@ impl Asker<'_> {
     }
 }
 
-/// Decodes a request that does not have the ordinary shape.
+/// Decodes a request with the general codec, as a fallback when the handwritten decoder cannot read it.
 fn decode(version: i16, body: Bytes, into: &mut Request) -> Result<(), String> {
     let decoded: ProduceRequest = match version {
         BATCHES_SINCE.. => decode_request(version, body)?,

@@ -1,16 +1,16 @@
-//! Which clients hold memory in unread responses, and which connections to close when they hold too much.
+//! Tracks the memory that each client holds in unread responses, and selects the connections to close when the total is too high.
 //!
-//! A connection reports its backlog after it has written what it can, and only above [`UNCOUNTED_BYTES`]. So the bound
-//! covers every API, and a response that the socket takes at once never gets here. In multiples of
+//! A connection reports its backlog after it has written what it can, and only above [`UNCOUNTED_BYTES`]. So the bound covers
+//! every API, and a response that the socket accepts immediately is never counted. The thresholds for the total, in multiples of
 //! `admin.response.max.bytes`:
 //!
-//! - Above one, connections that have stopped reading are closed, unless they hold little of it.
-//! - At two, lists are rejected and large Metadata responses wait (`unsent.rs`), but not because of the
+//! - Above one, connections that have stopped reading are closed, unless they hold little of the total.
+//! - At two, list requests are rejected and large Metadata responses wait (`unsent.rs`), but not because of the
 //!   [excess](Backlogs::excess_over) of one other client.
 //! - Above three, the client that holds the most loses connections at once.
 //!
-//! Nodes of the cluster never lose a connection for what clients hold. But a client can pose as a node on a listener that both
-//! use, so that protection ends if nodes hold more than half of the bound.
+//! Nodes of the cluster never lose a connection because of the memory that clients hold. But a client can pose as a node on a
+//! listener that both use, so that protection ends if nodes hold more than half of the bound.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -20,20 +20,20 @@ use jackdaw_broker_core::limits::UNSENT_RESPONSES;
 
 /// The backlog that a connection may have without being counted.
 pub(crate) const UNCOUNTED_BYTES: usize = 64 * 1024;
-/// While memory is short, a connection that holds some must transfer this much every [`PROGRESS_MS`].
+/// While memory is short, a connection that holds memory must transfer this many bytes every [`PROGRESS_MS`].
 pub(crate) const PROGRESS_BYTES: usize = 64 * 1024;
 pub(super) const PROGRESS_MS: u64 = 5_000;
-/// A low limit on lists must not close the connections of other APIs.
+/// The minimum of the bound, so that a low `admin.response.max.bytes` does not close the connections of other APIs.
 const MIN_TOTAL_BYTES: usize = 32 * 1024 * 1024;
 /// Connections without progress may always hold this fraction of the bound.
 const STALLED_DIVISOR: usize = 12;
 
-/// The most that all backlogs may hold.
+/// The maximum total size of all backlogs, in bytes.
 fn bound(response_bytes: usize) -> usize {
     response_bytes.saturating_mul(UNSENT_RESPONSES + 1).max(MIN_TOTAL_BYTES)
 }
 
-/// The connections of one principal from one address. The client id is no part of it, because a client chooses that.
+/// The connections of one principal from one address. The client id is not included, because a client can choose it freely.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Client {
     pub(super) principal: Arc<str>,
@@ -44,7 +44,7 @@ pub(crate) struct Client {
 struct Backlog {
     client: Client,
     bytes: usize,
-    /// When it last made progress, and the bytes that had been sent on it by then.
+    /// When the connection last made progress, and how many bytes had been sent on it by then.
     progress_ms: u64,
     sent: u64,
 }
@@ -64,7 +64,7 @@ pub(super) struct Backlogs {
 pub(super) struct Eviction {
     pub(super) connection: u64,
     pub(super) client: Client,
-    /// What all connections of that client held.
+    /// The total backlog of all connections of the client, before the eviction.
     pub(super) client_bytes: usize,
 }
 
@@ -85,16 +85,16 @@ impl Backlogs {
         self.evicted.remove(&id);
     }
 
-    /// How much more than `client` the largest holder has.
+    /// By how many bytes the backlog of the largest client exceeds that of `client`.
     pub(super) fn excess_over(&self, client: &Client) -> usize {
         self.by_size.last().map_or(0, |(most, _)| most - self.held_by(client))
     }
 
-    /// Restores the bound after the backlog of `grown` has grown. A single backlog may exceed it, or a response of that
-    /// size could never be sent.
+    /// Evicts connections until the total is within the bound, after the backlog of connection `grown` has increased. A single
+    /// backlog may exceed the bound, or a response of that size could never be sent.
     pub(super) fn evict_excess(&mut self, grown: u64, response_bytes: usize) -> Vec<Eviction> {
         let limit = bound(response_bytes);
-        // Other tasks release their memory only when they next run. If they lag, the caller's own has to go.
+        // Evicted tasks release their memory only when they next run. If they lag, prefer to evict the caller's own connection.
         let is_lagging = self.total > limit && self.evicted.values().sum::<usize>() > limit / 4;
         let mut evictions = Vec::new();
         while self.total > limit && self.open.len() > 1 {
@@ -109,7 +109,7 @@ impl Backlogs {
         evictions
     }
 
-    /// Notes which connections make progress, and evicts others until less than `response_bytes` is held.
+    /// Records which connections make progress, and evicts stalled ones until the total backlog is below `response_bytes`.
     pub(super) fn evict_stalled(
         &mut self,
         sent: impl Fn(u64) -> u64,

@@ -11,9 +11,9 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 
 /// A listener that is bound but not yet served.
 pub struct Bound {
-    /// Its name in `listeners`.
+    /// The listener's name in `listeners`.
     pub name: Arc<str>,
-    /// Its address; the port is the real one where 0 was asked for.
+    /// The bound address, with the actual port if port 0 was configured.
     pub address: SocketAddr,
     pub(crate) listener: TcpListener,
 }
@@ -27,7 +27,7 @@ impl Bound {
 /// A listener that cannot be bound.
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
-    /// Another process has the port.
+    /// Another process is using the port.
     #[error(
         "listener {name}: port {port} of {host} is in use by another process; stop it, or listen elsewhere: {}",
         other_port_advice(name, host)
@@ -35,21 +35,21 @@ pub enum ListenError {
     InUse {
         /// Listener name.
         name: String,
-        /// Its host.
+        /// The listener's host.
         host: String,
-        /// Its port.
+        /// The listener's port.
         port: u16,
     },
-    /// Any other reason.
+    /// Binding or listening failed for any other reason.
     #[error("listener {name}: cannot listen on {host}:{port}: {source}")]
     Other {
         /// Listener name.
         name: String,
-        /// Its host.
+        /// The listener's host.
         host: String,
-        /// Its port.
+        /// The listener's port.
         port: u16,
-        /// The system's reason.
+        /// The error from the operating system.
         source: io::Error,
     },
 }
@@ -62,21 +62,21 @@ fn other_port_advice(name: &str, host: &str) -> String {
     }
 }
 
-/// Connections that the system takes before they are accepted.
+/// The listen backlog: how many connections the kernel queues until they are accepted.
 const BACKLOG: u32 = 1024;
 
 /// A port that is bound, and refuses connections until [`Reserved::listen`].
 pub(crate) struct Reserved {
-    /// Its name in `listeners`.
+    /// The listener's name in `listeners`.
     pub(crate) name: Arc<str>,
-    /// Its address, with the real port where 0 was configured.
+    /// The bound address, with the actual port if port 0 was configured.
     pub(crate) address: SocketAddr,
     host: String,
     socket: TcpSocket,
 }
 
 impl Reserved {
-    /// Starts to take connections.
+    /// Starts listening for connections.
     pub(crate) fn listen(self) -> Result<Bound, ListenError> {
         let Reserved { name, address, host, socket } = self;
         // `listen` checks the port again, and the connections of the previous process may still exist.
@@ -102,7 +102,7 @@ pub(crate) async fn reserve(name: &str, host: &str, port: u16) -> Result<Reserve
 fn listen_error(name: &str, host: &str, port: u16, source: io::Error) -> ListenError {
     let host = match host {
         "" => "0.0.0.0".to_owned(),
-        host if host.contains(':') => format!("[{host}]"), // as a setting has it
+        host if host.contains(':') => format!("[{host}]"), // IPv6 addresses are bracketed, as in the settings
         host => host.to_owned(),
     };
     let name = name.to_owned();
@@ -125,7 +125,7 @@ async fn bind_host(host: &str, port: u16) -> io::Result<TcpSocket> {
     Err(failure)
 }
 
-/// Those of IPv6 and of IPv4; of IPv4 alone where the system has no other.
+/// Binds the wildcard address for both IPv6 and IPv4, or only for IPv4 if the system has no IPv6.
 fn bind_every_address(port: u16) -> io::Result<TcpSocket> {
     let both = TcpSocket::new_v6().and_then(|socket| {
         SockRef::from(&socket).set_only_v6(false)?;
@@ -140,15 +140,15 @@ fn bind_every_address(port: u16) -> io::Result<TcpSocket> {
 }
 
 fn bind_socket(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpSocket> {
-    // A restart need not wait for the connections of the previous process.
+    // With SO_REUSEADDR, a restart need not wait for the connections of the previous process to expire.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    // With the option set, another process could bind the same port until this socket listens.
+    // With SO_REUSEADDR set, another process could bind the same port until this socket listens.
     socket.set_reuseaddr(false)?;
     Ok(socket)
 }
 
-/// An IPv4 address as such, where it came in on a socket for both kinds.
+/// Converts an IPv4-mapped IPv6 address, as a dual-stack socket reports it, to plain IPv4.
 pub(crate) fn plain(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }

@@ -1,8 +1,8 @@
-//! Read buffers, shared by all connections: one that has nothing to read holds none, and memory that was touched once is
-//! used again (fresh pages cost more than the bytes that are read into them).
+//! Pools of read buffers, shared by all connections. An idle connection holds no buffer, and buffers are reused, because faulting
+//! in fresh pages costs more than reading bytes into them.
 //!
-//! The number of pools follows the cores, not the threads: every thread that ever served as a worker would keep a pool of its
-//! own, and blocking calls create more of them. A thread always uses the same pool.
+//! The number of pools depends on the cores, not the threads: otherwise every thread that ever served as a worker would keep its
+//! own pool, and blocking calls create more threads. A thread always uses the same pool.
 
 use std::num::NonZero;
 use std::sync::LazyLock;
@@ -38,7 +38,7 @@ impl Pools {
         Pools { pools, assigned: AtomicUsize::new(0) }
     }
 
-    /// The pool of a new thread: round-robin.
+    /// Assigns a pool to a new thread, round-robin.
     fn assign(&self) -> &Mutex<Pool> {
         &self.pools[self.assigned.fetch_add(1, Ordering::Relaxed) % self.pools.len()].0
     }
@@ -46,22 +46,22 @@ impl Pools {
 
 #[derive(Default)]
 struct Pool {
-    /// The one that was not used for longest first.
+    /// The free buffers, least recently used first.
     buffers: Vec<BytesMut>,
-    /// Their capacities together.
+    /// The total capacity of `buffers`.
     bytes: usize,
 }
 
-/// Lets `buffer` hold `wanted` bytes in all, those it has included, in place if it can.
+/// Grows `buffer` to a capacity of at least `wanted` bytes, including its contents, in place if possible.
 pub(crate) fn make_room(buffer: &mut BytesMut, wanted: usize) {
     let len = buffer.len();
     if wanted <= buffer.capacity() && wanted > len || buffer.try_reclaim(wanted.saturating_sub(len).max(1)) {
         return;
     }
-    // Not `reserve`: it doubles a buffer whose front is used up, again and again.
+    // Avoid `reserve`, which keeps doubling a buffer whose front has been consumed.
     let mut larger = take(wanted);
     if buffer.capacity() == 0 && wanted <= limits::READ_BUFFER_BYTES {
-        // An idle connection has nothing to copy, and no buffer for the pool.
+        // An idle connection has no bytes to copy, and no buffer to return to the pool.
         *buffer = larger;
         return;
     }
@@ -69,17 +69,17 @@ pub(crate) fn make_room(buffer: &mut BytesMut, wanted: usize) {
     give(std::mem::replace(buffer, larger));
 }
 
-/// How large a buffer the frame that arrives needs next, if what it has of it is full. It grows with the bytes that have
-/// arrived, never beyond the frame, so that a claimed length alone costs nothing.
+/// The next buffer size for a large incoming frame, if its current buffer is full. The size grows with the bytes received, never
+/// beyond the frame, so that a declared length alone allocates no memory.
 pub(crate) fn next_size(input: &BytesMut, frame_bytes: usize) -> Option<usize> {
     let len = input.len();
     (frame_bytes > limits::READ_BUFFER_BYTES && input.capacity() == len)
         .then(|| frame_bytes.min((4 * len).max(limits::READ_BUFFER_BYTES)))
 }
 
-/// Makes room to read, and says how much to read, where the frame that arrives needs `frame_bytes` in all (0 between
-/// frames). A frame larger than a read buffer gets room as [`next_size`] says, and is read to its own end only, so that the next
-/// one begins a buffer and need not be moved.
+/// Reserves buffer space for the next read, and returns the maximum number of bytes to read. `frame_bytes` is the total size of
+/// the incoming frame (0 between frames). A frame larger than a read buffer grows by [`next_size`] and is read only to its own
+/// end, so that the next frame starts a new buffer and need not be moved.
 pub(crate) fn room_for_frame(input: &mut BytesMut, frame_bytes: usize) -> usize {
     let len = input.len();
     if frame_bytes > limits::READ_BUFFER_BYTES {
@@ -92,8 +92,8 @@ pub(crate) fn room_for_frame(input: &mut BytesMut, frame_bytes: usize) -> usize 
     usize::MAX
 }
 
-/// Makes room to read on a connection on which nobody has logged in, and whose frame needs `frame_bytes` in all (0 between frames): it
-/// holds little more than what has arrived.
+/// Reserves buffer space for a read on an unauthenticated connection, and returns the free space. The buffer stays only slightly
+/// larger than the bytes received. `frame_bytes` is the total size of the incoming frame (0 between frames).
 pub(crate) fn room_before_login(input: &mut BytesMut, frame_bytes: usize) -> usize {
     let len = input.len();
     if input.capacity() == len {
@@ -104,7 +104,7 @@ pub(crate) fn room_before_login(input: &mut BytesMut, frame_bytes: usize) -> usi
     input.capacity() - len
 }
 
-/// Lets `buffer` hold `wanted` bytes in all, and no more: neither the pool nor `reserve` is so exact.
+/// Grows `buffer` to a capacity of exactly `wanted` bytes. The pool and `reserve` may both provide more.
 pub(crate) fn fit(buffer: &mut BytesMut, wanted: usize) {
     if buffer.capacity() < wanted {
         let mut larger = BytesMut::with_capacity(wanted);
@@ -113,24 +113,24 @@ pub(crate) fn fit(buffer: &mut BytesMut, wanted: usize) {
     }
 }
 
-/// A buffer of at least `capacity`.
+/// Takes a buffer of at least `capacity` bytes from the pool, or allocates one.
 fn take(capacity: usize) -> BytesMut {
     loop {
         let pooled = POOL.with(|pool| pool.lock().take(capacity));
         let Some(mut buffer) = pooled else {
             return BytesMut::with_capacity(capacity.max(limits::READ_BUFFER_BYTES));
         };
-        // One whose frames are still held somewhere cannot be used again.
+        // A buffer cannot be reused while frames that were split from it are still referenced.
         if buffer.try_reclaim(capacity) {
             return buffer;
         }
     }
 }
 
-/// Takes a buffer back whose bytes are not needed any more.
+/// Returns a buffer to the pool, and discards its contents.
 pub(crate) fn give(mut buffer: BytesMut) {
     buffer.clear();
-    // Back to its front, where no frame cut from it is held any more; a buffer that stays short is not worth keeping.
+    // Reclaim the consumed front, unless a frame still references it. A buffer that stays small is not worth pooling.
     let _ = buffer.try_reclaim(buffer.capacity() + 1);
     if buffer.capacity() >= limits::READ_BUFFER_BYTES {
         POOL.with(|pool| pool.lock().give(buffer));
@@ -138,7 +138,7 @@ pub(crate) fn give(mut buffer: BytesMut) {
 }
 
 impl Pool {
-    /// The smallest that fits, so that the large ones are there for large frames; of equal ones the last used.
+    /// Takes the smallest buffer that fits, which leaves the large ones for large frames. Ties go to the most recently used.
     fn take(&mut self, capacity: usize) -> Option<BytesMut> {
         let fits = self.buffers.iter().enumerate().rev().filter(|(_, buffer)| buffer.capacity() >= capacity);
         let at = fits.min_by_key(|(_, buffer)| buffer.capacity()).map(|(at, _)| at)?;

@@ -20,17 +20,18 @@ use super::socket_handle::SocketHandle;
 use crate::clients::activity::Activity;
 use crate::metrics::scrape::{Labels, Scrape};
 
-/// [`Vitals::active_ms`] of a connection that is not read because there is no memory for its frame: it is not idle.
+/// [`Vitals::active_ms`] of a connection that the broker is not reading, as when its frame waits for memory. It is not idle.
 pub(crate) const HELD_UP: u64 = u64::MAX;
-/// [`Vitals::active_ms`] of a connection whose requests are being handled. However long that takes, it is not the client's fault.
+/// [`Vitals::active_ms`] of a connection whose requests are being handled. That time does not count against the client's
+/// deadlines.
 pub(crate) const BUSY: u64 = HELD_UP - 1;
 
 /// The client library of a connection, as its first ApiVersions request of version 3 or later named it (KIP-511).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Software {
-    /// Such as `apache-kafka-java` or `librdkafka`.
+    /// The library's name, such as `apache-kafka-java` or `librdkafka`.
     pub name: Arc<str>,
-    /// Its release.
+    /// The library's version.
     pub version: Arc<str>,
 }
 
@@ -38,33 +39,34 @@ impl Software {
     /// The most bytes that are kept of a name or version.
     const MAX_BYTES: usize = 128;
 
-    /// Copies the two texts, so that they do not keep their request in memory.
+    /// Copies the name and the version, so that they do not keep their request in memory.
     pub(crate) fn new(name: &str, version: &str) -> Software {
         let bounded = |text: &str| Arc::from(&text[..text.floor_char_boundary(Software::MAX_BYTES)]);
         Software { name: bounded(name), version: bounded(version) }
     }
 }
 
-/// What a connection's task and the watch share. Times are the coarse clock's milliseconds; 0 means "not now".
+/// The state that a connection's task shares with the registry's periodic checks. Times are milliseconds of the coarse clock; 0
+/// means unset.
 #[derive(Default)]
 pub(crate) struct Vitals {
-    /// When the peer last sent or took a byte; [`HELD_UP`] while its next byte waits for us.
+    /// When the peer last sent or read a byte; [`HELD_UP`] or `BUSY` while the peer waits for the broker.
     pub(crate) active_ms: AtomicU64,
-    /// It holds memory that others may wait for: that of a large frame, which is not complete.
+    /// The connection holds memory for a large incomplete frame, which other connections may be waiting for.
     pub(crate) holds_memory: AtomicBool,
-    /// When that frame last got memory or made progress.
+    /// When the large incomplete frame last received memory or made progress.
     pub(crate) frame_progress_ms: AtomicU64,
-    /// That frame waits for more memory.
+    /// The incomplete frame is waiting for more memory from the request budget.
     pub(crate) waits_for_memory: AtomicBool,
-    /// It must drop its responses at once, because their memory is needed.
+    /// The connection must drop its unread responses immediately, because their memory is needed.
     pub(crate) is_evicted: AtomicBool,
-    /// It is not read for a while: its client has used more than its quota.
+    /// Reading from the connection is paused, because its client has exceeded a quota.
     pub(crate) is_paused: AtomicBool,
-    /// Since when the peer takes nothing although answers wait.
+    /// The time since which the peer has read nothing, although responses are pending.
     pub(crate) stalled_since_ms: AtomicU64,
-    /// It is another node's of the cluster.
+    /// The peer is another node of the cluster.
     is_of_node: AtomicBool,
-    /// Its first request need not be looked at to see whose it is.
+    /// The listener determines whether the peer is a node or a client, so the first request need not be inspected.
     pub(crate) is_known: bool,
     pub(crate) software: OnceLock<Software>,
     pub(crate) activity: Activity,
@@ -75,12 +77,12 @@ pub(crate) struct Vitals {
 }
 
 impl Vitals {
-    /// Why this connection must end, if it must.
+    /// The reason why this connection must close, or `None` if it may stay open.
     pub(crate) fn closing(&self) -> Option<&'static str> {
         self.closing.load(Ordering::Acquire).then(|| self.reason.lock().unwrap_or("closed"))
     }
 
-    /// Waits until it must end.
+    /// Waits until the connection is marked for closing.
     pub(crate) async fn closed(&self) {
         poll_fn(|cx| {
             self.waker.register(cx.waker());
@@ -95,12 +97,12 @@ impl Vitals {
         self.waker.wake();
     }
 
-    /// The peer takes nothing, from now on if it did before.
+    /// Records that the peer is not reading its responses. Keeps the start time of a stall that is already recorded.
     pub(crate) fn stall(&self, now_ms: u64) {
         let _ = self.stalled_since_ms.compare_exchange(0, now_ms.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// The client that its memory is charged to.
+    /// The client that this connection's memory is charged to.
     pub(crate) fn client(&self) -> Client {
         self.activity.identity().map_or_else(Client::default, |identity| Client {
             principal: identity.principal.clone(),
@@ -126,7 +128,7 @@ impl Vitals {
         now_ms.saturating_sub(self.active_ms.load(Ordering::Relaxed))
     }
 
-    /// The deadline this connection has missed, if any.
+    /// The reason to close this connection if it has missed a deadline.
     fn overdue(&self, now_ms: u64, idle_ms: u64) -> Option<&'static str> {
         if self.active_ms.load(Ordering::Relaxed) == BUSY {
             return None;
@@ -148,45 +150,45 @@ impl Vitals {
     }
 }
 
-/// Why a connection is not taken.
+/// Why a new connection is refused.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 pub(crate) enum Refused {
-    /// The broker holds as many connections as it may.
+    /// The broker has reached `max.connections`.
     #[error("max.connections={0} reached")]
     Total(usize),
-    /// So does this listener.
+    /// The listener has reached its own `max.connections`.
     #[error("listener.name.{}.max.connections={limit} reached", .listener.to_ascii_lowercase())]
     OfListener {
         /// The listener's name.
         listener: Arc<str>,
-        /// Its limit.
+        /// The listener's connection limit.
         limit: usize,
     },
-    /// This address holds as many connections as it may.
+    /// The client's address has reached `max.connections.per.ip`.
     #[error("max.connections.per.ip={limit} reached by {address}")]
     PerAddress {
         /// The client's address.
         address: IpAddr,
-        /// Its limit.
+        /// The connection limit for that address.
         limit: usize,
     },
-    /// The broker stops.
+    /// The broker is shutting down.
     #[error("the broker is shutting down")]
     Stopping,
 }
 
-/// Who comes to a listener.
+/// The kinds of peers that connect to a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Comers {
-    /// Clients alone.
+    /// Only clients connect to the listener.
     Clients,
-    /// Nodes of the cluster alone.
+    /// Only nodes of the cluster connect to the listener.
     Nodes,
-    /// Both: the first request of a connection tells whose it is.
+    /// Both clients and nodes connect. The first request of a connection identifies the kind of peer.
     Both,
 }
 
-/// The most connections at a time: of all, of one listener, and of one address.
+/// The limits on open connections: in total, per listener, and per address.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Most {
     pub(crate) total: usize,
@@ -194,7 +196,7 @@ pub(crate) struct Most {
     pub(crate) per_address: usize,
 }
 
-/// Where a connection came from, and how many there may be.
+/// The listener and peer address of a connection, and the connection limits that apply to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Origin {
     pub(crate) listener: Arc<str>,
@@ -210,7 +212,8 @@ struct Known {
 #[derive(Default)]
 struct Connections {
     by_id: BTreeMap<u64, Known>,
-    /// Those that came when a limit was reached, and may be a node's: they hold no place until they have shown that they are.
+    /// Connections that arrived above a limit and may come from a node. They do not count toward the limits until their first
+    /// request identifies them.
     on_trial: BTreeSet<u64>,
     per_listener: HashMap<Arc<str>, usize>,
     per_address: HashMap<IpAddr, usize>,
@@ -219,7 +222,7 @@ struct Connections {
 }
 
 impl Connections {
-    /// The limits that leave no place for one more of that origin, were each so much higher.
+    /// The limits that one more connection from `origin` would exceed, if each limit were raised by `higher`.
     fn reached(&self, origin: &Origin, higher: usize) -> Vec<Refused> {
         let (listener, address, most) = (&origin.listener, origin.address, origin.most);
         let is_reached = |held: usize, limit: usize| held >= limit.saturating_add(higher);
@@ -234,7 +237,8 @@ impl Connections {
         refusals.into_iter().flatten().collect()
     }
 
-    /// Finds places for a node. Of the clients that hold them, the one that has been quiet for longest gives way.
+    /// Frees capacity for a node's connection: for each limit that is reached, closes the client connection that has been idle
+    /// longest.
     fn make_room(&self, origin: &Origin) -> Result<(), Refused> {
         if let Some(refused) = self.reached(origin, limits::PLACES_OF_NODES).pop() {
             return Err(refused);
@@ -266,7 +270,8 @@ impl Connections {
         *self.per_address.entry(origin.address).or_default() += 1;
     }
 
-    /// Makes room on trial by ending the one that has been there for longest: a node says at once who it is.
+    /// Admits a connection provisionally. If there are too many of those, closes the oldest, because a node identifies itself
+    /// immediately.
     fn try_out(&mut self, id: u64) {
         if self.on_trial.len() >= limits::CONNECTIONS_ON_TRIAL {
             let oldest =
@@ -279,7 +284,7 @@ impl Connections {
     }
 }
 
-/// A scan of all connections holds the lock of the registry for so many at a time.
+/// A scan of all connections copies this many each time that it holds the registry's lock.
 const COPIED_AT_ONCE: usize = 256;
 
 const NOT_A_NODE: &str = "a connection limit is reached, and the peer did not identify itself as a broker";
@@ -293,7 +298,7 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// Adds the number of connections of each listener that has one.
+    /// Adds a gauge of the open connections of each listener that has any.
     pub(crate) fn collect(&self, scrape: &mut Scrape) {
         let per_listener = self.connections.lock().per_listener.clone();
         let mut series = scrape.gauges("kafka_server_socket_server_metrics_connection_count", "Open connections");
@@ -302,8 +307,9 @@ impl Registry {
         }
     }
 
-    /// Takes a connection in, within the limits. Nodes of the cluster always get in, up to a bound: a client gives way. Where
-    /// both come, who finds no place may still say that it is a node: see [`Registry::introduce`].
+    /// Registers a new connection, if the limits allow. Nodes of the cluster are admitted above the limits, up to a bound, by
+    /// evicting a client. On a listener for both, a connection above a limit is admitted provisionally until it identifies
+    /// itself: see [`Registry::introduce`].
     pub(crate) fn enter(&self, origin: Origin, comers: Comers, now_ms: u64) -> Result<(u64, Arc<Vitals>), Refused> {
         let mut connections = self.connections.lock();
         if connections.stopping {
@@ -311,7 +317,7 @@ impl Registry {
         }
         let mut reached = connections.reached(&origin, 0);
         match comers {
-            // A limit of a listener that is for nodes alone is one for nodes.
+            // On a listener that only nodes use, the listener's own limit applies to nodes.
             Comers::Nodes if !reached.iter().any(|it| matches!(it, Refused::OfListener { .. })) => {
                 connections.make_room(&origin)?;
                 reached.clear();
@@ -319,7 +325,7 @@ impl Registry {
             Comers::Nodes | Comers::Clients if !reached.is_empty() => return Err(reached.swap_remove(0)),
             _ => {}
         }
-        // 0 is what came on no connection.
+        // Id 0 is reserved for requests that arrived on no connection.
         let id = self.next_id.fetch_add(1, Ordering::Relaxed) + 1;
         let vitals = Arc::new(Vitals {
             active_ms: AtomicU64::new(now_ms),
@@ -337,8 +343,8 @@ impl Registry {
         Ok((id, vitals))
     }
 
-    /// Learns from the first request of a connection whether it is a node's. If it came when a limit was reached, it gets its place
-    /// now, or none.
+    /// Records whether the first request of a connection came from a node. A connection that was admitted provisionally, above a
+    /// limit, is then either counted toward the limits or refused.
     pub(crate) fn introduce(&self, id: u64, is_of_node: bool) -> Result<(), Refused> {
         let mut connections = self.connections.lock();
         let Some(known) = connections.by_id.get(&id) else { return Ok(()) };
@@ -389,7 +395,7 @@ impl Registry {
         all.filter(|it| !it.is_of_node.load(Ordering::Relaxed)).inspect(|it| it.close(reason)).collect()
     }
 
-    /// Forgets a connection.
+    /// Removes a closed connection from the registry.
     pub(crate) fn leave(&self, id: u64) {
         let mut connections = self.connections.lock();
         let Some(Known { origin, .. }) = connections.by_id.remove(&id) else { return };
@@ -400,7 +406,7 @@ impl Registry {
         }
     }
 
-    /// Connections now open.
+    /// The number of open connections.
     pub fn count(&self) -> usize {
         self.connections.lock().by_id.len()
     }
@@ -420,7 +426,7 @@ impl Registry {
         }
     }
 
-    /// Waits until no connection is open, at most so long.
+    /// Waits until no connection is open, or `at_most` has elapsed.
     pub async fn emptied(&self, at_most: Duration) {
         let empty = async {
             while self.count() > 0 {
@@ -432,12 +438,13 @@ impl Registry {
         }
     }
 
-    /// Ready once the connections are to end. It wakes nobody: it is for what a connection's task polls, which is woken then.
+    /// Completes once shutdown has begun. It registers no waker, so only a connection's task may poll it: shutdown wakes those
+    /// tasks.
     pub async fn stopping(&self) {
         poll_fn(|_| if self.is_stopping.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }).await;
     }
 
-    /// Ends all as soon as what they asked for is answered, and takes no more.
+    /// Closes each connection once its pending requests have their responses, and refuses new connections.
     pub fn stop(&self) {
         self.is_stopping.store(true, Ordering::Release);
         let mut connections = self.connections.lock();
@@ -448,7 +455,7 @@ impl Registry {
     }
 }
 
-/// One less at `key`; nothing stays of the last one.
+/// Decrements the count at `key`, and removes the entry when it reaches zero.
 fn give_back<K: Eq + Hash>(held: &mut HashMap<K, usize>, key: &K) {
     if let Some(count) = held.get_mut(key) {
         *count -= 1;

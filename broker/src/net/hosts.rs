@@ -1,5 +1,5 @@
-//! The addresses of host names in settings. Each is looked up once, when it is first needed, as Kafka does. One that
-//! has none then is looked up again until it has: the name server may have been away.
+//! Resolves the host names in settings. Each name is resolved once, when it is first needed, as in Kafka. A failed lookup is
+//! retried until it succeeds, because the name server may have been unavailable.
 
 use std::collections::HashMap;
 use std::io;
@@ -17,7 +17,7 @@ const LOOK_AGAIN: Duration = Duration::from_secs(60);
 
 static KNOWN: LazyLock<Mutex<HashMap<String, Vec<IpAddr>>>> = LazyLock::new(Mutex::default);
 
-/// Whether `host`, a name or an address, is at `address`. The first look at a name waits for the system.
+/// Whether `host`, a name or an IP address, resolves to `address`. The first call for a name blocks on the system resolver.
 pub fn is_at(host: &str, address: IpAddr) -> bool {
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     if let Ok(own) = bare.parse::<IpAddr>() {
@@ -36,8 +36,8 @@ pub fn is_at(host: &str, address: IpAddr) -> bool {
     })
 }
 
-/// Looks a name up until it has an address. A thread of its own waits for the system, so that neither connections nor
-/// the end of the process do.
+/// Retries the lookup of a name until it succeeds. A dedicated thread blocks on the system resolver, so that neither connections
+/// nor process exit wait for it.
 fn look_again(host: String, pause: Duration) {
     let look = move || {
         let found = loop {
@@ -53,7 +53,7 @@ fn look_again(host: String, pause: Duration) {
     }
 }
 
-/// Whether `host` is an address, or a name that has one. May wait for the system.
+/// Whether `host` is an IP address, or a name that resolves. May block on the system resolver.
 pub fn is_known(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok() || (host, 0).to_socket_addrs().is_ok_and(|mut found| found.next().is_some())
 }

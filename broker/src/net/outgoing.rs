@@ -1,4 +1,4 @@
-//! Answers on their way out: small ones share one buffer, records stay where they are.
+//! Responses that are waiting to be written. Small responses share one buffer, and records are referenced without a copy.
 
 use std::collections::VecDeque;
 use std::fmt::Display;
@@ -11,12 +11,12 @@ use super::backlogs::UNCOUNTED_BYTES;
 use super::unsent;
 use crate::metrics::requests::ErrorCounts;
 
-/// An idle connection keeps at most this much of its answer buffer.
+/// The base size for the response buffer that an idle connection keeps: a buffer above 16 times this size is freed.
 const KEPT_BYTES: usize = 1024;
 
 struct Part {
     bytes: Bytes,
-    /// The memory that is released when its last byte is written.
+    /// The memory that is released when the last byte of this part is written.
     memory: usize,
 }
 
@@ -28,50 +28,51 @@ pub struct Outgoing {
     parts_memory: usize,
     tail: BytesMut,
     broken: Option<String>,
-    /// For so many milliseconds its client is not to be read.
+    /// The throttle time: for how many milliseconds the broker must stop reading from the connection.
     pause_ms: i32,
     /// The error codes of the latest response, until its request ends.
     pub(crate) errors: ErrorCounts,
 }
 
 impl Outgoing {
-    /// An answer that cannot be made: the connection must be closed for this reason.
+    /// Stands in for a response that could not be built. The connection must be closed with `reason`.
     pub fn broken(reason: String) -> Outgoing {
         Outgoing { broken: Some(reason), ..Outgoing::default() }
     }
 
-    /// Why the connection must be closed instead of answered.
+    /// Takes the reason to close the connection instead of responding, if there is one.
     pub fn take_broken(&mut self) -> Option<String> {
         self.broken.take()
     }
 
-    /// Has the connection not be read for so many milliseconds once this is its turn.
+    /// Requests that reading from the connection pauses for `ms` milliseconds, once this response is ready to be written.
     pub fn pause(&mut self, ms: i32) {
         self.pause_ms = self.pause_ms.max(ms);
     }
 
-    /// For how long the connection is not to be read from now on.
+    /// Takes the number of milliseconds for which reading from the connection must pause.
     pub fn take_pause(&mut self) -> i32 {
         std::mem::take(&mut self.pause_ms)
     }
 
-    /// Bytes waiting.
+    /// The number of bytes that are waiting to be written.
     pub fn len(&self) -> usize {
         self.parts_len + self.tail.len()
     }
 
-    /// The memory that it holds. A buffer counts in full until all of it is written, and mapped records do not count.
+    /// The memory of the unwritten responses. A buffer counts in full until all of it is written, and mapped records do not
+    /// count.
     pub(crate) fn memory(&self) -> usize {
         self.parts_memory + self.tail.len()
     }
 
-    /// Whether nothing waits.
+    /// Whether no bytes are waiting to be written.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Appends one small answer: length, response header (v1 with tagged fields if `flexible`), body. On an error nothing
-    /// is appended.
+    /// Appends one small response: length, response header (v1 with tagged fields if `flexible`), body. On an error nothing is
+    /// appended.
     pub fn frame<E: Display>(
         &mut self,
         correlation_id: i32,
@@ -94,7 +95,7 @@ impl Outgoing {
         Ok(())
     }
 
-    /// Makes a part of the tail with its whole buffer, which an idle connection could otherwise keep.
+    /// Moves the whole tail buffer into a part, so that an idle connection does not keep the large allocation.
     #[cold]
     fn detach_tail(&mut self) {
         let buffer = std::mem::take(&mut self.tail);
@@ -102,15 +103,15 @@ impl Outgoing {
         self.push(if len > limits::LARGE_RESPONSE_BYTES { unsent::counted(buffer) } else { buffer.freeze() }, len);
     }
 
-    /// Appends the answer to a SASL token that came without a request around it.
+    /// Appends the response to a raw SASL token, which arrived without a Kafka request header.
     pub fn token(&mut self, token: &[u8]) {
         self.tail.put_u32(token.len() as u32);
         self.tail.put_slice(token);
     }
 
-    /// Appends one answer whose body is given in parts, none of which is copied. Encoded fields and records alternate:
-    /// every second part is taken for a slice of a map, a tail buffer or a cache, which holds no memory of its own, unless it is
-    /// the only reference to a copy.
+    /// Appends one response whose body is given in parts, none of which is copied. Encoded fields and records alternate. Each
+    /// records part is assumed to be a slice of a memory map, a log's tail buffer or a cache, and counts as no memory, unless it
+    /// is the only reference to a copy.
     pub fn frame_of_parts(
         &mut self,
         correlation_id: i32,
@@ -130,14 +131,14 @@ impl Outgoing {
             memory += if position % 2 == 0 || part.is_unique() { part.len() } else { 0 };
             self.push(part, 0);
         }
-        // The fields may share one buffer.
+        // The encoded fields may share one buffer, so their memory is released only with the last part.
         if let Some(last) = self.parts.back_mut() {
             last.memory += memory;
             self.parts_memory += memory;
         }
     }
 
-    /// Appends what another connection task or future prepared.
+    /// Appends the responses that another task or future has prepared.
     pub fn append(&mut self, mut other: Outgoing) {
         self.pause(other.pause_ms);
         if other.parts.is_empty() && other.tail.len() <= 4096 {
@@ -154,7 +155,7 @@ impl Outgoing {
         self.parts.append(&mut other.parts);
     }
 
-    /// Everything, in one piece.
+    /// Returns all unwritten bytes as one contiguous buffer.
     pub fn into_bytes(mut self) -> Bytes {
         self.seal_tail();
         if self.parts.len() == 1
@@ -184,7 +185,7 @@ impl Outgoing {
         }
     }
 
-    /// All that waits, where it is in the one buffer of small answers, as it usually is.
+    /// All unwritten bytes, if they are all in the shared buffer for small responses, which is the usual case.
     pub(crate) fn small_answers(&self) -> Option<&[u8]> {
         self.parts.is_empty().then_some(&self.tail)
     }

@@ -4,9 +4,9 @@
 //! the budget. One of them is then allowed to exceed it, complete, and release its memory, so total use is at most the
 //! budget plus one frame.
 //!
-//! One client could hold all of that with frames that it never completes. So a frame that finds the budget exhausted may use a
-//! reserve, of which each client gets only a part. Frames that are too large for it wait until the stalled connections are
-//! closed (`connections.rs`).
+//! One client could hold the whole budget with frames that it never completes. So a frame that finds the budget exhausted may use
+//! a reserve, of which each client gets only a part. Frames that are too large for the reserve wait until the stalled connections
+//! are closed (`connections.rs`).
 
 use std::collections::HashMap;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::backlogs::Client;
 
-/// One permit is so much; a semaphore counts no further than 32 bits in one go.
+/// The bytes per semaphore permit. Permits are coarser than bytes because one acquisition is limited to a `u32`.
 const PERMIT_BYTES: usize = 1024;
 /// The reserve is this fraction of the budget, in addition to it.
 const RESERVE_DIVISOR: usize = 16;
@@ -36,7 +36,8 @@ struct Reserve {
 }
 
 impl Reserve {
-    /// Reserves a whole frame, so that it needs nothing else to complete. `None` if it is too large.
+    /// Reserves memory for a whole frame, so that it can complete without more. `None` if the frame exceeds a client's part of
+    /// the reserve.
     async fn take(&self, client: Client, permits: u32) -> Option<Taken> {
         if permits as usize > self.permits_per_client {
             return None;
@@ -60,7 +61,7 @@ impl Reserve {
     }
 }
 
-/// What there is.
+/// The memory budget that all connections share for large request frames.
 #[derive(Clone)]
 pub struct RequestBudget {
     within: Arc<Semaphore>,
@@ -69,7 +70,7 @@ pub struct RequestBudget {
 }
 
 impl RequestBudget {
-    /// So many bytes for all.
+    /// Creates a budget of `bytes` for all connections together.
     pub fn new(bytes: usize) -> RequestBudget {
         let permits = bytes.div_ceil(PERMIT_BYTES).min(Semaphore::MAX_PERMITS);
         let reserve = Arc::new(Reserve {
@@ -81,7 +82,7 @@ impl RequestBudget {
     }
 
     async fn take(self, permits: u32, client: Client, frame_bytes: usize) -> Option<Taken> {
-        // None is ever closed.
+        // The semaphores are never closed, so acquiring cannot fail.
         tokio::select! {
             biased;
             permit = self.within.acquire_many_owned(permits) => permit.ok().map(Taken::Within),
@@ -93,16 +94,16 @@ impl RequestBudget {
 
 enum Taken {
     Within(OwnedSemaphorePermit),
-    /// All that the frame still needs.
+    /// Permits outside the budget, which cover the whole rest of the frame.
     Beyond(Excess),
 }
 
-/// The permit to exceed the budget, or those of the reserve and of the client's part of it.
+/// Either the single permit to exceed the budget, or the permits of the reserve and of the client's part of the reserve.
 type Excess = [Option<OwnedSemaphorePermit>; 2];
 
 type Waiting = Pin<Box<dyn Future<Output = Option<Taken>> + Send>>;
 
-/// What one connection holds of it; dropping it gives it back.
+/// The part of the request budget that one connection holds. Dropping it releases the permits.
 #[derive(Default)]
 pub(crate) struct Share {
     within: Option<OwnedSemaphorePermit>,
@@ -111,12 +112,12 @@ pub(crate) struct Share {
 }
 
 impl Share {
-    /// Whether nothing is held, nor asked for.
+    /// Whether the connection neither holds nor waits for any permits.
     pub(crate) fn is_empty(&self) -> bool {
         self.within.is_none() && self.beyond.is_none() && self.waiting.is_none()
     }
 
-    /// Ready once the frame may have `bytes` in all. If it has to wait, `frame` returns its client and its whole size.
+    /// Ready once the frame may use `bytes` of memory in total. If it has to wait, `frame` supplies its client and its full size.
     pub(crate) fn poll_cover(
         &mut self,
         cx: &mut Context<'_>,

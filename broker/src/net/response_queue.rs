@@ -10,14 +10,14 @@ use jackdaw_broker_core::limits;
 use crate::metrics::requests::{ErrorCounts, InFlight, RequestMetrics};
 use crate::net::outgoing::Outgoing;
 
-/// An answer that comes later.
+/// A future that yields a response which is not ready yet.
 pub type LaterAnswer = Pin<Box<dyn Future<Output = Outgoing> + Send>>;
 
 enum Slot {
     Ready(Outgoing),
-    /// With the bytes of the request that it holds, and the request that ends with it.
+    /// A pending response, the bytes of the request that it keeps in memory, and the request's record for the metrics.
     Later(LaterAnswer, usize, Option<InFlight>),
-    /// The same, but polled before its turn: see [`Answers::later_eager`].
+    /// Like `Later`, but polled before the earlier responses are ready: see [`Answers::later_eager`].
     Eager(LaterAnswer, usize, Option<InFlight>),
 }
 
@@ -29,7 +29,8 @@ impl Slot {
         }
     }
 
-    /// A waiting request counts only if it is very large, because the client cannot shorten the wait by reading.
+    /// The slot's memory for the backlog limit. A waiting request counts only if it is very large, because the client cannot
+    /// shorten the wait by reading.
     fn memory(&self) -> usize {
         match self {
             Slot::Ready(out) => out.memory(),
@@ -39,7 +40,8 @@ impl Slot {
     }
 }
 
-/// The queue of one connection's answers: what may be written now, and behind it what waits for its turn.
+/// The response queue of one connection: the bytes that can be written now, then the responses that are pending or follow a
+/// pending one.
 #[derive(Default)]
 pub struct Answers {
     pub(crate) out: Outgoing,
@@ -48,18 +50,18 @@ pub struct Answers {
     settled: usize,
     /// Later requests wait until the last slot is ready.
     is_exclusive: bool,
-    /// A slot may be [`Slot::Eager`].
+    /// Whether any slot may be a [`Slot::Eager`].
     has_eager: bool,
     metrics: Option<Arc<RequestMetrics>>,
 }
 
 impl Answers {
-    /// A queue whose requests end in `metrics`.
+    /// Creates a queue that records its completed requests in `metrics`.
     pub(crate) fn counted_in(metrics: Arc<RequestMetrics>) -> Answers {
         Answers { metrics: Some(metrics), ..Answers::default() }
     }
 
-    /// Ends a request whose response was just written to [`Answers::place`], which had `start` bytes before.
+    /// Records the completion of a request whose response was just written to [`Answers::place`], which had `start` bytes before.
     #[inline]
     pub(crate) fn end(&mut self, request: Option<InFlight>, start: usize) {
         let out = match self.slots.back_mut() {
@@ -69,12 +71,12 @@ impl Answers {
         end(self.metrics.as_deref(), request, out.len() - start, &mut out.errors);
     }
 
-    /// Ends a request that has no response.
+    /// Records the completion of a request that gets no response.
     pub(crate) fn end_silent(&self, request: Option<InFlight>, mut errors: ErrorCounts) {
         end(self.metrics.as_deref(), request, 0, &mut errors);
     }
 
-    /// Where the answer to the next request goes: directly to what is written next if nothing waits in front of it.
+    /// The buffer for the response to the next request. It is the output buffer itself unless an earlier response is pending.
     pub fn place(&mut self) -> &mut Outgoing {
         if self.slots.is_empty() {
             return &mut self.out;
@@ -88,17 +90,17 @@ impl Answers {
         }
     }
 
-    /// Queues an answer that comes later.
+    /// Queues a pending response.
     pub fn later(&mut self, answer: LaterAnswer) {
         self.later_to(answer, 0);
     }
 
-    /// Queues an answer that comes later, and holds a request of so many bytes until then.
+    /// Queues a pending response that keeps `request_bytes` of its request in memory until it is ready.
     pub fn later_to(&mut self, answer: LaterAnswer, request_bytes: usize) {
         self.later_for(None, answer, request_bytes);
     }
 
-    /// [`Answers::later_to`] for a request that ends when its response is ready.
+    /// Like [`Answers::later_to`], and records the completion of `request` when the response is ready.
     pub(crate) fn later_for(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
         self.push(Slot::Later(answer, request_bytes, request));
     }
@@ -114,14 +116,14 @@ impl Answers {
         self.is_exclusive = true;
     }
 
-    /// Queues a response whose future may hold a large result. Its size is unknown until it is encoded, so that must not
-    /// wait for earlier responses, which a client can delay for as long as it likes.
+    /// Queues a response whose future may hold a large result. Its size is unknown until it is encoded, so encoding must not wait
+    /// for earlier responses, which a client can delay indefinitely.
     pub(crate) fn later_eager(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
         self.push(Slot::Eager(answer, request_bytes, request));
         self.has_eager = true;
     }
 
-    /// Encodes one of those responses, if one is ready. Returns whether it did.
+    /// Encodes one eager response, if one is ready. Returns whether it did.
     pub(crate) fn poll_eager(&mut self, cx: &mut Context<'_>) -> bool {
         if !std::mem::take(&mut self.has_eager) {
             return false;
@@ -141,13 +143,13 @@ impl Answers {
         false
     }
 
-    /// Whether it may hold more than `bytes` of memory. This does not visit the slots.
+    /// Whether the queue may hold more than `bytes` of memory. This does not iterate over the slots.
     #[inline]
     pub(crate) fn may_exceed(&self, bytes: usize) -> bool {
         self.has_eager || self.out.memory() + self.settled + self.slots.back().map_or(0, Slot::bytes) > bytes
     }
 
-    /// The memory that it holds, without mapped records.
+    /// The memory that the queue holds, without mapped records.
     pub(crate) fn memory(&self) -> usize {
         self.out.memory() + self.slots.iter().map(Slot::memory).sum::<usize>()
     }
@@ -163,27 +165,28 @@ impl Answers {
         self.slots.push_back(slot);
     }
 
-    /// Places in the queue taken by answers that are not ready, or wait behind such.
+    /// The number of slots whose responses are pending or follow a pending one.
     pub fn waiting(&self) -> usize {
         self.slots.len()
     }
 
-    /// Whether everything is answered and written.
+    /// Whether all responses are complete and written.
     pub fn is_empty(&self) -> bool {
         self.slots.is_empty() && self.out.is_empty()
     }
 
-    /// What may be written now.
+    /// The responses that can be written now.
     pub fn out(&mut self) -> &mut Outgoing {
         &mut self.out
     }
 
-    /// Bytes held here: of answers, whether or not it is their turn, and of requests whose answers are not ready.
+    /// The bytes in the queue: all encoded responses, whether or not they can be written yet, and the requests of pending
+    /// responses.
     pub fn bytes(&self) -> usize {
         self.out.len() + self.settled + self.slots.back().map_or(0, Slot::bytes)
     }
 
-    /// All of them as one answer, once the last is ready.
+    /// Waits for all responses, and returns them concatenated.
     pub async fn into_one(mut self) -> Outgoing {
         std::future::poll_fn(|cx| match self.poll_ready(cx, usize::MAX) {
             Err(reason) => Poll::Ready(Outgoing::broken(reason)),
@@ -193,8 +196,8 @@ impl Answers {
         .await
     }
 
-    /// Moves what became ready, as far as the order allows, to what may be written, but no more than `enough` bytes and one
-    /// answer. Whether that is all; an error is the reason to close, and ends the answers.
+    /// Moves ready responses to the output buffer in request order, until it holds at least `enough` bytes. Returns false if it
+    /// stopped at that limit with slots left. An error is the reason to close the connection, and discards the remaining slots.
     pub fn poll_ready(&mut self, cx: &mut Context<'_>, enough: usize) -> Result<bool, String> {
         while self.out.len() < enough {
             let Some(slot) = self.slots.front_mut() else { return Ok(true) };
@@ -219,7 +222,8 @@ impl Answers {
     }
 }
 
-/// Where every request ends. Callers without a connection have neither metrics nor a request.
+/// Records a completed request in the metrics. Every request passes through here. Callers without a connection have neither
+/// metrics nor a request.
 #[inline]
 fn end(metrics: Option<&RequestMetrics>, request: Option<InFlight>, bytes: usize, errors: &mut ErrorCounts) {
     if let (Some(metrics), Some(request)) = (metrics, request) {

@@ -5,11 +5,12 @@ use std::os::fd::RawFd;
 use nix::sys::socket::{Shutdown, shutdown};
 use parking_lot::Mutex;
 
-/// The descriptor of a connection, while it is open. A duplicate would double the broker's descriptors.
+/// The file descriptor of a connection, while it is open. It is borrowed, because duplicating it would double the broker's
+/// descriptors.
 #[derive(Default)]
 pub(crate) struct SocketHandle(Mutex<Option<RawFd>>);
 
-/// Must be dropped before the socket, whose number may be reused afterwards.
+/// A guard that keeps the descriptor in its handle. It must be dropped before the socket, whose number may be reused afterwards.
 pub(crate) struct Lent<'a>(&'a SocketHandle);
 
 impl SocketHandle {
@@ -20,7 +21,7 @@ impl SocketHandle {
 
     pub(crate) fn shut_down(&self) {
         if let Some(socket) = &*self.0.lock() {
-            // It fails only if the connection has already ended.
+            // `shutdown` fails only if the connection has already ended.
             let _ = shutdown(*socket, Shutdown::Both);
         }
     }

@@ -1,4 +1,4 @@
-//! A connection's bytes, as they are or over TLS.
+//! The byte stream of a connection, in plaintext or over TLS.
 
 use std::io::{self, IoSlice};
 use std::os::fd::{AsRawFd, RawFd};
@@ -19,29 +19,30 @@ use super::buffers;
 use super::outgoing::Outgoing;
 use super::tls::handshake_limit::{Next, Stranger};
 
-/// What is read of the socket at a time, once both sides know each other: some records of TLS.
+/// The size of a socket read once the peer is authenticated: several TLS records.
 const AHEAD_BYTES: usize = 64 * 1024;
-/// What is read of an unknown side at a time, where no longer record has begun: most hellos are shorter.
+/// The size of a socket read from an unauthenticated peer, unless a longer TLS record has begun. Most ClientHellos are shorter.
 const HELLO_BYTES: usize = 2048;
 
 // A truncation protects only slices of `SENDFILE_MIN` bytes and more from being overwritten while a socket refers to them.
 const _: () = assert!(limits::SENT_FROM_FILE >= SENDFILE_MIN);
 
-/// One connection.
+/// The socket of one connection, with or without TLS.
 pub(crate) enum Stream {
     Plain(TcpStream),
     Tls(Box<TlsStream<ReadAhead>>),
 }
 
-/// The directions of a connection, for one task each.
+/// The read and write halves of a connection, each for its own task.
 pub(crate) type Halves = (Box<dyn AsyncRead + Send + Unpin>, Box<dyn AsyncWrite + Send + Unpin>);
 
 impl Stream {
-    /// A side that has called and shaken hands. It is known, unless it has to log in, by requests of no more than `longest` bytes.
+    /// Wraps an accepted connection after its TLS handshake. If `longest` is set, the peer must still authenticate with SASL, in
+    /// requests of at most that many bytes.
     pub(crate) fn taken(mut stream: server::TlsStream<ReadAhead>, longest: Option<usize>) -> Stream {
         if let Some(longest) = longest {
             let (socket, session) = stream.get_mut();
-            // It may have begun to speak right behind the handshake.
+            // The peer may have sent application data directly after the handshake.
             let waiting = session.process_new_packets().map_or(0, |state| state.plaintext_bytes_to_read());
             socket.stranger = Some(Stranger::at_login(longest, waiting));
         }
@@ -76,9 +77,9 @@ impl Stream {
         self.socket().as_raw_fd()
     }
 
-    /// Makes dropping it reset the connection, which discards unsent bytes.
+    /// Makes dropping the stream reset the connection, which discards unsent bytes.
     pub(crate) fn reset_on_close(&self) {
-        // It fails only if the connection has already ended.
+        // Setting SO_LINGER fails only if the connection has already ended.
         let _ = SockRef::from(self.socket()).set_linger(Some(Duration::ZERO));
     }
 
@@ -86,7 +87,7 @@ impl Stream {
         matches!(self, Stream::Tls(_))
     }
 
-    /// The other side is known: from now on it may hold more memory.
+    /// Marks the peer as authenticated, which enables read-ahead and larger TLS buffers.
     pub(crate) fn read_ahead(&mut self) {
         let Stream::Tls(stream) = self else { return };
         stream.get_mut().0.stranger = None;
@@ -95,7 +96,8 @@ impl Stream {
         }
     }
 
-    /// Sends some of what waits; returns how many bytes were taken. Without TLS, large ranges of records go from their files.
+    /// Writes some of the pending responses, and returns the number of bytes written. Without TLS, large ranges of records use
+    /// `sendfile`.
     pub(crate) fn poll_send(&mut self, cx: &mut Context<'_>, out: &Outgoing) -> Poll<io::Result<usize>> {
         if let Some(small) = out.small_answers() {
             return Pin::new(self).poll_write(cx, small);
@@ -109,7 +111,7 @@ impl Stream {
         }
     }
 
-    /// Ready once no byte that was taken waits here for the socket. Without TLS none ever does.
+    /// Ready once rustls has flushed all written bytes to the socket. Always ready without TLS.
     pub(crate) fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
             Stream::Plain(_) => Poll::Ready(Ok(())),
@@ -133,7 +135,8 @@ fn poll_send_plain(stream: &mut TcpStream, cx: &mut Context<'_>, slices: &[IoSli
     poll_write_slices(stream, cx, slices)
 }
 
-/// Rustls copies the slices and writes to the socket in one call, so the socket checks that no map has failed in between.
+/// Writes slices over TLS. Rustls copies them and writes to the socket in one call, so the socket itself checks that no memory
+/// map faulted during the copy.
 fn poll_send_tls(
     stream: &mut TlsStream<ReadAhead>,
     cx: &mut Context<'_>,
@@ -142,7 +145,7 @@ fn poll_send_tls(
     let faults = *stream.get_mut().0.faults.get_or_insert_with(MapFaults::watch);
     slices.iter().try_for_each(|slice| check_records(slice)).map_err(io::Error::other)?;
     let written = poll_write_slices(stream, cx, slices);
-    // After a failure the socket keeps checking, and so rejects what rustls has buffered.
+    // After a map fault the socket keeps checking, and so rejects the bytes that rustls has buffered.
     faults.check()?;
     stream.get_mut().0.faults = None;
     written
@@ -161,7 +164,8 @@ fn poll_write_slices(
     }
 }
 
-/// Has `send` called once the socket takes bytes. It says how many were taken, and fails with `WouldBlock` when no more are.
+/// Calls `send` once the socket is writable. `send` stores the number of bytes sent, and fails with `WouldBlock` when the socket
+/// is full.
 fn poll_io(
     stream: &TcpStream,
     cx: &mut Context<'_>,
@@ -171,7 +175,7 @@ fn poll_io(
         ready!(stream.poll_write_ready(cx))?;
         let mut sent = 0;
         match stream.try_io(Interest::WRITABLE, || send(&mut sent)) {
-            // Whatever ended it, the next call meets it again.
+            // Report the bytes that were sent. Any error will recur on the next call.
             _ if sent > 0 => return Poll::Ready(Ok(sent)),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
             ended => return Poll::Ready(ended.map(|()| sent)),
@@ -179,7 +183,8 @@ fn poll_io(
     }
 }
 
-/// Sends what stands in front of a large range. The kernel keeps it for a moment, so that it gets no packet of its own.
+/// Sends the bytes that precede a large range of records. MSG_MORE makes the kernel hold them briefly, so that they need no
+/// packet of their own.
 fn send_head(slices: &[IoSlice<'_>], stream: &TcpStream, sent: &mut usize) -> io::Result<()> {
     let flags = SendFlags::MORE | SendFlags::NOSIGNAL;
     *sent = sendmsg(stream, slices, &mut SendAncillaryBuffer::default(), flags)?;
@@ -192,7 +197,7 @@ impl AsyncRead for Stream {
             Stream::Plain(stream) => Pin::new(stream).poll_read(cx, buf),
             Stream::Tls(stream) => {
                 let before = buf.filled().len();
-                // It reads all records that are there: requests that arrived together are worked on together.
+                // Rustls reads all available TLS records, so requests that arrived together are handled together.
                 let read = Pin::new(&mut **stream).poll_read(cx, buf);
                 if let TlsStream::Server(stream) = &mut **stream {
                     watch(stream, buf.filled().len() - before, buf.remaining() > 0)?;
@@ -203,18 +208,19 @@ impl AsyncRead for Stream {
     }
 }
 
-/// Sees to it that rustls holds little for an unknown side. So many bytes were just taken from it; `is_all` if it had no more.
+/// Limits the memory that rustls holds for an unauthenticated peer. `said` is the number of plaintext bytes just read from
+/// rustls, and `is_all` is true if it had no more.
 fn watch(stream: &mut server::TlsStream<ReadAhead>, said: usize, is_all: bool) -> io::Result<()> {
     let (socket, session) = stream.get_mut();
     let Some(stranger) = &mut socket.stranger else { return Ok(()) };
     if !is_all {
-        // Before it reads, rustls gives back the room of the last record. The next question may come late.
+        // An empty read makes rustls release the buffer of the last record. The next real read may come much later.
         let _ = session.read_tls(&mut Nothing);
     }
     stranger.said(said, is_all).map_err(io::Error::other)
 }
 
-/// There is nothing to read at present.
+/// A reader that always returns `WouldBlock`.
 struct Nothing;
 
 impl io::Read for Nothing {
@@ -258,30 +264,30 @@ impl AsyncWrite for Stream {
     }
 }
 
-/// A socket under TLS. Rustls asks for 4 KiB at a time; one call of the system brings more. While nothing is there to be read, no
-/// memory is held.
+/// The socket underneath TLS. Rustls reads 4 KiB at a time, so this reads ahead to save system calls. It holds no buffer while
+/// there is nothing to read.
 pub(crate) struct ReadAhead {
     stream: TcpStream,
     ahead: BytesMut,
-    /// The other side, until it is known.
+    /// The limits on the peer, until it is authenticated.
     stranger: Option<Stranger>,
-    /// Set while rustls may have copied slices of maps that were not checked yet.
+    /// Set while rustls may have copied slices of memory maps that were not checked for faults yet.
     faults: Option<MapFaults>,
 }
 
 impl ReadAhead {
-    /// A socket whose other side this node has called.
+    /// Wraps an outbound connection.
     pub(crate) fn called(stream: TcpStream) -> ReadAhead {
         ReadAhead { stream, ahead: BytesMut::new(), stranger: None, faults: None }
     }
 
-    /// A socket whose other side has called, and may be anybody.
+    /// Wraps an accepted connection, whose peer is not authenticated yet.
     pub(crate) fn taken(stream: TcpStream) -> ReadAhead {
         ReadAhead { stranger: Some(Stranger::new()), ..ReadAhead::called(stream) }
     }
 
     fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
-        // Rustls asks until nothing is left: most of its questions need no buffer.
+        // Rustls reads until the socket is empty, so most of its reads find no data. Check readiness before taking a buffer.
         ready!(self.stream.poll_read_ready(cx))?;
         buffers::make_room(&mut self.ahead, AHEAD_BYTES);
         let read = std::pin::pin!(self.stream.read_buf(&mut self.ahead)).poll(cx);
@@ -289,7 +295,7 @@ impl ReadAhead {
         read
     }
 
-    /// Ready with the number of bytes that rustls may take, once there are any. 0 is the end.
+    /// Ready with the number of bytes that rustls may read, once there are any. 0 means end of stream.
     fn poll_ahead(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         loop {
             let Some(stranger) = &mut self.stranger else {
@@ -301,7 +307,7 @@ impl ReadAhead {
             match stranger.next(&self.ahead).map_err(io::Error::other)? {
                 Next::Take(bytes) => return Poll::Ready(Ok(bytes)),
                 Next::Pause => {
-                    // Whoever still shakes hands or logs in is to ask again.
+                    // Yield and read again: the next read fails if the handshake or authentication is still incomplete.
                     cx.waker().wake_by_ref();
                     return Poll::Pending;
                 }

@@ -13,7 +13,7 @@ pub(super) fn bytes() -> usize {
     UNSENT_BYTES.load(Ordering::Relaxed)
 }
 
-/// Waits until `is_enough`, which is checked whenever a buffer is released.
+/// Waits until `is_enough` returns true. It is checked whenever a counted buffer is released.
 pub(super) async fn until(is_enough: impl Fn() -> bool) {
     loop {
         let released = RELEASED.notified();
@@ -24,7 +24,7 @@ pub(super) async fn until(is_enough: impl Fn() -> bool) {
     }
 }
 
-/// Counts `buffer` until it has been written or its connection is closed.
+/// Counts `buffer` as unsent memory until it has been written or its connection is closed.
 pub(crate) fn counted(buffer: BytesMut) -> Bytes {
     UNSENT_BYTES.fetch_add(buffer.len(), Ordering::Relaxed);
     Bytes::from_owner(Counted(buffer))

@@ -20,13 +20,14 @@ pub(super) fn dir_of(partition: &Partition) -> DirId {
 /// Why a partition needs another fetcher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Move {
-    /// Its log is in another directory, or a setting has changed.
+    /// The partition's log has moved to another directory, or a setting has changed.
     Reconfigured,
-    /// It has begun or ended to catch up.
+    /// The replica has started or finished catching up.
     To(Traffic),
 }
 
-/// Replicas that are far behind have their own fetchers, so that their large responses delay no replica that producers wait for.
+/// The class of a fetcher. Replicas that are far behind have their own fetchers, so that their large responses delay no replica
+/// that producers wait for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) enum Traffic {
     #[default]
@@ -37,7 +38,7 @@ pub(super) enum Traffic {
 }
 
 impl Traffic {
-    /// The same traffic, by the current settings of `partition`.
+    /// Chooses between `InSync` and `Diskless` by the current settings of `partition`. `CatchUp` stays unchanged.
     pub(super) fn of(self, partition: &Partition) -> Traffic {
         match self {
             Traffic::CatchUp => Traffic::CatchUp,
@@ -50,19 +51,19 @@ impl Traffic {
 #[derive(Default)]
 struct State {
     partitions: HashMap<Key, Followed>,
-    /// Added, replaced or removed since the fetcher last took the changes.
+    /// The partitions that were added, replaced or removed since the fetcher last took the changes.
     changed: HashSet<Key>,
     /// Some change must not wait for the end of a long poll.
     is_urgent: bool,
 }
 
-/// The assignment of one fetcher.
+/// The partitions that are assigned to one fetcher.
 #[derive(Default)]
 pub(super) struct Assigned {
     state: Mutex<State>,
     urgent: Notify,
     rechecks: Arc<Rechecks>,
-    /// The fetcher's log directory, and where it reports the partitions that have left it.
+    /// The fetcher's log directory, and the channel on which it reports partitions that need another fetcher.
     home: Option<(DirId, mpsc::UnboundedSender<(Key, Move)>)>,
     pub(super) traffic: Traffic,
 }
@@ -72,11 +73,12 @@ impl Assigned {
         Assigned { home: Some((dir, report_move)), traffic, ..Assigned::default() }
     }
 
-    /// Reports the partition's traffic, unless it has caught up and belongs here. It stays assigned until [`Assigned::take`].
+    /// Reports the partition's traffic class, unless it has caught up and already has the right fetcher. It stays assigned until
+    /// [`Assigned::take`].
     pub(super) fn report_traffic(&self, key: Key, traffic: Traffic) {
         let may_move = traffic == Traffic::CatchUp || self.traffic == Traffic::CatchUp;
         if let Some((_, report_move)) = self.home.as_ref().filter(|_| may_move) {
-            // It fails only at shutdown.
+            // Sending fails only during shutdown.
             let _ = report_move.send((key, Move::To(traffic)));
         }
     }
@@ -87,17 +89,17 @@ impl Assigned {
         if let Some((dir, report_move)) = &self.home
             && (*dir != dir_of(partition) || self.traffic != self.traffic.of(partition))
         {
-            // It fails only at shutdown.
+            // Sending fails only during shutdown.
             let _ = report_move.send((key, Move::Reconfigured));
         }
     }
 
-    /// The fetcher's log directory, which is one of `all`.
+    /// The flusher of the fetcher's log directory, selected from `all`.
     pub(super) fn flusher<'a>(&self, all: &'a [Arc<Flusher>]) -> Option<&'a Arc<Flusher>> {
         all.iter().find(|it| self.home.as_ref().is_some_and(|(dir, _)| *dir == Arc::as_ptr(it).addr()))
     }
 
-    /// An assigned partition.
+    /// The partition with this key, if it is assigned to the fetcher.
     pub(super) fn partition(&self, key: &Key) -> Option<Arc<Partition>> {
         self.state.lock().partitions.get(key).map(|followed| followed.partition.clone())
     }
@@ -110,7 +112,8 @@ impl Assigned {
         self.note(&mut state, key, true);
     }
 
-    /// Passes all partitions to a fetcher that replaces a failed one. It waits for the jobs of its predecessor, as after a move.
+    /// Passes all partitions to a fetcher that replaces a failed one. The new fetcher waits for the jobs of its predecessor, as
+    /// after a move.
     pub(super) fn assign_again(&self) {
         let State { partitions, changed, .. } = &mut *self.state.lock();
         for (key, followed) in partitions {
@@ -119,7 +122,7 @@ impl Assigned {
         }
     }
 
-    /// Removes a partition that another fetcher waits for, and returns it.
+    /// Removes and returns a partition that moves to another fetcher. This interrupts the current long poll.
     pub(super) fn take(&self, key: &Key) -> Option<Followed> {
         let mut state = self.state.lock();
         let taken = state.partitions.remove(key)?;
@@ -127,7 +130,7 @@ impl Assigned {
         Some(taken)
     }
 
-    /// Removes a partition without interrupting the poll for the others. The fetcher ignores what arrives for it.
+    /// Removes a partition without interrupting the long poll for the others. The fetcher ignores any response data for it.
     pub(super) fn forget(&self, key: &Key) {
         let mut state = self.state.lock();
         if state.partitions.remove(key).is_some() {
@@ -136,7 +139,7 @@ impl Assigned {
         }
     }
 
-    /// Removes a partition unless it was assigned again meanwhile: in another epoch, or as another replica of that name.
+    /// Removes a partition unless it was assigned again meanwhile: in another leader epoch, or as a recreated replica.
     pub(super) fn remove_same(&self, key: &Key, old: &Followed) {
         let mut state = self.state.lock();
         let is_old = |now: &Followed| now.epoch == old.epoch && Arc::ptr_eq(&now.partition, &old.partition);

@@ -1,8 +1,9 @@
 //! Finds the corrupt batches that stall the followers of this broker.
 //!
-//! Only followers verify what a leader sends, and the protocol does not let them report a failure. So the leader verifies the
-//! next batches of a live follower that makes no progress. If one is corrupt, its heartbeats ask for another leader
-//! (`control_plane/lifecycle.rs`). That must happen before the followers leave the ISR, which could commit the batch.
+//! Only followers verify the batches that a leader sends, and the protocol does not let them report a failure. So the leader
+//! verifies the next batches of a live follower that makes no progress. If one is corrupt, the leader's heartbeats request a
+//! leader change (`control_plane/lifecycle.rs`). That must happen before the followers leave the ISR, which could commit the
+//! batch.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::partition::{Brokers, Partition};
 use crate::spawn;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The least number of checks within `replica.lag.time.max.ms`.
+/// The minimum number of checks within `replica.lag.time.max.ms`.
 const CHECKS_PER_LAG: u32 = 8;
 
 /// The fetch offset of a follower that lacks records.
@@ -23,7 +24,7 @@ const CHECKS_PER_LAG: u32 = 8;
 struct Position {
     partition: (Uuid, i32),
     leader_epoch: i32,
-    /// Its id and its broker epoch.
+    /// The follower's broker id and broker epoch.
     follower: (i32, i64),
     offset: i64,
 }
@@ -42,10 +43,10 @@ pub(super) async fn run(broker: Arc<Broker>) {
             for position in positions {
                 let age = before.get(&position).map_or(0, |age| age + 1);
                 ages.insert(position, age);
-                // A throttled follower, or one with a full disk, causes ever fewer reads.
+                // Back off exponentially, so that a throttled follower, or one with a full disk, causes ever fewer reads.
                 if age.is_power_of_two() && partition.flusher().is_available() {
                     let (broker, partition) = (broker.clone(), partition.clone());
-                    // A disk that hangs must not stop the checks of the others.
+                    // A disk that hangs must not stop the checks of partitions on other disks.
                     let _ =
                         tokio::time::timeout(INTERVAL, spawn::blocking(move || verify(&broker, &partition, position)))
                             .await;

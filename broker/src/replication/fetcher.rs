@@ -38,26 +38,27 @@ use crate::partition::{Partition, Wakeups, sync_replicas};
 use crate::peer::{Peer, PeerError};
 use crate::spawn;
 
-/// New partitions interrupt a poll after this time.
+/// How long a newly assigned partition waits before it interrupts the long poll.
 const PATIENCE: Duration = Duration::from_millis(5);
-/// A leader that does not end a poll within this time loses the connection, and the session starts over.
+/// If the leader does not end an interrupted long poll within this time, the fetcher closes the connection and restarts the
+/// session.
 const POLL_END_TIMEOUT: Duration = Duration::from_millis(100);
 /// The request after an interrupted one does not wait at the leader, and is interrupted only after this time. So a stream of
 /// new partitions cannot starve the others if the leader is far away or has much to send.
 const LONG_PATIENCE: Duration = Duration::from_secs(1);
 /// After this time, a round continues without the partitions whose append or sync has not ended.
 const DISK_PATIENCE: Duration = Duration::from_millis(250);
-/// The longest poll while a job runs, so that its partitions return to the session soon.
+/// The maximum wait of a Fetch while a truncation or append job runs, so that the job's partitions return to the session soon.
 const JOB_POLL: Duration = Duration::from_millis(5);
 /// A partition with this many bytes in a response may have been limited by its fetch size.
 const BULK_BYTES: usize = 512 << 10;
-/// After a fetcher has appended so many bytes without waiting for their syncs, it waits once. The syncs of producers wait for
-/// those of a catch-up, so these must stay small.
+/// After a fetcher has appended this many bytes without waiting for their syncs, it waits once. The syncs for producers queue
+/// after those of a catch-up, so the latter must stay small.
 const OVERLAP_BYTES: usize = 1 << 20;
-/// The truncations that one fetcher runs at once.
+/// The maximum number of concurrent truncations in one fetcher.
 const TRUNCATIONS_MAX: usize = 4;
 
-/// What the requests of all partitions depend on. When it changes, all are checked.
+/// The broker state that affects the requests for all partitions. When it changes, all partitions are checked again.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Conditions {
     /// The largest batch of a topic without `max.message.bytes`, and the fetch size that follows from it.
@@ -65,7 +66,7 @@ struct Conditions {
     online_dirs: usize,
 }
 
-/// One fetcher.
+/// The state of one task that fetches partitions from one leader into one log directory.
 pub(super) struct Fetcher {
     broker: Arc<Broker>,
     leader: i32,
@@ -74,43 +75,43 @@ pub(super) struct Fetcher {
     replicas: Replicas,
     conditions: Conditions,
     session: FetchSession<Key>,
-    /// Truncations, and appends that may wait for the disk.
+    /// The background jobs: truncations, and appends that may wait for the disk.
     jobs: JoinSet<Vec<Outcome>>,
     /// The append jobs that a round has stopped waiting for, by log directory. Each directory has at most one.
     late_jobs: Vec<(DirId, AbortHandle)>,
     truncation_permits: Arc<Semaphore>,
-    /// What replicas that are catching up have appended since the last wait for their syncs.
+    /// The bytes that catching-up replicas have appended since the fetcher last waited for their syncs.
     overlapped_bytes: usize,
     /// The partitions of the next request whose syncs run concurrently with it.
     overlapped: Vec<Arc<Partition>>,
     log_starts: LogStarts,
-    /// Set in the fetchers of replicas that are catching up.
+    /// The pacing state, only in the fetchers of replicas that are catching up.
     catch_up: Option<CatchUp>,
-    /// When it last sent a request.
+    /// When the fetcher last sent a request.
     requested_at: Duration,
-    /// Some partition is out of the session and waits for something that sends no notice.
+    /// Some partition is out of the session and waits for a condition that sends no notification, so the fetcher must poll it.
     has_deferred: bool,
     pause: Pause,
     /// When the first of the failures that `pause` counts occurred.
     failing_since: Option<Duration>,
-    /// The random number of all backoffs, so that partitions that have failed together return in one request.
+    /// The jitter that all backoffs share, so that partitions that have failed together are retried in one request.
     jitter: u32,
     peer: Option<((String, u16), Peer)>,
     /// The metadata version at which the peer's address was last checked.
     peer_checked_at: u64,
-    /// `replica.socket.timeout.ms`
+    /// The value of `replica.socket.timeout.ms`.
     socket_timeout: Duration,
-    /// The last request was interrupted.
+    /// The last request was abandoned because the assignment changed.
     gave_up: bool,
     progress: Progress,
-    /// Set in the fetchers of diskless partitions.
+    /// The downloader of shared objects, only in the fetchers of diskless partitions.
     downloader: Option<Downloader>,
 }
 
 #[derive(Default)]
 struct CatchUp {
     pace: CatchUpPace,
-    /// The bytes since the last pause, and those of them that have reduced a lag.
+    /// The bytes fetched since the last pause, and how many of them have reduced a replica's lag.
     bytes: (usize, usize),
     resumed_at: Duration,
 }
@@ -118,7 +119,7 @@ struct CatchUp {
 /// The outcome of a request.
 enum Answered {
     With(FetchResponse),
-    /// The assignment has changed.
+    /// The request was abandoned because the fetcher's assignment changed.
     Interrupted,
     Failed(PeerError),
 }
@@ -156,7 +157,7 @@ impl Fetcher {
         }
     }
 
-    /// Follows until its task ends.
+    /// Fetches from the leader until the task is dropped.
     pub(super) async fn run(mut self) {
         loop {
             self.round().await;
@@ -213,7 +214,8 @@ impl Fetcher {
         }
     }
 
-    /// Collects everything that has made a partition stale since the last round, apart from the response.
+    /// Applies the changes since the last round (assignments, notifications, finished jobs, settings), and marks the affected
+    /// partitions for a check.
     fn apply_changes(&mut self) {
         for (key, followed) in self.assigned.take_changes() {
             if followed.is_none() {
@@ -221,7 +223,8 @@ impl Fetcher {
                 self.log_starts.forget(&key);
             }
             if let Some(followed) = &followed {
-                // A move before this assignment has notified another fetcher.
+                // If the log changed its directory before this assignment, the notification went to another fetcher. So check
+                // here.
                 self.assigned.report_if_moved(key, &followed.partition);
             }
             self.replicas.assign(key, followed);
@@ -245,7 +248,7 @@ impl Fetcher {
         }
     }
 
-    /// Syncs the stale partitions, and brings their entries in the session up to date.
+    /// Syncs the partitions that are marked for a check, and updates their entries in the fetch session.
     async fn update_session(&mut self) {
         self.has_deferred = false;
         let now = self.broker.clock.monotonic();
@@ -267,7 +270,7 @@ impl Fetcher {
             }
         }
         if !self.overlapped.is_empty() {
-            // The next sync that is awaited reports a failure.
+            // Start these syncs without waiting. If one fails, the next awaited sync reports the failure.
             sync_replicas(&std::mem::take(&mut self.overlapped), Duration::ZERO).await;
         }
         if self.overlapped_bytes >= OVERLAP_BYTES {
@@ -308,7 +311,7 @@ impl Fetcher {
             return None;
         }
         if is_throttled {
-            // The throttle opens and closes without notice.
+            // The throttle sends no notification when it opens or closes, so check the partition in every round.
             self.replicas.mark_stale(key);
             if !self.throttle.is_open(self.throttled_rate(), now) {
                 self.session.remove(&key);
@@ -321,7 +324,7 @@ impl Fetcher {
             |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers)).max(least);
         let params = match round::position(&followed, max_bytes) {
             Position::Synced(params) => params,
-            // A rewind lowers the high watermark of a mirror within its leader epoch.
+            // Mirror topics are excluded, because a rewind can lower their high watermark within a leader epoch.
             Position::Unsynced if may_overlap && self.broker.topics.image().mirrors.topic(key.0).is_none() => {
                 self.overlapped.push(followed.partition.clone());
                 round::params(&followed, &followed.partition.log(), max_bytes)
@@ -335,7 +338,7 @@ impl Fetcher {
         let start = followed.partition.log().log_start_offset();
         if params.log_start_offset < start {
             self.log_starts.request_sync(key, followed.partition.clone());
-            // A new leader must recognize an empty log, which it does by the reported start.
+            // A new leader recognizes an empty log by the reported log start offset, so wait until that offset is durable.
             if start >= params.fetch_offset && !is_accepted {
                 self.defer(key);
                 return None;
@@ -346,8 +349,8 @@ impl Fetcher {
         None
     }
 
-    /// Producers wait for a busy replica in the ISR, so it may fill a response, and pays the round trip and the sync less often.
-    /// One that is catching up keeps to small fetches, which delay the others less.
+    /// The raised fetch size for a busy replica, or 0. Producers wait for a replica in the ISR, so it may fill a whole response,
+    /// which saves round trips and syncs. A replica that is catching up keeps small fetches, which delay other partitions less.
     fn bulk_fetch_bytes(&self, key: &Key) -> usize {
         let (config, node) = (self.broker.config(), self.broker.node_id());
         let may_grow =
@@ -362,7 +365,7 @@ impl Fetcher {
         self.has_deferred = true;
     }
 
-    /// How long the leader may hold the request before a partition that is out of the session could return.
+    /// The maximum wait for the next Fetch. It is shortened if a partition that is out of the session could return earlier.
     fn longest_poll(&self, now: Duration) -> Duration {
         let limits = [
             self.replicas.next_pause_end().map(|end| end.saturating_sub(now)),
@@ -397,7 +400,7 @@ impl Fetcher {
         self.replicas.back_off(key, self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
     }
 
-    /// Points the peer at the leader's registered address. A new connection replaces the session.
+    /// Updates the connection to the leader's registered address. A new connection restarts the fetch session.
     fn update_peer(&mut self) -> Result<(), PeerError> {
         let image = self.broker.topics.image();
         if self.peer.is_some() && self.peer_checked_at == image.version {
@@ -442,7 +445,7 @@ impl Fetcher {
             if request.session_epoch != INITIAL_EPOCH
                 && peer.call(&silence::empty_request(&self.broker), FETCH_VERSION, POLL_END_TIMEOUT).await.is_ok()
             {
-                // That request has ended the poll, whose response arrives first.
+                // The empty request has ended the long poll, so wait for the poll's response, which arrives first.
                 std::future::pending::<()>().await;
             }
         };
@@ -457,14 +460,14 @@ impl Fetcher {
             Some(Ok(response)) => Answered::With(response),
             Some(Err(error)) => Answered::Failed(error),
             None => {
-                // New partitions must not wait for a poll that waits for the old ones; on its connection they would.
+                // Drop the connection, because on it the request for the new partitions would queue after the pending long poll.
                 self.peer = None;
                 Answered::Interrupted
             }
         }
     }
 
-    /// Lets the controller know if connections to the leader keep failing, as behind a firewall that rejects them.
+    /// Notifies the controller if connections to the leader keep failing, for example because a firewall rejects them.
     fn report_broken_link(&mut self, error: &PeerError) {
         let now = self.broker.clock.monotonic();
         let is_link =
@@ -479,7 +482,8 @@ impl Fetcher {
     fn request(&self, ask: Ask<Key>, wait: Duration) -> FetchRequest {
         let config = self.broker.config();
         let bytes = |value: usize| i32::try_from(value).unwrap_or(i32::MAX);
-        // Half of what is taken as an answer: one batch may come on top of it, and what stands around the records.
+        // Request at most half of the largest accepted response, which may also hold one extra batch and the fields around the
+        // records.
         let most = config.replica_fetch_response_max_bytes.min(limits::PEER_ANSWER_BYTES / 2);
         let most = self.catch_up.as_ref().map_or(most, |it| most.min(it.pace.max_bytes()));
         let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
@@ -525,7 +529,7 @@ impl Fetcher {
             return;
         }
         self.pause = Pause::default();
-        // The controller replaces a leader that stays reported.
+        // Clear any report that the leader is unresponsive, because the controller replaces a leader that stays reported.
         silence::report(&self.broker, self.leader, false);
         self.session.answered(response.session_id);
         let (now, now_ms) = (self.broker.clock.monotonic(), self.broker.clock.now_ms());
@@ -548,7 +552,7 @@ impl Fetcher {
                 let Some(followed) = self.replicas.get(&key).map(|replica| replica.followed.clone()) else { continue };
                 let dir = dir_of(&followed.partition);
                 if self.late_jobs.iter().any(|(late, _)| *late == dir) {
-                    // The leader repeats a response with records by itself.
+                    // The leader resends discarded records unprompted, but not the offsets of a response without records.
                     if data.records.as_ref().is_none_or(bytes::Bytes::is_empty) {
                         self.session.discard(key);
                     }
@@ -591,7 +595,7 @@ impl Fetcher {
                 fetched.iter().all(|(key, ..)| self.replicas.get(key).is_some_and(|it| it.is_catching_up));
             let runtime = tokio::runtime::Handle::current();
             let work = move || {
-                // An append may spawn a task, which belongs on the workers.
+                // An append may spawn a task, which must run on the main runtime's workers.
                 let _entered = runtime.enter();
                 fetched.into_iter().map(take).collect()
             };
@@ -618,7 +622,7 @@ impl Fetcher {
     fn apply(&mut self, (key, followed, result): Outcome, now: Duration) {
         self.replicas.mark_stale(key);
         let Some(replica) = self.replicas.get(&key).filter(|replica| Arc::ptr_eq(&replica.followed, &followed)) else {
-            return; // reassigned during its job
+            return; // the partition was reassigned while its job ran
         };
         replica.is_catching_up = matches!(result, RoundResult::Fine { bytes: 1.., lag: 1.. });
         match result {
@@ -637,11 +641,11 @@ impl Fetcher {
                 if lag == 0 {
                     self.assigned.report_traffic(key, Traffic::InSync);
                 } else if bytes >= BULK_BYTES {
-                    // An in-sync replica has every record below the high watermark.
+                    // The replica is not in sync, because an in-sync replica has every record below the high watermark.
                     self.assigned.report_traffic(key, Traffic::CatchUp);
                 }
             }
-            // The next check adds it again, so the next request names it even at the same offset.
+            // The next check adds the partition to the session again, so the next request names it even at the same offset.
             RoundResult::Retry => self.session.remove(&key),
             RoundResult::Truncate(truncation) => self.start_truncation(key, followed, truncation),
             RoundResult::BackOff => self.back_off(key),
@@ -655,7 +659,7 @@ impl Fetcher {
                 self.back_off(key);
             }
             RoundResult::Full => {
-                // Producers wait for it only while it is in the ISR.
+                // Report the full disk only while this replica is in the ISR, because only then do producers wait for it.
                 if self.broker.topics.image().is_in_sync(self.broker.node_id(), key.0, key.1) {
                     self.broker.topics.view().tell_full(&followed.partition);
                 }
@@ -665,7 +669,7 @@ impl Fetcher {
         }
     }
 
-    /// Takes a partition out of the rounds, and truncates its log on another thread.
+    /// Suspends the fetching of a partition, and truncates its log on another thread.
     fn start_truncation(&mut self, key: Key, followed: Arc<Followed>, truncation: Truncation) {
         self.replicas.busy.insert(key);
         let (permits, view) = (self.truncation_permits.clone(), self.broker.topics.view().clone());
@@ -691,8 +695,8 @@ impl Fetcher {
     }
 }
 
-/// Whether the follower throttle applies to a replica. It never does in the ISR, where producers wait for the replica: it
-/// may have a new leader, as when its reassignment has just ended, and no response yet.
+/// Whether the follower throttle applies to a replica. It never applies in the ISR, where producers wait for the replica.
+/// `caught_up` alone does not show that: the replica may have no response from a new leader yet, as just after a reassignment.
 fn is_throttled(broker: &Broker, key: &Key, replica: &Replica) -> bool {
     let (partition, node) = (&replica.followed.partition, broker.node_id());
     !replica.caught_up

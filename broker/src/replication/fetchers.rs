@@ -1,4 +1,4 @@
-//! Which fetcher follows which partition: as the roles of partitions change, so do the fetchers.
+//! Assigns partitions to fetchers, and updates the assignment when the roles of partitions change.
 //!
 //! A round waits for the syncs of its partitions, so each log directory has its own fetchers.
 
@@ -19,7 +19,7 @@ use crate::partition::throttle::Throttle;
 use crate::partition::{Partition, RoleTask};
 use crate::spawn::OnFailure;
 
-/// A leader, a log directory of this broker, and one of the fetchers that copy from the first to the second.
+/// Identifies a fetcher: the leader, this broker's log directory, the index below `num.replica.fetchers`, and the traffic class.
 type Place = (i32, DirId, usize, Traffic);
 
 struct Fetchers {
@@ -27,30 +27,30 @@ struct Fetchers {
     throttle: Arc<Throttle>,
     by_place: HashMap<Place, Arc<Assigned>>,
     places: HashMap<Key, Place>,
-    /// `num.replica.fetchers`, as it is in force here.
+    /// The value of `num.replica.fetchers` that the current assignment uses.
     count: usize,
     tasks: JoinSet<()>,
-    /// Fetchers report the partitions that belong to another one.
+    /// The channel on which fetchers report partitions that belong to another fetcher.
     report_move: mpsc::UnboundedSender<(Key, Move)>,
     moved: mpsc::UnboundedReceiver<(Key, Move)>,
-    /// The replicas that have caught up, and the monotonic time at which they return to their fetchers.
+    /// The replicas that have caught up, and the monotonic time at which they return to their in-sync fetchers.
     caught_up: HashSet<Key>,
     return_at: Duration,
 }
 
-/// How often it is looked whether there shall be more fetchers, or fewer.
+/// How often `num.replica.fetchers` is checked for a change.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// A move interrupts both fetchers, so the replicas that catch up within this time return together. Until then, their commits wait
-/// for the catch-up of the others.
+/// Moving a partition interrupts both fetchers, so the replicas that catch up within this time return to their in-sync fetchers
+/// together. Until then, their commits wait for the catch-up of the others.
 const RETURN_DELAY: Duration = Duration::from_millis(50);
 
-/// Runs until its task is dropped, and all fetchers with it.
+/// Maintains the assignment until its task is dropped, which also stops all fetchers.
 pub(super) async fn run(broker: Arc<Broker>) {
     let mut fetchers = Fetchers::new(broker.clone());
     loop {
         let until_return = fetchers.return_at.saturating_sub(broker.clock.monotonic());
-        // A partition that keeps its leader has no new task when `num.replica.fetchers` is changed.
+        // A change of `num.replica.fetchers` causes no role task, so the setting is also polled.
         let tasks = tokio::select! {
             tasks = broker.topics.view().role_tasks() => tasks,
             Some((key, cause)) = fetchers.moved.recv() => {
@@ -87,7 +87,7 @@ impl Fetchers {
         }
     }
 
-    /// Gives partitions to so many fetchers of each leader and log directory.
+    /// Redistributes the partitions over `count` fetchers for each leader and log directory.
     fn spread(&mut self, count: usize) {
         if std::mem::replace(&mut self.count, count) == count {
             return;
@@ -96,9 +96,10 @@ impl Fetchers {
         keys.into_iter().for_each(|key| self.relocate(key, Move::Reconfigured));
     }
 
-    /// A replica outside the ISR may be far behind, and even its first response must not delay the others.
+    /// The initial traffic class of a partition. A replica outside the ISR may be far behind, and even its first response must
+    /// not delay the others.
     fn first_traffic(&self, partition: &Partition) -> Traffic {
-        // The published image follows the roles.
+        // Read the quorum's catalog, because the metadata image is published only after the roles have changed.
         let catalog = self.broker.topics.quorum().catalog();
         let state = locate(catalog.image(), (partition.topic_id(), partition.index()));
         match Traffic::InSync.of(partition) {
@@ -128,7 +129,7 @@ impl Fetchers {
         }
     }
 
-    /// Hands a partition to the fetcher that it belongs to now, within its leader epoch.
+    /// Moves a partition to the fetcher that it belongs to, without a change of its leader epoch.
     fn relocate(&mut self, key: Key, cause: Move) {
         let Some(&old) = self.places.get(&key) else { return };
         let Some(assigned) = self.by_place.get(&old) else { return };

@@ -1,5 +1,5 @@
-//! Asks the controller for the changes of in-sync replicas that partitions of this broker propose: many in one AlterPartition,
-//! one request at a time.
+//! Sends the ISR changes that this broker's partitions propose to the controller: many in one AlterPartition request, one request
+//! at a time.
 //!
 //! One race remains, as in Kafka. A request to add a follower is delayed, and its retry is rejected because the follower is fenced.
 //! If the follower returns in the same broker epoch before the first request arrives, it joins without the records committed since,
@@ -26,16 +26,17 @@ use crate::partition::{IsrRequest, Partition};
 use crate::topics::Removal;
 use summary::Summary;
 
-/// How long one request may take before the next one is made of all that still waits.
+/// The timeout of one AlterPartition request. After it, a new request is built from all pending proposals.
 const WITHIN: Duration = Duration::from_secs(5);
-/// The pause before a request is tried again.
+/// The pause before a request is retried.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Every partition of a fenced broker needs a confirmation, and those with uncommitted records must not wait for the idle ones.
+/// Limits the size of a request. Fencing a broker needs an ISR confirmation for each of its partitions, and those with
+/// uncommitted records must not wait for the idle ones.
 const PROPOSALS_PER_REQUEST: usize = 1_000;
 
 type Waiting = HashMap<PartitionId, (Arc<Partition>, Proposal)>;
 
-/// Runs until its task is dropped.
+/// Sends ISR proposals to the controller until its task is dropped.
 pub(super) async fn run(broker: Arc<Broker>) {
     let (mut waiting, mut summary, view) = (Waiting::new(), Summary::default(), broker.topics.view());
     loop {
@@ -45,7 +46,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
             None => view.isr_requests().await,
         };
         take(&mut waiting, requests);
-        // The metadata may have answered.
+        // Drop the proposals that a metadata update has already resolved.
         waiting.retain(|_, (partition, proposal)| partition.is_proposed(proposal));
         if waiting.is_empty() {
             continue;
@@ -60,7 +61,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
                 }
             }
             Ok(response) => {
-                // Of an earlier registration of this broker, most likely: the metadata will tell.
+                // Most likely this broker's epoch is stale, which a metadata update will resolve.
                 tracing::debug!(error = %reason(response.error_code, None), "the controller rejected an AlterPartition request to change the ISR");
                 tokio::time::sleep(PAUSE).await;
             }
@@ -109,7 +110,7 @@ fn request(broker: &Broker, waiting: &Waiting) -> AlterPartitionRequest {
         .with_topics(topics.into_iter().map(topic).collect())
 }
 
-/// Takes in what the controller says; what another one has to be asked for stays.
+/// Applies the controller's response to the proposals. Those that must be resent to another controller stay in `waiting`.
 fn answer(broker: &Broker, waiting: &mut Waiting, response: &AlterPartitionResponse, summary: &mut Summary) {
     let mut again = Waiting::new();
     for topic in &response.topics {
@@ -117,7 +118,8 @@ fn answer(broker: &Broker, waiting: &mut Waiting, response: &AlterPartitionRespo
             let key = (topic.topic_id, data.partition_index);
             let Some((partition, proposal)) = waiting.remove(&key) else { continue };
             let answer = match ResponseError::try_from_code(data.error_code) {
-                // It knows less than this leader. Nothing was changed, so the metadata will not tell.
+                // The controller's metadata is older than this leader's. Nothing changed, so no metadata update will resolve the
+                // proposal: retry it.
                 Some(ResponseError::NotController) => {
                     again.insert(key, (partition, proposal));
                     continue;
@@ -126,7 +128,7 @@ fn answer(broker: &Broker, waiting: &mut Waiting, response: &AlterPartitionRespo
                     isr: data.isr.iter().map(|id| id.0).collect(),
                     partition_epoch: data.partition_epoch,
                 },
-                // Nothing was changed, and what is known here is as new as what the controller knows.
+                // The controller changed nothing, and this leader's partition state is up to date.
                 Some(ResponseError::IneligibleReplica | ResponseError::OperationNotAttempted) => Answer::Refused,
                 _ => Answer::Unknown,
             };
@@ -144,7 +146,7 @@ fn answer(broker: &Broker, waiting: &mut Waiting, response: &AlterPartitionRespo
             partition.isr_answered(&proposal, answer);
         }
     }
-    // A change that the controller has passed over is not asked for again.
+    // A proposal that the response omits is not retried.
     *waiting = again;
 }
 

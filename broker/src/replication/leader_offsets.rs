@@ -21,7 +21,7 @@ use crate::peer::Peer;
 use crate::tiering::reads::TieredReads;
 use crate::tiering::reads::is_remote;
 
-/// The first version with tagged fields.
+/// The first ListOffsets version with tagged fields.
 pub(crate) const LIST_OFFSETS_VERSION: i16 = 6;
 const LATEST_TIMESTAMP: i64 = -1;
 const EARLIEST_TIMESTAMP: i64 = -2;
@@ -31,7 +31,7 @@ const CONSUMER: BrokerId = BrokerId(-1);
 /// The timestamp for an offset after which no record follows below the high watermark.
 pub(crate) const NO_RECORD: i64 = i64::MAX;
 const UNKNOWN_TIME: i64 = -1;
-/// The most record times in one response.
+/// The maximum number of record timestamps in one response.
 pub(crate) const MAX_RECORD_TIMES: usize = 2_000;
 
 /// Values by topic id and partition.
@@ -45,8 +45,8 @@ pub(crate) fn led_here(broker: &Broker, (id, index): PartitionId) -> Option<Arc<
     broker.topics.partition_by_id(id, index).filter(|local| local.is_leader())
 }
 
-/// The timestamp of the first record from `offset` on, [`NO_RECORD`], or a negative value if it is unknown. Waits for the
-/// disk, and not for the object store: see [`remote_record_time`].
+/// The timestamp of the first record at or after `offset`, [`NO_RECORD`], or a negative value if it is unknown. May block on the
+/// disk, but does not read the object store: see [`remote_record_time`].
 pub(crate) fn record_time(partition: &Partition, offset: i64) -> i64 {
     let log = partition.log();
     match log.first_record_from(offset) {

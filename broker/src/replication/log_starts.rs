@@ -1,8 +1,8 @@
 //! Makes the log start offsets of a fetcher's partitions durable, concurrently with its rounds.
 //!
-//! A follower reports only a durable start, because the leader acknowledges DeleteRecords on that report. It cannot tell
-//! DeleteRecords from retention, so it syncs no single partition: it writes the checkpoint of the log directory early, which
-//! serves all partitions and takes none of their locks. Only a full disk needs a sync for each.
+//! A follower reports only a durable log start offset, because the leader acknowledges DeleteRecords on that report. The follower
+//! cannot distinguish DeleteRecords from retention, so it does not sync single partitions: it writes the checkpoint of the log
+//! directory early, which serves all partitions and takes none of their locks. Only a full disk needs a sync for each partition.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,25 +15,25 @@ use super::round::Key;
 use crate::partition::Partition;
 use crate::spawn;
 
-/// The pause after a job is this multiple of its duration, because a checkpoint costs as much as the directory has logs.
+/// The pause after a checkpoint job is this multiple of its duration, because a checkpoint's cost grows with the number of logs.
 const PAUSE_FACTOR: u32 = 10;
 const MIN_PAUSE: Duration = Duration::from_millis(200);
 const MAX_PAUSE: Duration = Duration::from_secs(2);
-/// The longest poll while a job runs, so that the leader learns its result soon.
+/// The maximum wait of a Fetch while a checkpoint job runs, so that the leader learns the new log start offsets soon.
 const POLL: Duration = Duration::from_millis(10);
 
 /// The partitions whose log start offset is not durable yet.
 #[derive(Default)]
 pub(super) struct LogStarts {
     waiting: HashMap<Key, Arc<Partition>>,
-    /// At most one job, which returns its partitions.
+    /// The running checkpoint job, if any. It returns the keys of its partitions.
     job: JoinSet<Vec<Key>>,
     started_at: Duration,
     paused_until: Duration,
 }
 
 impl LogStarts {
-    /// Includes a partition in the next job.
+    /// Includes a partition in the next checkpoint job.
     pub(super) fn request_sync(&mut self, key: Key, partition: Arc<Partition>) {
         self.waiting.insert(key, partition);
     }
@@ -43,7 +43,7 @@ impl LogStarts {
         self.waiting.remove(key);
     }
 
-    /// The partitions of a job that has ended. The caller checks them, and requests those again that have failed.
+    /// The partitions of a finished checkpoint job. The caller checks them, and requests another sync for those that have failed.
     pub(super) fn take_ended(&mut self, now: Duration) -> Vec<Key> {
         if self.job.is_empty() {
             return Vec::new();
@@ -60,7 +60,7 @@ impl LogStarts {
         let (keys, partitions): (Vec<_>, Vec<_>) = std::mem::take(&mut self.waiting).into_iter().unzip();
         self.started_at = now;
         self.job.spawn(spawn::job(async move {
-            // The panic hook logs a panic.
+            // Ignore the error, because the panic hook logs any panic.
             let _ = spawn::blocking(move || sync(&partitions)).await;
             keys
         }));
@@ -85,7 +85,8 @@ fn sync(partitions: &[Arc<Partition>]) {
         {
             tracing::debug!(dir = %flusher.dir().path().display(), %error, "cannot checkpoint the log start offsets");
         }
-        // A full disk has no space for a checkpoint. The log directory has logged that, as it does a failed disk.
+        // If a full disk had no space for the checkpoint, sync this log alone. The log directory itself logs a full or failed
+        // disk.
         if is_due()
             && let Err(error) = log.sync_log_start()
         {

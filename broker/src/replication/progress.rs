@@ -1,4 +1,4 @@
-//! How far replicas have come that are behind, for the log.
+//! Logs the progress of replicas that are catching up.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::round::Key;
 use crate::partition::Partition;
 
-/// Told so often, and of replicas that are behind for at least so long.
+/// The interval between progress messages, and how long a replica must be behind before it is logged.
 const EVERY: Duration = Duration::from_secs(10);
 
 struct Behind {
@@ -25,7 +25,7 @@ impl Behind {
     }
 }
 
-/// Of one fetcher.
+/// The catch-up progress of one fetcher's replicas.
 pub(super) struct Progress {
     leader: i32,
     behind: HashMap<Key, Behind>,
@@ -37,7 +37,7 @@ impl Progress {
         Progress { leader, behind: HashMap::new(), told: Duration::ZERO }
     }
 
-    /// A replica lacks so many records.
+    /// Records that a replica is `lag` offsets behind, and logs the end of a long catch-up.
     pub(super) fn note(&mut self, partition: &Arc<Partition>, lag: i64, now: Duration) {
         let key = (partition.topic_id(), partition.index());
         if lag > 0 {
@@ -76,7 +76,7 @@ impl Progress {
         self.behind.contains_key(key)
     }
 
-    /// Tells, now and then, of those that are behind for long.
+    /// Periodically logs a summary of the replicas that have been behind for a long time.
     pub(super) fn tell(&mut self, now: Duration) {
         if self.behind.is_empty() || now.saturating_sub(self.told) < EVERY {
             return;

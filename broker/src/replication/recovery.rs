@@ -6,27 +6,29 @@ use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::throttle::{Allowance, recovery_rate};
 
-/// The catch-up of one replica.
+/// The state for rate-limiting the catch-up of one replica.
 #[derive(Default)]
 pub(super) struct Recovery {
     /// The log end offset after the last response, if that left the replica below the leader's high watermark.
     end: Option<i64>,
-    /// So did the response before it. The fetch between them has shown the leader that the high watermark must not wait.
+    /// The last two responses both left the replica behind. The fetch between them has shown the leader that the high watermark
+    /// must not wait for this replica.
     is_known_to_lag: bool,
-    /// In offsets, because a follower does not know the bytes that it lacks.
+    /// The traffic that is exempt from the rate limit. It is counted in offsets, because a follower does not know how many bytes
+    /// it lacks.
     allowance: Allowance,
 }
 
 impl Recovery {
-    /// Whether the replica must not fetch now.
+    /// Whether the replica must delay its next fetch because of the recovery rate limit.
     pub(super) fn must_wait(&self, broker: &Broker, partition: &Partition, now: Duration) -> bool {
         self.is_known_to_lag
             && !broker.topics.view().recovery_received.is_open(recovery_rate(&broker.config()), now)
             && is_limited(broker, partition)
     }
 
-    /// Counts a response of `bytes` that has left the replica `lag` offsets below the high watermark. Returns those that
-    /// may be limited.
+    /// Accounts for a response of `bytes` that has left the replica `lag` offsets below the high watermark. Returns the bytes
+    /// that count against the recovery rate.
     pub(super) fn count(
         &mut self,
         broker: &Broker,
@@ -48,7 +50,7 @@ impl Recovery {
     }
 }
 
-/// Whether the partition accepts writes without this replica.
+/// Whether the recovery rate applies to this replica: it is outside the ISR, and the partition accepts writes without it.
 fn is_limited(broker: &Broker, partition: &Partition) -> bool {
     let (image, min_isr) = (broker.topics.image(), partition.with_config(|config| config.min_insync_replicas));
     let state = image.topic_by_id(partition.topic_id()).and_then(|it| it.partitions.get(partition.index() as usize));

@@ -15,7 +15,7 @@ use super::round::{Followed, Key};
 
 /// The first pause after an error; it doubles up to `replica.fetch.backoff.ms`.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
-/// The limit of a pause, however high that setting is.
+/// The maximum backoff, however high `replica.fetch.backoff.ms` is.
 const MAX_PAUSE: Duration = FIRST_PAUSE.saturating_mul(1024);
 
 /// The backoff of one partition, or of a connection.
@@ -35,15 +35,15 @@ impl Pause {
 /// One partition of a fetcher.
 pub(super) struct Replica {
     pub(super) followed: Arc<Followed>,
-    /// It had no lag at its last response, so no throttle applies.
+    /// The replica had no lag at its last response, so no throttle applies.
     pub(super) caught_up: bool,
-    /// A round has stopped waiting for its sync. Later rounds do not wait for that sync either.
+    /// A fetch round has timed out waiting for this replica's sync. Later rounds do not wait for that sync either.
     pub(super) has_slow_sync: bool,
     /// The leader has accepted a fetch since the partition was assigned.
     pub(super) is_accepted: bool,
-    /// Its last response was large.
+    /// The last response had so many bytes for this partition that the fetch size may have limited it.
     pub(super) is_bulk: bool,
-    /// Its last response had records, and left it below the leader's high watermark.
+    /// The last response had records, and left the replica below the leader's high watermark.
     pub(super) is_catching_up: bool,
     pub(super) recovery: Recovery,
     pub(super) pause: Pause,
@@ -54,11 +54,12 @@ pub(super) struct Replica {
 pub(super) struct Replicas {
     all: HashMap<Key, Replica>,
     stale: HashSet<Key>,
-    /// When each pause ends. An entry that has become obsolete only causes a needless check.
+    /// When the backoff of each partition ends. An obsolete entry only causes a needless check.
     pause_ends: BTreeSet<(Duration, Key)>,
-    /// The partitions that a job is truncating or appending to. Separate from `all`, because one may be assigned again meanwhile.
+    /// The partitions that a job is truncating or appending to. Separate from `all`, because a partition may be reassigned during
+    /// its job.
     pub(super) busy: HashSet<Key>,
-    /// The number of lookups, which must not depend on the idle partitions.
+    /// Counts the lookups, so that tests can check that idle partitions cause none.
     #[cfg(test)]
     pub(super) visits: usize,
 }
@@ -76,7 +77,7 @@ impl Replicas {
         self.all.get_mut(key)
     }
 
-    /// Applies a change of the assignment. A pause lasts only within its leader epoch.
+    /// Applies a change of the assignment. A partition's backoff is reset when its leader epoch changes.
     pub(super) fn assign(&mut self, key: Key, followed: Option<Followed>) {
         let before = self.all.remove(&key);
         if let Some(followed) = followed {
@@ -120,7 +121,7 @@ impl Replicas {
         self.pause_ends.first().map(|(end, _)| *end)
     }
 
-    /// Pauses a partition after an error, each time for longer.
+    /// Pauses a partition after an error, with exponential backoff.
     pub(super) fn back_off(&mut self, key: Key, now: Duration, longest: Duration, jitter: u32) {
         if let Some(replica) = self.all.get_mut(&key) {
             replica.pause = replica.pause.after_error(now, longest, jitter);

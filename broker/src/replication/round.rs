@@ -1,4 +1,4 @@
-//! One partition in a round of a fetcher: what to request, and what to do with the response. It writes to logs.
+//! The work of a fetch round for one partition: builds its request, and applies the response to its log.
 
 use std::sync::{Arc, Weak};
 
@@ -17,31 +17,32 @@ use crate::partition::follower::{Answer, NextStep, Refusal, divergence_reason, j
 use crate::partition::resume::{EPOCHS, Resume, Source};
 use crate::partition::{Partition, View};
 
-/// A response with at most this many bytes of records is appended without a change of threads.
+/// A response with at most this many bytes of records is appended on the fetcher's own task, without a thread switch.
 const SMALL_BYTES: usize = 256 << 10;
 
 /// Topic id and partition.
 pub(super) type Key = PartitionId;
 
-/// A partition that is followed, and since which leader epoch.
+/// A partition that this broker follows, and the leader epoch of that assignment.
 #[derive(Clone)]
 pub(super) struct Followed {
-    /// The partition.
+    /// The local replica.
     pub(super) partition: Arc<Partition>,
-    /// The leader epoch.
+    /// The leader epoch in which the partition was assigned to the fetcher.
     pub(super) epoch: i32,
-    /// Whose turn it is, where it goes from one fetcher to another.
+    /// Keeps two fetchers from working on the partition at once when it moves between them.
     pub(super) turn: Turn,
-    /// Why it does not go on, where that was told.
+    /// The last failure that was logged for the partition.
     pub(super) told: Told,
 }
 
-/// The last failure that was told. Each round meets it again, until somebody mends its cause.
+/// The last logged failure of a partition. It suppresses duplicates, because a failure recurs in each round until its cause is
+/// fixed.
 #[derive(Clone, Default)]
 pub(super) struct Told(Arc<Mutex<Option<String>>>);
 
 impl Told {
-    /// Whether it is another one than the last.
+    /// Records `failure`, and returns whether it differs from the previous one.
     fn is_new(&self, failure: String) -> bool {
         let mut last = self.0.lock();
         let is_new = last.as_ref() != Some(&failure);
@@ -49,15 +50,15 @@ impl Told {
         is_new
     }
 
-    /// It goes on again.
+    /// Clears the failure once the partition makes progress again.
     fn forget(&self) {
         *self.0.lock() = None;
     }
 }
 
-/// One fetcher at a time follows a partition. With two, one could append between the other's sync and its question, which
-/// says what is on the disk; or cut where the leader has been followed since. So a fetcher holds its turn during a round,
-/// and the next one waits for the end of that.
+/// Ensures that only one fetcher at a time works on a partition. With two, one could append between the other's sync and its
+/// request, whose fetch offset states what is on disk, or truncate records that the other has fetched since. So a fetcher holds
+/// this token during a round, and the next fetcher waits until it is released.
 #[derive(Clone, Default)]
 pub(super) struct Turn {
     own: Arc<()>,
@@ -65,26 +66,26 @@ pub(super) struct Turn {
 }
 
 impl Turn {
-    /// That of the next fetcher.
+    /// The token for the next fetcher, which waits for this one and its predecessors.
     pub(super) fn next(&self) -> Turn {
         let before = self.before.iter().filter(|turn| turn.strong_count() > 0).cloned();
         Turn { own: Arc::default(), before: before.chain([Arc::downgrade(&self.own)]).collect() }
     }
 
-    /// Whether no fetcher of before is at work any more.
+    /// Whether all earlier fetchers have finished their work on the partition.
     pub(super) fn has_come(&self) -> bool {
         self.before.iter().all(|turn| turn.strong_count() == 0)
     }
 }
 
-/// What became of a partition in a round.
+/// The result of a fetch round for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RoundResult {
-    /// It goes on; so many bytes came, and so many records are still missing below the leader's high watermark.
+    /// The round succeeded for this partition.
     Fine {
-        /// Bytes appended.
+        /// The bytes appended.
         bytes: usize,
-        /// Records missing.
+        /// The number of offsets that the log still lacks below the leader's high watermark.
         lag: i64,
     },
     /// The records were not appended, and must be requested again.
@@ -93,46 +94,46 @@ pub(super) enum RoundResult {
     Truncate(Truncation),
     /// The leader has the next records only in tiered storage. An earlier release does not send its local start offset.
     MovedToTieredStorage { local_start: Option<i64> },
-    /// Nothing can be had at the moment.
+    /// The partition failed, and is fetched again after a backoff.
     BackOff,
     /// There is no disk space for what the leader has sent, or for a truncation.
     Full,
-    /// It is not here any more, or not this leader's.
+    /// The log was deleted, or the leader epoch has changed.
     Gone,
 }
 
-/// A truncation that a response calls for.
+/// A truncation that a Fetch response requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Truncation {
     /// The new log end offset.
     offset: i64,
-    /// No record stays, and the log starts at the offset.
+    /// All records are discarded, and the log restarts at `offset`.
     starts_over: bool,
     reason: Reason,
-    /// The leader's.
+    /// The leader's high watermark.
     high_watermark: i64,
 }
 
 impl Truncation {
-    /// Gives a diverged tail its [`divergence_reason`].
+    /// If the truncation removes a diverged tail, replaces its reason with the more specific [`divergence_reason`].
     pub(super) fn after_elections(self, log: &Log, last_uncertain: Option<i32>) -> Truncation {
         let is_tail = self.reason == Reason::Diverged && !self.starts_over;
         if is_tail { Truncation { reason: divergence_reason(log, self.offset, last_uncertain), ..self } } else { self }
     }
 }
 
-/// Whether a partition may be requested.
+/// Whether a partition is ready for the next Fetch request.
 pub(super) enum Position {
-    /// Its disk has everything below this fetch offset.
+    /// All records below the fetch offset are on disk, so the partition can be fetched with these parameters.
     Synced(Params),
-    /// It needs a sync first.
+    /// The log must be synced before the next fetch.
     Unsynced,
-    /// Its log directory is offline, hangs or is closing, or its log is corrupt.
+    /// The log directory is offline, hangs or is closing, or the log is corrupt.
     Unavailable,
 }
 
-/// What to request for a partition. A request may acknowledge every record below its offset, so those must be synced. `max_bytes` gives the
-/// fetch size for the largest batch that the topic accepts.
+/// The fetch parameters for a partition. A request may acknowledge every record below its offset, so those must be synced.
+/// `max_bytes` maps the largest batch that the topic accepts to the fetch size.
 pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) -> Position {
     let (partition, log) = (&followed.partition, followed.partition.log());
     if !log.flusher().is_available() || log.quarantine().is_some() {
@@ -167,7 +168,7 @@ fn ask(log: &Log, epoch: i32, max_bytes: i32) -> Params {
         log_start_offset: log.durable_log_start(),
         max_bytes,
         current_leader_epoch: epoch,
-        // Of the last record; a log without records parts from none.
+        // The epoch of the last record. An empty log has none, and cannot diverge.
         last_fetched_epoch: if start == end { -1 } else { log.latest_epoch().unwrap_or(-1) },
     }
 }
@@ -175,10 +176,10 @@ fn ask(log: &Log, epoch: i32, max_bytes: i32) -> Params {
 /// One partition of a response.
 pub(super) type Fetched = (Key, Arc<Followed>, PartitionData);
 
-/// What became of one partition of a response.
+/// The result of handling one partition of a response.
 pub(super) type Outcome = (Key, Arc<Followed>, RoundResult);
 
-/// Whether the records of a response are appended in less time than a change of threads would be worth.
+/// Whether a response has so few bytes of records that appending them inline is cheaper than a thread switch.
 pub(super) fn is_small(response: &FetchResponse) -> bool {
     response.responses.iter().flat_map(|topic| &topic.partitions).map(record_bytes).sum::<usize>() <= SMALL_BYTES
 }
@@ -201,7 +202,7 @@ pub(super) fn only_appends(followed: &Followed, data: &PartitionData) -> bool {
 pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> RoundResult {
     let (high_watermark, log_start) = (data.high_watermark, data.log_start_offset);
     let result = judge_and_append(followed, data, now_ms);
-    // Never from a response that reports divergence (KAFKA-14704).
+    // Never adopt the high watermark from a response that reports divergence (KAFKA-14704).
     if matches!(result, RoundResult::Fine { .. }) {
         follow(followed, high_watermark, log_start);
     }
@@ -221,7 +222,8 @@ fn judge_and_append(followed: &Followed, data: PartitionData, now_ms: i64) -> Ro
         high_watermark: data.high_watermark,
         log_start: data.log_start_offset,
     };
-    // Records from this leader are the leader's, and so are those that were committed before.
+    // The offset below which the log is known to match the leader's: its end if this leader sent the last records, else the high
+    // watermark.
     let same = if log.latest_epoch() == Some(*epoch) { log.log_end_offset() } else { log.high_watermark() };
     let verdict = judge(&answer, log.as_ref(), same);
     let (topic, index, end) = (partition.topic(), partition.index(), log.log_end_offset());
@@ -303,7 +305,7 @@ pub(super) fn truncate(followed: &Followed, truncation: Truncation, view: &View)
 
 fn report_discarded_acks(partition: &Partition, reason: Reason, view: &View) {
     let records = partition.take_discarded_acks();
-    // A compacted log is copied again with its records.
+    // A truncation for compaction loses no records, because the log is copied from the leader again.
     if records > 0 && reason != Reason::Compaction {
         view.count_discarded_acks(records);
         tracing::warn!(
@@ -336,7 +338,7 @@ fn source_of(data: &PartitionData) -> Option<Source> {
     data.field(fields::COPY_SOURCE).map(|it| Source { epochs: it.epochs.iter().take(EPOCHS).copied().collect(), ..it })
 }
 
-/// Whether a log that [`must_start_over`] is a copy that may continue instead.
+/// For a log that [`must_start_over`], decides whether its partial copy of the leader's log can be resumed instead.
 fn resume(partition: &Partition, data: &PartitionData) -> Resume {
     let known = source_of(data).zip(data.field(fields::REMOVAL_OFFSET));
     known.map_or(Resume::StartOver, |(source, removal_offset)| partition.resume_copy(&source, removal_offset))
@@ -405,7 +407,8 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
     let end = if batches.is_empty() {
         Ok(partition.log().log_end_offset())
     } else {
-        // This log inherits the leader's gaps, and may serve other followers one day.
+        // This log inherits the leader's compaction gaps, and may later serve other followers. So it also inherits the removal
+        // offset.
         let inherited = removal_offset.map_or(Ok(()), |offset| partition.log().raise_removal_offset(offset));
         inherited
             .map_err(AppendError::from)
@@ -422,7 +425,7 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
             RoundResult::Fine { bytes, lag: (answer.high_watermark - end).max(0) }
         }
         Err(AppendError::Fenced { .. } | AppendError::Storage(StorageError::Deleted { .. })) => RoundResult::Gone,
-        // The next response goes to the log's new directory.
+        // The log has moved to another directory. Fetch the records again, and append them there.
         Err(AppendError::Storage(StorageError::Moved { .. })) => RoundResult::Retry,
         Err(error) => {
             if is_news(followed, &error) {
@@ -436,12 +439,12 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
     }
 }
 
-/// Whether a failure is news: not where it was told in an earlier round, nor where its cause is known.
+/// Whether a failure should be logged: not if an earlier round has logged it, nor if the log directory is offline or closing.
 fn is_news(followed: &Followed, failure: &impl ToString) -> bool {
     has_disk(&followed.partition) && followed.told.is_new(failure.to_string())
 }
 
-/// Not where the broker is stopping, or has told already what became of the directory.
+/// Whether the partition's log directory is online and not closing. An offline directory has already logged its failure.
 fn has_disk(partition: &Partition) -> bool {
     let flusher = partition.flusher();
     flusher.dir().is_online() && !flusher.dir().is_closing()

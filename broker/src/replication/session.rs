@@ -1,32 +1,33 @@
-//! Pure: a follower's side of a fetch session (KIP-227): all partitions once, then what changed.
+//! A follower's side of a fetch session (KIP-227), without IO. The first request names all partitions, and later ones only the
+//! changes.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
 use jackdaw_broker_core::fetch::session::{INITIAL_EPOCH, NO_SESSION, Params};
 
-/// What goes into one request.
+/// The session fields and partitions of one Fetch request.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Ask<K> {
-    /// The session's id; 0 asks for a new one.
+    /// The session id; 0 requests a new session.
     pub session_id: i32,
-    /// Its epoch.
+    /// The session epoch.
     pub session_epoch: i32,
-    /// What the leader does not know yet.
+    /// The partitions that are new or changed since the last request; all of them in a full request.
     pub partitions: Vec<(K, Params)>,
-    /// What it shall not answer any more.
+    /// The partitions that the leader must remove from the session.
     pub forgotten: Vec<K>,
 }
 
-/// One session with one leader.
+/// A follower's fetch session with one leader.
 #[derive(Debug)]
 pub struct FetchSession<K> {
     id: i32,
     epoch: i32,
     wanted: HashMap<K, Params>,
-    /// Added, changed or removed since the last request.
+    /// The partitions that were added, changed or removed since the last request.
     changed: HashSet<K>,
-    /// Those whose part of the last response was discarded.
+    /// The partitions whose data in the last response was discarded.
     discarded: HashSet<K>,
 }
 
@@ -43,7 +44,7 @@ impl<K> Default for FetchSession<K> {
 }
 
 impl<K: Copy + Eq + Hash> FetchSession<K> {
-    /// Adds a partition, or changes what is requested of it.
+    /// Adds a partition, or updates its fetch parameters.
     pub(crate) fn set(&mut self, key: K, params: Params) {
         if self.wanted.insert(key, params) != Some(params) {
             self.changed.insert(key);
@@ -74,8 +75,8 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         self.wanted.is_empty()
     }
 
-    /// The next request, at a cost that follows the changes since the last one. Either its response must arrive, or the
-    /// session must be forgotten.
+    /// Builds the next request, at a cost proportional to the changes since the last one. The caller must then either record the
+    /// response or reset the session.
     pub(crate) fn next_request(&mut self) -> Ask<K> {
         let changed = std::mem::take(&mut self.changed);
         let (mut partitions, mut forgotten) = (Vec::new(), Vec::new());
@@ -83,7 +84,7 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
             self.restart();
         }
         if self.epoch == INITIAL_EPOCH {
-            // A new map has a new order. A leader without a session serves the first partitions first.
+            // Shuffle the partitions by collecting them in a new map, because a leader without a session favors the first ones.
             let shuffled: HashMap<K, Params> = self.wanted.iter().map(|(key, params)| (*key, *params)).collect();
             partitions.extend(shuffled);
         } else {
@@ -97,15 +98,15 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         Ask { session_id: self.id, session_epoch: self.epoch, partitions, forgotten }
     }
 
-    /// Replaces all partitions with `wanted`, and returns the next request. Either its response must arrive, or the session
-    /// must be forgotten.
+    /// Replaces all partitions with `wanted`, and returns the next request. The caller must then either record the response or
+    /// reset the session.
     pub fn ask(&mut self, wanted: &HashMap<K, Params>) -> Ask<K> {
         self.changed.extend(self.wanted.extract_if(|key, _| !wanted.contains_key(key)).map(|(key, _)| key));
         wanted.iter().for_each(|(key, params)| self.set(*key, *params));
         self.next_request()
     }
 
-    /// The answer came, under this session id.
+    /// Records a successful response with this session id, and advances the session epoch.
     pub fn answered(&mut self, session_id: i32) {
         if session_id == NO_SESSION {
             self.forget();
@@ -115,12 +116,12 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         self.epoch = if self.epoch == i32::MAX { 1 } else { self.epoch + 1 };
     }
 
-    /// Makes the next request a full one that also closes the session, which would else occupy the leader's cache.
+    /// Makes the next request a full one that also closes the session, which would otherwise occupy the leader's cache.
     pub(crate) fn restart(&mut self) {
         self.epoch = INITIAL_EPOCH;
     }
 
-    /// The session is lost, or the leader's state of it is unknown: the next request is a full one.
+    /// Resets the session when it is lost or its state at the leader is unknown. The next request is a full one.
     pub fn forget(&mut self) {
         (self.id, self.epoch) = (NO_SESSION, INITIAL_EPOCH);
     }

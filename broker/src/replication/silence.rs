@@ -1,7 +1,7 @@
-//! Silence between a follower and its leader, in both directions.
+//! Liveness between a follower and its leader, in both directions.
 //!
-//! A leader that sends no byte of a response is reported to the controller. A follower that cannot fetch, because a long response is
-//! arriving or it waits for its disk, sends empty requests, so that the leader does not take it for silent.
+//! A leader that sends no byte of a response is reported to the controller. A follower that cannot fetch, because a long response
+//! is arriving or it waits for its disk, sends empty requests, so that the leader does not consider it stalled.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -28,17 +28,18 @@ pub(super) fn empty_request(broker: &Broker) -> FetchRequest {
 /// Sends an empty request to `leader`, without waiting for the response.
 pub(crate) fn report_presence(broker: &Broker, leader: i32) {
     if let Some(peer) = broker.channel.broker_for_presence(&broker.topics.image(), leader) {
-        // A timeout closes the connection, which later reports share.
+        // Use a long timeout, because a timeout closes the connection, which later empty requests share.
         let (request, timeout) =
             (empty_request(broker), Duration::from_millis(broker.config().broker_session_timeout_ms));
         spawn::task(async move { drop(peer.call(&request, FETCH_VERSION, timeout).await) });
     }
 }
 
-/// Watches a Fetch request, which the leader may hold for `wait`. The leader is not reported while it may still rely on the last
-/// request ([`FOLLOWERS_ASK_WITHIN`]). The controller finds out whether it is only busy.
+/// Reports the leader to the controller if it stays silent on a Fetch request, which it may hold for `wait`. The leader is not
+/// reported while the last request may still confirm its leadership ([`FOLLOWERS_ASK_WITHIN`]). The controller determines whether
+/// the leader is only busy.
 pub(super) async fn watch(broker: &Broker, leader: i32, peer: &Peer, wait: Duration) -> Infallible {
-    // The first check comes after an idle poll has ended.
+    // Delay the first check until a long poll without records would have ended.
     let (mut limit, mut interval) = ((wait + SILENCE).max(FOLLOWERS_ASK_WITHIN), 3 * TICK);
     let (mut progress, mut silence, mut is_reported) = (peer.progress(), Duration::ZERO, false);
     loop {

@@ -28,16 +28,17 @@ use crate::partition::traffic::Locality;
 use crate::spawn;
 
 const MAGIC_1_SINCE: i16 = 2;
-/// The records of one response, whatever the request allows: unlike batches, they take memory.
+/// The maximum bytes of records in one response, whatever the request allows. Unlike mapped batches, converted records use heap
+/// memory.
 const RESPONSE_BYTES: i32 = 8 * 1024 * 1024;
-/// How long a response waits for unsent memory before it is sent without records.
+/// How long a response waits for unread responses to release memory, before it is sent without records.
 const MEMORY_WAIT: Duration = Duration::from_secs(5);
 
 /// Conversions may use half of the cores, and at least two threads.
 static CONVERTERS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new((std::thread::available_parallelism().map_or(1, NonZero::get) / 2).max(2)));
 
-/// Handles one request body.
+/// Handles one Fetch request of version 0 to 3.
 #[cold]
 pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: &Bytes, out: &mut Outgoing) -> Served {
     let version = ctx.api_version;
@@ -53,7 +54,7 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: &Bytes, out: &
             return written.map_or_else(Served::Close, |()| Served::Answered);
         }
     };
-    // A batch above the fetch size may consist of messages that fit.
+    // Read at least one batch of each partition, because a batch above the fetch size may contain messages that fit.
     fetch.bounds.each_gets_a_batch = true;
     let deadline = ctx.broker.clock.monotonic() + fetch.max_wait;
     Served::Later(Box::pin(async move {
@@ -86,7 +87,7 @@ async fn respond(fetch: Arc<Fetch>, deadline: Duration) -> Result<Response, toki
     }
 }
 
-/// Waits for a round that is enough for a response.
+/// Reads the partitions repeatedly until there is enough data for a response, or the deadline passes.
 async fn complete_round(fetch: &Fetch, deadline: Duration) -> Round {
     let read = |wakeup| -> ControlFlow<Round, Progress> {
         let mut set = fetch.set.lock();
@@ -106,8 +107,8 @@ async fn complete_round(fetch: &Fetch, deadline: Duration) -> Round {
     fetch_wait::wait(&waiter, max_wait, progress, fetch.broker.connections.stopping(), read).await
 }
 
-/// Waits for a thread, and for memory. Conversions stop at half of the budget for unsent responses, so that old consumers
-/// that do not read cannot block the responses of other APIs.
+/// Waits for memory and for a permit to convert. Conversions stop at half of the budget for unsent responses, so that old
+/// consumers that do not read cannot block the responses of other APIs.
 async fn converter(fetch: &Fetch) -> Option<SemaphorePermit<'static>> {
     let budget = fetch.broker.config().memory.response_bytes;
     let (connections, id) = (&fetch.broker.connections, fetch.connection.id);
@@ -120,13 +121,14 @@ async fn converter(fetch: &Fetch) -> Option<SemaphorePermit<'static>> {
     }
 }
 
-/// The response; `None` if the round had no record that the client can see, and the request may still wait or has more to read.
+/// Down-converts the records and encodes the response. `None` if no record is visible to the client, and the request may still
+/// wait or has more to read.
 fn convert(fetch: &Fetch, mut round: Round, deadline: Duration, locality: Option<Locality>) -> Option<Response> {
     let (clock, version) = (&fetch.broker.clock, fetch.version);
     let started = clock.monotonic();
     let magic = if version >= MAGIC_1_SINCE { Magic::V1 } else { Magic::V0 };
     let format = Format { magic, accepts_oversized: version >= MAX_BYTES_SINCE };
-    // Clients that know no response limit do not rotate their partitions, so the last ones would starve.
+    // Before version 3, clients do not rotate their partitions. Start at a random one, so that the last ones do not starve.
     let first = if version >= MAX_BYTES_SINCE { 0 } else { started.subsec_micros() as usize % round.visits.len() };
     let has_skipped =
         down_conversion::convert(&mut fetch.set.lock(), &mut round, format, fetch.bounds.max_bytes, first);
@@ -138,12 +140,13 @@ fn convert(fetch: &Fetch, mut round: Round, deadline: Duration, locality: Option
         return None;
     }
     let mut response = encode(fetch, round, locality);
-    // Every second part is for mapped records, and converted records are not mapped.
+    // `Outgoing` does not count the memory of every second part, which it assumes to be mapped. So interleave empty parts.
     response.parts = response.parts.into_iter().flat_map(|part| [counted(part.into()), Bytes::new()]).collect();
     Some(response)
 }
 
-/// Unlike later versions, a throttled response lists its partitions: Kafka 0.8's consumers fail on a missing one.
+/// Encodes the response. Unlike in later versions, a throttled response lists its partitions: Kafka 0.8's consumers fail on a
+/// missing one.
 fn encode(fetch: &Fetch, mut round: Round, locality: Option<Locality>) -> Response {
     let Fetch { broker, connection, version, quota, .. } = fetch;
     let throttle_time_ms = quota.as_ref().map_or(0, |quota| quota.excess_ms(broker, round.progress.bytes));

@@ -1,4 +1,4 @@
-//! Identifies the follower that sends a Fetch request, and what it accepts.
+//! Identifies the follower that sends a Fetch request, and the extensions that it supports.
 
 use std::sync::atomic::Ordering;
 
@@ -13,7 +13,7 @@ use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::fetch_set::{FollowerFlags, Round};
 
-/// The generation (`record_versions`) from which followers accept pointers.
+/// The metadata generation (`record_versions`) from which followers accept pointers to diskless objects instead of records.
 const POINTERS_SINCE: u16 = 6;
 
 /// The broker id and broker epoch of the follower that fetches; none for a consumer.
@@ -38,8 +38,8 @@ pub(super) fn of(request: &Request, ctx: &Context<'_>) -> Option<Result<(i32, i6
     }
 }
 
-/// Whether this is the listener between brokers. While a cluster gets another one, broker after broker, it is also the one that the
-/// broker which asks goes by.
+/// Whether the request arrived on the inter-broker listener. While a rolling restart changes that listener, the one that the
+/// requesting broker has registered as its inter-broker listener also counts.
 fn is_between_brokers(id: i32, ctx: &Context<'_>) -> bool {
     let (broker, listener) = (ctx.broker, &*ctx.connection.listener);
     if *listener == *broker.config().inter_broker_listener_name {
@@ -50,7 +50,7 @@ fn is_between_brokers(id: i32, ctx: &Context<'_>) -> bool {
     its_own.is_some_and(|own| own.name == *listener)
 }
 
-/// Whether the controller may elect this replica as one that has every acknowledged record. It must never discard its log.
+/// Whether the replica is in the ISR or the ELR, so that the controller may elect it. Such a replica must never discard its log.
 pub(super) fn is_electable(broker: &Broker, partition: &Partition, replica: i32) -> bool {
     let image = broker.topics.image();
     let topic = image.topic_by_id(partition.topic_id());
@@ -65,14 +65,14 @@ pub(super) fn flags(request: &FetchRequest) -> FollowerFlags {
     }
 }
 
-/// Counts the records of diskless partitions that a response carries itself.
+/// Counts the bytes of diskless partitions that a response carries as records instead of pointers.
 #[inline(never)]
 pub(super) fn count_fallback(broker: &Broker, follower: i32, round: &Round) {
     let reads = round.visits.iter().flat_map(|visit| &visit.result).filter(|read| read.is_fallback);
     let bytes: usize = reads.map(|read| read.records.len()).sum();
     let Some(tiering) = broker.tiering.as_ref().filter(|_| bytes > 0) else { return };
     tiering.diskless.stats.fallback_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-    // Any other follower reports its own cause.
+    // A follower that supports pointers reports the cause of its fallback itself.
     if broker.topics.image().brokers.get(&follower).is_some_and(|it| it.registration.reads < POINTERS_SINCE) {
         let cause = format!("broker {follower} runs an earlier release, so it fetches from this broker: upgrade it");
         tiering.diskless.stats.report(cause, broker.clock.monotonic());

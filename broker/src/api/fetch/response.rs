@@ -21,7 +21,7 @@ use crate::partition::fetch_set::{FetchSet, Visit};
 use crate::partition::read::{Offsets, PartitionRead, ReadFailure};
 use crate::partition::traffic::Flow;
 
-/// Below it a disk error is reported as NOT_LEADER_OR_FOLLOWER, which those clients retry.
+/// Below this Fetch version, a disk error is reported as NOT_LEADER_OR_FOLLOWER, which those clients retry.
 const STORAGE_ERROR_SINCE: i16 = 6;
 
 /// An encoded response body.
@@ -30,7 +30,7 @@ pub(super) struct Response {
     len: usize,
     throttle_time_ms: i32,
     errors: ErrorCounts,
-    /// Why it must not be sent.
+    /// A memory map fault during encoding, after which the response must not be sent.
     fault: Option<std::io::Error>,
 }
 
@@ -55,7 +55,7 @@ impl Response {
         Response::empty(version, ResponseHead { throttle_time_ms: 0, error_code: error.code(), session_id })
     }
 
-    /// The error is the reason to close the connection instead.
+    /// Appends the response to `out`. An error is the reason to close the connection instead.
     pub(super) fn write(self, correlation_id: i32, version: i16, out: &mut Outgoing) -> Result<(), String> {
         if let Some(fault) = self.fault {
             return Err(fault.to_string());
@@ -66,14 +66,14 @@ impl Response {
         Ok(())
     }
 
-    /// [`Response::write`], for a request that has waited.
+    /// Like [`Response::write`], but into a new buffer, for a request that has waited.
     pub(super) fn into_outgoing(self, correlation_id: i32, version: i16) -> Outgoing {
         let mut out = Outgoing::default();
         self.write(correlation_id, version, &mut out).map_or_else(Outgoing::broken, |()| out)
     }
 }
 
-/// What the encoding of a response depends on.
+/// The context that is needed to encode a Fetch response.
 pub(super) struct Encoder<'a> {
     pub(super) broker: &'a Broker,
     pub(super) connection: &'a ConnectionInfo,
@@ -82,7 +82,8 @@ pub(super) struct Encoder<'a> {
 }
 
 impl Encoder<'_> {
-    /// An incremental response lists the visited partitions. A full one also lists the idle ones, from the set alone.
+    /// Encodes a response. An incremental response lists the partitions that were read. A full one also lists the idle ones, with
+    /// the offsets that the fetch set has cached.
     pub(super) fn encode(
         &self,
         head: ResponseHead,
@@ -100,9 +101,9 @@ impl Encoder<'_> {
         let wanted = |slot: usize| set.partitions.entry(slot).wanted();
         let topics: Vec<&[usize]> = slots.chunk_by(|a, b| wanted(*a).topic == wanted(*b).topic).collect();
         let mut writer = ResponseWriter::new(self.version, head, topics.len(), slots.len());
-        // The writer copies small slices of maps.
+        // The writer copies small slices of memory maps, so watch for map faults.
         let faults = MapFaults::watch();
-        // The visits are in the order of the slots.
+        // `visits` has the same order as `slots`.
         let (mut visits, mut hints, mut errors) = (visits.into_iter(), None, ErrorCounts::default());
         for slots in topics {
             let (name, id) = match &wanted(slots[0]).topic {
@@ -167,7 +168,7 @@ impl Encoder<'_> {
     }
 }
 
-/// Whether another broker is the leader, or the client knows an older leader epoch.
+/// Whether the error calls for a leader hint: another broker is the leader, or the client has an older leader epoch.
 fn needs_leader(error_code: i16) -> bool {
     error_code == ResponseError::NotLeaderOrFollower.code() || error_code == ResponseError::FencedLeaderEpoch.code()
 }

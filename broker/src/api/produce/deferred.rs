@@ -1,4 +1,5 @@
-//! Runs that cannot be appended at once, because they wait for a slow disk, a transaction coordinator or their validation.
+//! Produce runs that cannot be appended immediately, because they wait for a slow disk, a transaction coordinator or schema
+//! validation.
 //!
 //! Such a run is finished on its own task, and the connection's later runs are appended after it. While a run waits for a
 //! disk or its validation, its connection handles no further request: that keeps the requests in order and bounds their memory.
@@ -22,9 +23,9 @@ use crate::spawn;
 
 /// A run whose records are not all appended yet.
 pub(super) struct Unfinished {
-    /// Closed once they are.
+    /// This channel closes once all records of the run are appended.
     appended: oneshot::Receiver<()>,
-    /// This run or an earlier one waits for a disk, or for its validation.
+    /// This run or an earlier one waits for a disk or for schema validation.
     waits_for_disk: bool,
 }
 
@@ -65,8 +66,8 @@ impl ProduceRun {
         let waits_for_disk =
             needs_validation || !run.queued.is_empty() || before.as_ref().is_some_and(|before| before.waits_for_disk);
         self.before = Some(Unfinished { appended, waits_for_disk });
-        // If the connection waits for the append, the records are gone before its next request. Counting them until the
-        // response would stop its pipeline for as long as the followers take.
+        // If the connection waits for the append, the records are freed before its next request. Counting their bytes until the
+        // response would stall its pipeline for as long as the followers take.
         let bytes = if waits_for_disk { size_of_val(&run.outcomes[..]) } else { run.bytes };
         let (broker, connection) = (broker.clone(), connection.clone());
         let deferred_at = broker.clock.monotonic();
@@ -75,7 +76,7 @@ impl ProduceRun {
                 Box::pin(run.validate(&broker)).await;
             }
             if let Some(before) = before {
-                // It ends by being dropped.
+                // The previous run signals completion by dropping the sender, so the error is expected.
                 let _ = before.appended.await;
             }
             if needs_append {
@@ -84,7 +85,7 @@ impl ProduceRun {
             run.append_queued(&broker, deferred_at).await;
             run.begin_transactions(&broker).await;
             run.rejections.end_run();
-            // The response may wait for long, and does not need them.
+            // Free the batches, because the response may wait for a long time and does not need them.
             run.batches.clear();
             drop(appending);
             let mut answers = Answers::counted_in(broker.requests.clone());
@@ -99,8 +100,8 @@ impl ProduceRun {
         answers.later_to(Box::pin(answer), bytes);
     }
 
-    /// Appends the items that wait for a disk. One whose request has timed out by its turn, counted from `deferred_at`, gets
-    /// REQUEST_TIMED_OUT instead.
+    /// Appends the items that wait for a disk. An item whose request timeout, counted from `deferred_at`, expires before its
+    /// append gets REQUEST_TIMED_OUT instead.
     pub(super) async fn append_queued(&mut self, broker: &Broker, deferred_at: Duration) {
         let clock = &broker.clock;
         let (queued, mut results) = (std::mem::take(&mut self.queued), Vec::new());
@@ -120,7 +121,7 @@ impl ProduceRun {
                 if due.is_empty() {
                     return (-1, due, expired);
                 }
-                // The expired batches are not recorded as rejected yet.
+                // The expired batches are not recorded as rejected yet, so the gate must be notified of them here.
                 let gate = |header: &Header<'_>, producers, follows_rejection: bool| {
                     gate(header, producers, follows_rejection || !expired.is_empty())
                 };
@@ -144,7 +145,8 @@ impl ProduceRun {
         }
     }
 
-    /// The deadline of each outcome. There is none without a timeout, or with acks=0, whose client does not retry.
+    /// The append deadline of each entry in `outcomes`. A request without a timeout has none, nor has one with acks=0, which is
+    /// not retried.
     fn deadlines(&self, deferred_at: Duration) -> Vec<Duration> {
         let mut deadlines = Vec::with_capacity(self.outcomes.len());
         for request in &self.requests {

@@ -1,10 +1,10 @@
 //! Keeps a producer's batches in order where the log does not know the producer, and so cannot check its sequence numbers.
 //!
-//! If a batch were accepted there while its predecessor awaits a retry, that retry would be out of order for good, and
-//! librdkafka would report it as delivered. But a producer may also continue at any sequence number: its state has expired,
-//! its topic was recreated, or it has moved from another cluster. The two cases differ in one way: clients retry their oldest
-//! batch first. So a batch that may have a predecessor is *postponed* with a retriable error, and accepted when its client
-//! returns to it. It may have one if
+//! If such a batch were accepted while its predecessor awaits a retry, that retry would be permanently out of order, and
+//! librdkafka would report it as delivered. But a producer may also continue at any sequence number: its state has expired, its
+//! topic was recreated, or it has moved from another cluster. The two cases differ in one way: clients retry their oldest batch
+//! first. So a batch that may have a predecessor is *postponed* with a retriable error, and accepted when its client retries it
+//! as the oldest. A batch may have a predecessor if
 //!
 //! - its connection's last rejected batch of that producer and partition has a lower sequence number; or
 //! - its sequence number is not 0, and the predecessor may have gone elsewhere: the log was never written, or the cluster has
@@ -28,19 +28,19 @@ use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::new_producers::RecentMap;
 
-/// For how many producers and partitions a connection remembers the last rejected batch at least.
+/// A connection remembers the last rejected batch for at least this many pairs of producer and partition.
 const REJECTED_BATCHES: usize = 2048;
 /// A connection forgets its rejections after this many runs without one. A client has at most five requests in flight.
 const REMEMBERED_RUNS: u32 = 1024;
 
-/// The `last_sequence` of an [`AppendError::OutOfOrderSequence`] for a postponed batch. No log reports it.
+/// The `last_sequence` that marks an [`AppendError::OutOfOrderSequence`] as a postponed batch. A log never returns this value.
 const POSTPONED: i32 = -2;
-/// The same, for a batch whose producer does not fit into memory.
+/// The `last_sequence` that marks a batch as rejected because there is no memory for the state of its new producer.
 const NO_MEMORY: i32 = -3;
 
 static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
-/// The place of a batch among those of its producer.
+/// A batch's producer id and epoch, base sequence number and record count.
 #[derive(Clone, Copy)]
 pub(super) struct Sequenced {
     producer_id: i64,
@@ -60,17 +60,18 @@ impl Sequenced {
         }
     }
 
-    /// Identifies the producer and the partition. A name of any length takes eight bytes.
+    /// A hash of the producer id and the partition, so that a key takes eight bytes for a topic name of any length.
     fn key(&self, topic: &str, index: i32) -> u64 {
         HASHER.hash_one((self.producer_id, topic, index))
     }
 
-    /// Identifies the batch.
+    /// A hash that identifies the batch by its producer, sequence number and partition.
     fn id(&self, partition: &Partition) -> u64 {
         HASHER.hash_one((self.producer_id, self.epoch, self.sequence, partition.topic_id(), partition.index()))
     }
 
-    /// Whether its client sends it again after this error. Java splits a batch that is too large, and keeps its sequence numbers.
+    /// Whether the client resends the batch after this error. The Java client splits a batch that is too large, and keeps its
+    /// sequence numbers.
     fn is_retried_after(&self, error: ResponseError) -> bool {
         self.producer_id >= 0 && (error.is_retriable() || (error == ResponseError::MessageTooLarge && self.records > 1))
     }
@@ -81,7 +82,7 @@ fn is_after(a: i32, b: i32) -> bool {
     (1..1 << 30).contains(&(a.wrapping_sub(b) & i32::MAX))
 }
 
-/// The batches of one producer and partition that a run has rejected.
+/// The lowest and highest base sequence numbers of the batches that a run has rejected for one producer and partition.
 #[derive(Clone, Copy)]
 struct Rejected {
     epoch: i16,
@@ -92,24 +93,25 @@ struct Rejected {
 /// The rejections of a connection's finished runs.
 #[derive(Default)]
 struct Earlier {
-    /// From the latest run that rejected a batch of the producer and partition.
+    /// For each producer and partition, the rejections of the latest run that had any.
     rejected: RecentMap<Rejected, REJECTED_BATCHES>,
-    /// Some rejections are missing here.
+    /// `rejected` lacks some rejections, because they were evicted or their topic id was unknown.
     is_incomplete: bool,
-    /// How many more runs need this.
+    /// The number of further runs without a rejection after which this state is dropped.
     runs_left: u32,
 }
 
 /// The rejected batches of one connection that its client will retry.
 #[derive(Default)]
 pub(super) struct Rejections {
-    /// Those of this run. They are not found in the order of the requests, and none is a retry of another.
+    /// The rejections of the current run. They are not recorded in request order, and none of these batches is a retry of
+    /// another.
     in_run: BTreeMap<u64, Rejected>,
     /// This run has rejected a batch for an unknown topic id.
     has_unnamed: bool,
-    /// Shared by the runs of the connection, which append one after the other.
+    /// The rejections of earlier runs. The runs of a connection share them, and append one after the other.
     earlier: Option<Arc<Mutex<Earlier>>>,
-    /// New producers count for its principal.
+    /// The connection whose principal is charged for the state of new producers.
     connection: Option<Arc<ConnectionInfo>>,
 }
 
@@ -166,7 +168,7 @@ impl Rejections {
         Rejections { earlier, connection: self.connection.clone(), ..Rejections::default() }
     }
 
-    /// Passes this run's rejections on, after its last append.
+    /// Makes this run's rejections visible to later runs. Called after the run's last append.
     #[inline]
     pub(super) fn end_run(&mut self) {
         if self.earlier.is_some() || !self.in_run.is_empty() || self.has_unnamed {
@@ -191,7 +193,8 @@ impl Rejections {
         }
     }
 
-    /// The gate for an append to `partition`: see [`jackdaw_storage::Log::append_gated`].
+    /// The callback that decides whether `partition` accepts a batch of an unknown producer: see
+    /// [`jackdaw_storage::Log::append_gated`].
     pub(super) fn gate<'a>(
         &'a self,
         broker: &'a Broker,
@@ -223,8 +226,8 @@ impl Rejections {
         })
     }
 
-    /// Whether the batch follows one that this connection has rejected; false if its client has returned to its oldest batch.
-    /// None if no rejection is known.
+    /// Whether the batch follows one that was rejected on this connection; false if the client is retrying from its oldest batch.
+    /// `None` if no rejection is known.
     fn follows_rejected(&self, partition: &Partition, batch: Sequenced) -> Option<bool> {
         let Sequenced { epoch, sequence, .. } = batch;
         let key = batch.key(partition.topic(), partition.index());
@@ -235,7 +238,7 @@ impl Rejections {
         (rejected.epoch == epoch).then(|| is_after(sequence, rejected.last))
     }
 
-    /// The response for a batch that `partition` has rejected. Remembers a postponed one, to recognize its retry.
+    /// The error for a batch that `partition` has rejected. Remembers a postponed batch, to recognize its retry.
     #[cold]
     pub(super) fn failure(
         &self,
@@ -246,7 +249,8 @@ impl Rejections {
     ) -> Failure {
         let batch @ Sequenced { producer_id, sequence, .. } = Sequenced::of(header);
         let &AppendError::OutOfOrderSequence { last_sequence, .. } = error else { return errors::append(error) };
-        // The log itself keeps the first batches of a transaction in order, but its error would abort that of librdkafka.
+        // The log itself keeps the first batches of a transaction in order, but its out-of-order error would make librdkafka
+        // abort the transaction.
         let is_postponed = last_sequence == POSTPONED
             || (last_sequence == -1 && self.follows_rejected(partition, batch) == Some(true));
         let reason = if is_postponed {

@@ -1,18 +1,18 @@
-//! The schema validation of a run, which precedes its appends.
+//! Validates the records of Produce requests against their schemas, before they are appended.
 
 use super::{ProduceRun, count_error};
 use crate::broker::Broker;
 use crate::schemas::validation::{self, FullValidation};
 
 impl ProduceRun {
-    /// Leaves the items that need more than a quick check in `unvalidated`, and returns whether there are none.
+    /// Runs the quick schema check. Leaves the items that need full validation in `unvalidated`, and returns true if none remain.
     #[inline(never)]
     pub(super) fn validate_at_once(&mut self, broker: &Broker) -> bool {
         let mut budgets = validation::worker_budgets();
         self.unvalidated.retain(|&item| {
             !validation::accepts_at_once(broker, &self.items[item].partition, &self.batches[item], &mut budgets)
         });
-        // Other connections may have appended meanwhile.
+        // Discard the cached time, because other connections may have appended during the validation.
         self.now_ms = None;
         self.unvalidated.is_empty()
     }

@@ -5,7 +5,7 @@ use jackdaw_protocol::records::BatchBuilder;
 use super::*;
 use crate::testing::{TestBroker, topic};
 
-/// A request of version 9 for partition 0 of `t`: one record of so many bytes.
+/// A Produce request of version 9 for partition 0 of `t`, with one record of `size` bytes.
 fn request(size: usize) -> Bytes {
     request_to(0, size)
 }
@@ -74,7 +74,7 @@ async fn a_large_request_is_not_kept_in_memory_while_its_answer_waits() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn records_that_waited_for_a_disk_do_not_block_later_requests_until_they_are_acknowledged() {
     let test = TestBroker::start(&[]).await;
-    // Appends that sync are always queued.
+    // With `flush.messages=1` every append syncs, so it is always queued for the disk.
     test.create("t", 1, &[("flush.messages", "1")]);
     let (ctx, mut run, mut answers) = (test.context(9), ProduceRun::default(), Answers::default());
     for _ in 0..10 {
@@ -88,7 +88,8 @@ async fn records_that_waited_for_a_disk_do_not_block_later_requests_until_they_a
     assert!(answers.bytes() < limits::OUTGOING_BYTES);
 }
 
-/// Queues one request for each acks, timeout, producer id and sequence number. Returns their error codes after a wait of 2 ms.
+/// Queues one request for each tuple of acks, timeout, producer id and sequence number. Appends them after 2 ms, and returns
+/// their error codes.
 async fn append_late(test: &TestBroker, requests: &[(i16, i32, i64, i32)]) -> Vec<i16> {
     let (ctx, clock, mut run) = (test.context(9), &test.broker().clock, ProduceRun::default());
     for &(acks, timeout_ms, producer_id, sequence) in requests {
@@ -115,7 +116,7 @@ async fn append_late(test: &TestBroker, requests: &[(i16, i32, i64, i32)]) -> Ve
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_queued_batch_times_out_without_an_append_and_is_not_overtaken() {
     let test = TestBroker::start(&[]).await;
-    // Appends that sync are always queued.
+    // With `flush.messages=1` every append syncs, so it is always queued for the disk.
     test.create("t", 1, &[("flush.messages", "1")]);
     let (timed_out, out_of_order) = (ResponseError::RequestTimedOut, ResponseError::OutOfOrderSequenceNumber);
     let plain = [(1, 1, -1, -1), (0, 1, -1, -1), (1, 0, -1, -1), (ALL, 60_000, -1, -1)];

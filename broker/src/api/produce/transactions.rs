@@ -1,6 +1,6 @@
-//! Batches that begin a transaction in a partition: its coordinator is asked before they are appended.
+//! Verifies a transaction with its coordinator before the transaction's first batch is appended to a partition.
 //!
-//! The run that they came in is finished on its own task: see `deferred`.
+//! The run that contains such a batch is finished on its own task: see `deferred`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,17 +17,18 @@ use crate::errors::Failure;
 use crate::partition::Records;
 use crate::transactions::verification;
 
-/// From it on, the producer's epoch rises with every transaction, and a write adds its partition (KIP-890).
+/// From this Produce version on, the producer epoch increases with every transaction, and a write adds its partition to the
+/// transaction (KIP-890).
 pub(super) const ADDS_SINCE: i16 = 12;
-/// From it on, producers know that a transaction can be aborted and go on.
+/// From this Produce version on, producers know TRANSACTION_ABORTABLE, after which they abort the transaction and continue.
 const ABORTABLE_SINCE: i16 = 11;
 
-/// A batch whose transaction has to be open, or confirmed.
+/// A batch whose transaction must be open in its partition, or be verified by the coordinator.
 pub(super) struct InTransaction {
-    /// Which item of the run.
+    /// The index of the batch in the run's `items`.
     pub(super) item: usize,
     pub(super) transactional_id: Arc<str>,
-    /// Of the request.
+    /// The API version of the Produce request.
     pub(super) version: i16,
 }
 
@@ -37,11 +38,12 @@ impl InTransaction {
     }
 }
 
-/// Who asks for a transaction: transactional id, producer id, its epoch, and whether partitions are added.
+/// The key of a verification request: transactional id, producer id, producer epoch, and whether the request adds the partitions.
 type Producer = (Arc<str>, i64, i16, bool);
 
 impl ProduceRun {
-    /// Asks for the transactions that are not open where the run writes to, and appends what is confirmed.
+    /// Verifies the transactions that are not yet open in their partitions with their coordinators, and appends the verified
+    /// batches.
     pub(super) async fn begin_transactions(&mut self, broker: &Arc<Broker>) {
         let mut unopened = std::mem::take(&mut self.unopened);
         unopened.sort_unstable();
@@ -62,7 +64,7 @@ impl ProduceRun {
         for (at, ticket) in unopened.into_iter().zip(tickets) {
             let begun = &self.transactions[at];
             let (producer, place) = self.names(begun);
-            // Without a ticket it is open by now.
+            // A batch without a ticket needs no verification, because its transaction has been opened meanwhile.
             let verdict = ticket.and_then(|_| asked.get(&producer)?.get(&place).copied()).unwrap_or(Ok(()));
             let (item, version) = (begun.item, begun.version);
             match verdict {
@@ -104,8 +106,8 @@ async fn ask(
     partitions.values_mut().zip(verdicts).for_each(|(known, verdict)| *known = verdict);
 }
 
-/// The error that a producer gets for a refusal by its coordinator, as from Kafka: a refusal that passes by itself has a
-/// code after which every producer tries again, and none looks for another leader.
+/// Maps a coordinator's error to the error for the producer, as Kafka does. A transient error becomes NOT_ENOUGH_REPLICAS, which
+/// every producer retries without looking for another leader.
 fn refusal(error: ResponseError, version: i16) -> Failure {
     match error {
         ResponseError::ProducerFenced => Failure::from(ResponseError::InvalidProducerEpoch),
@@ -114,7 +116,7 @@ fn refusal(error: ResponseError, version: i16) -> Failure {
             Failure::with(ResponseError::InvalidTxnState, "the partition was not added to the transaction")
         }
         ResponseError::ConcurrentTransactions
-        // The coordinator has not heard yet of another partition that it was asked for, such as one of a new topic.
+        // The coordinator does not know another partition of the same request yet, such as one of a new topic.
         | ResponseError::OperationNotAttempted
         | ResponseError::NetworkException
         | ResponseError::CoordinatorLoadInProgress

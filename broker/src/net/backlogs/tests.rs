@@ -1,7 +1,7 @@
 use super::*;
 
 const MIB: usize = 1 << 20;
-/// `admin.response.max.bytes`, which makes the bound 300 MiB.
+/// The value of `admin.response.max.bytes` in these tests, which makes the bound on all backlogs 300 MiB.
 const RESPONSE: usize = 100 * MIB;
 
 fn client(name: &str) -> Client {

@@ -6,7 +6,7 @@ use super::*;
 async fn every_address_is_one_of_ipv4_and_one_of_ipv6_and_a_client_has_its_own_kind() {
     let bound = bind("PLAINTEXT", "", 0).await.unwrap();
     let port = bound.address.port();
-    // A machine without IPv6 has nobody who could come that way.
+    // Skip the IPv6 client on a machine without IPv6.
     let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).await.is_ok();
     for host in [Some("127.0.0.1"), has_ipv6.then_some("::1")].into_iter().flatten() {
         let client = TcpStream::connect((host, port)).await.unwrap();

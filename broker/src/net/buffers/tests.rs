@@ -2,7 +2,7 @@ use super::*;
 
 #[test]
 fn a_buffer_given_back_is_used_again() {
-    // Of a size that no other test asks the common pool for.
+    // A size that no other test requests from the shared pool.
     const SIZE: usize = 3 * limits::READ_BUFFER_BYTES;
     let mut first = BytesMut::new();
     make_room(&mut first, SIZE);
@@ -68,7 +68,7 @@ fn many_frames_through_one_buffer_do_not_make_it_grow() {
             drop(buffer.split_to(frame).freeze());
         }
     }
-    // The pool may have given a large one that another test left; one that doubles would be ten times that by now.
+    // The pool may have supplied a large buffer from another test. A buffer that kept doubling would be ten times as large.
     assert!(buffer.capacity() <= 200 * limits::READ_BUFFER_BYTES);
 }
 

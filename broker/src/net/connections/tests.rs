@@ -6,7 +6,7 @@ fn from(total: usize, of_listener: usize, per_address: usize) -> Origin {
     Origin { listener: "PLAINTEXT".into(), address: HERE, most: Most { total, of_listener, per_address } }
 }
 
-/// Three clients who hold all places; the second has been quiet for longest.
+/// Opens three client connections, which reach the limit. The second has been idle longest.
 fn full(registry: &Registry, origin: &Origin) -> Vec<Arc<Vitals>> {
     let enter = |now_ms| registry.enter(origin.clone(), Comers::Clients, now_ms).unwrap().1;
     [50, 20, 70].map(enter).into()
@@ -52,7 +52,7 @@ fn where_clients_and_brokers_come_the_first_request_of_a_broker_gets_it_the_plac
         assert!(registry.introduce(client, false).is_err());
         assert_eq!(registry.introduce(broker, true), Ok(()));
         assert_eq!(closing(&clients), [false, true, false]);
-        // It has a place of its own, which no other broker takes.
+        // The first broker's connection is not evicted to admit a second broker.
         let (another, _) = enter();
         assert_eq!(registry.introduce(another, true), Ok(()));
         assert_eq!((closing(&clients), of_broker.closing()), (vec![true, true, false], None));

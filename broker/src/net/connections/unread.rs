@@ -11,7 +11,7 @@ use crate::net::unsent;
 static LOG: LogThrottle = LogThrottle::new();
 
 impl Registry {
-    /// Records the memory of a connection's unread responses, which may close it or others. `response_bytes` is
+    /// Records the memory of a connection's unread responses, which may evict this connection or others. `response_bytes` is
     /// `admin.response.max.bytes`.
     pub(crate) fn set_backlog(&self, id: u64, bytes: usize, response_bytes: usize, now_ms: u64) {
         let connections = &mut *self.connections.lock();
@@ -31,8 +31,8 @@ impl Registry {
         connections.evict(evictions, response_bytes, now_ms);
     }
 
-    /// The bytes of large unread responses that count against a request on connection `id`. From `limit` on, this omits
-    /// what one other client holds in excess: that client loses connections if the memory is needed.
+    /// The bytes of large unread responses that count against a request on connection `id`. At or above `limit`, this omits the
+    /// amount by which the largest client's backlog exceeds this client's: that client loses connections if the memory is needed.
     #[inline]
     pub(crate) fn unsent_bytes(&self, id: u64, limit: usize) -> usize {
         let bytes = unsent::bytes();

@@ -13,7 +13,7 @@ fn a_host_is_known_by_name_and_by_any_writing_of_its_address() {
 
 #[test]
 fn a_name_without_an_address_is_looked_up_again_while_nobody_asks() {
-    // Stands for a name: an address is never looked for among them.
+    // An IP address stands in for a host name here, because `is_at` never adds one to the cache.
     let late = "127.0.0.1";
     look_again(late.to_owned(), Duration::ZERO);
     while !KNOWN.lock().get(late).is_some_and(|known| known.contains(&Ipv4Addr::LOCALHOST.into())) {

@@ -21,7 +21,7 @@ use super::*;
 
 const CUT_AT: usize = 2 << 20;
 
-/// Four million bytes of records, as a fetch finds them.
+/// Four million bytes of records in a log, as a fetch reads them.
 struct Stored {
     records: Bytes,
     file: PathBuf,
@@ -47,7 +47,7 @@ fn stored() -> Stored {
     Stored { records, file: temp.path().join("t-0/00000000000000000000.log"), _dir: dir, _temp: temp }
 }
 
-/// Answers with ranges of these sizes out of `records`, each behind a head of its own.
+/// Builds responses with ranges of `records` of the given sizes, each preceded by its own header.
 fn answers(sizes: &[Vec<usize>], records: &Bytes) -> Outgoing {
     let mut out = Outgoing::default();
     for (id, sizes) in (1..).zip(sizes) {
@@ -63,7 +63,7 @@ fn answers(sizes: &[Vec<usize>], records: &Bytes) -> Outgoing {
     out
 }
 
-/// Both ends of a connection. The one that sends has little room.
+/// Both ends of a connection. The sender has a small socket buffer.
 async fn connection() -> (Stream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let receiver = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
@@ -73,7 +73,7 @@ async fn connection() -> (Stream, TcpStream) {
     (Stream::Plain(sender), receiver)
 }
 
-/// Sends everything, or until that fails, and closes the connection.
+/// Sends all of `out`, or until a write fails, and closes the connection.
 async fn send(mut stream: Stream, mut out: Outgoing) -> io::Result<()> {
     while !out.is_empty() {
         let sent = poll_fn(|cx| stream.poll_send(cx, &out)).await?;
@@ -82,7 +82,7 @@ async fn send(mut stream: Stream, mut out: Outgoing) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes what comes in pieces of at most `step` bytes, until the connection ends.
+/// Reads in pieces of at most `step` bytes until the connection ends.
 async fn receive(mut stream: TcpStream, step: usize) -> Vec<u8> {
     let (mut all, mut piece) = (Vec::new(), vec![0; step]);
     loop {
@@ -118,7 +118,8 @@ fn answers_arrive_the_same_whether_their_records_come_from_a_file_or_from_memory
     tested.unwrap();
 }
 
-/// Begins to send all records to a peer that reads only after `meanwhile`: what became of it, what arrived, and what was to.
+/// Starts sending all records to a peer that reads only after `meanwhile` has run. Returns the send result, the bytes received,
+/// and the bytes expected.
 async fn send_while(meanwhile: impl FnOnce(&Stored)) -> (io::Result<()>, Vec<u8>, Bytes) {
     let stored = stored();
     let sizes = [vec![stored.records.len()]];

@@ -1,4 +1,5 @@
-//! The TLS configuration of one listener name, and when it is replaced. `jackdaw_security::tls::reload` decides what may replace it.
+//! The TLS configuration of one listener name, and when it is reloaded. `jackdaw_security::tls::reload` decides which
+//! replacements are valid.
 
 use std::sync::Arc;
 
@@ -14,9 +15,9 @@ const RETRY_S: u64 = 10;
 pub(super) struct Endpoint {
     listener: Arc<str>,
     usage: Usage,
-    /// The longest request before SASL authentication; none where the certificate identifies the client.
+    /// The maximum request size before SASL authentication; `None` if the certificate identifies the client.
     pub(super) login: Option<usize>,
-    /// None during startup, while the configuration file's settings are unusable and the dynamic ones are unknown.
+    /// The configuration in use. `None` during startup, while the file's settings are unusable and the dynamic ones are unknown.
     active: ArcSwapOption<Active>,
     pending: Mutex<Option<Pending>>,
 }
@@ -48,7 +49,7 @@ impl Endpoint {
     /// Applies settings at once, during startup.
     ///
     /// # Errors
-    /// They are unusable, and there are no others to fall back on.
+    /// The settings are unusable, and there is no earlier configuration to fall back on.
     pub(super) fn restore(&self, settings: Settings) -> Result<(), TlsError> {
         match self.active() {
             None => self.activate(Active::new(settings, self.usage)?),
@@ -65,7 +66,8 @@ impl Endpoint {
         }
     }
 
-    /// Applies new settings when it sees them for the second time: the files may still be being written.
+    /// Applies changed settings when a second poll finds them the same, because at the first the files may still be being
+    /// written.
     pub(super) fn poll(&self, settings: Settings, now_s: u64) {
         let mut pending = self.pending.lock();
         let Some(active) = self.active().filter(|active| *active.settings() != settings) else {

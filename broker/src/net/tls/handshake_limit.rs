@@ -6,14 +6,14 @@
 
 use jackdaw_broker_core::limits;
 
-/// Kind, version and length of a record.
+/// The size of a TLS record header: content type, version and length.
 const HEADER_BYTES: usize = 5;
-/// What encryption adds to a record behind its header, at the most.
+/// The maximum overhead that encryption adds to the payload of a TLS record.
 const SEAL_BYTES: usize = 24;
-/// Padding, and messages of TLS itself, that may come during a login.
+/// The bytes of padding and TLS control messages that are allowed during SASL authentication.
 const MUTE_BYTES: usize = 2048;
 
-/// It sends more than it needs to say who it is.
+/// The peer sent more bytes than a handshake or authentication needs.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the peer exceeded the size limit of the TLS handshake ({} KiB) or of authentication: shorten its certificate \
@@ -22,43 +22,44 @@ const MUTE_BYTES: usize = 2048;
 )]
 pub(crate) struct TooMuch;
 
-/// What is to be done with the bytes that have come.
+/// What the socket must do next with the bytes received.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// Rustls takes so many of them.
+    /// Pass this many bytes to rustls.
     Take(usize),
-    /// The record needs so many in all.
+    /// Read more: the record needs this many bytes in total.
     Read(usize),
-    /// The next record may be the first behind the handshake or the login. Who asks again says that it is not.
+    /// The next record exceeds the limit, but may be the first after the handshake or authentication. Yield once: if the limit
+    /// still applies at the next call, that call fails.
     Pause,
 }
 
-/// What such a peer may still do.
+/// The byte limits of an unauthenticated TLS peer.
 pub(crate) struct Stranger {
-    /// Send so many bytes, headers included.
+    /// The bytes that the peer may still send, including record headers.
     left: usize,
-    /// Of the record in front, rustls has yet to take so many; 0 if that record is not whole.
+    /// The bytes of the current record that rustls has yet to read; 0 while that record is incomplete.
     ready: usize,
-    /// Bytes that rustls has taken, and of which nothing has come out.
+    /// The bytes that rustls has read without yielding plaintext for them.
     mute: usize,
     has_paused: bool,
 }
 
 impl Stranger {
-    /// One that has to shake hands.
+    /// The limits for a peer that has not completed the TLS handshake.
     pub(crate) fn new() -> Stranger {
         Stranger { left: limits::TLS_HANDSHAKE_BYTES, ready: 0, mute: 0, has_paused: false }
     }
 
-    /// One that has shaken hands, and has to log in by requests of no more than `longest` bytes. Of its records, rustls has `waiting`
-    /// bytes already.
+    /// The limits for a peer that has completed the handshake, and must authenticate with requests of at most `longest` bytes.
+    /// Rustls already holds `waiting` bytes of its plaintext.
     pub(crate) fn at_login(longest: usize, waiting: usize) -> Stranger {
-        // Small records have more headers.
+        // Allow for the overhead of each TLS record, which adds up if the records are small.
         let left = longest.saturating_add(longest / 32).saturating_add(limits::LOGIN_REST_BYTES);
         Stranger { left: left.saturating_sub(waiting), ..Stranger::new() }
     }
 
-    /// Looks at what has come and was not taken.
+    /// Decides the next step for the bytes in `ahead`, which were received but not yet passed to rustls.
     pub(crate) fn next(&mut self, ahead: &[u8]) -> Result<Next, TooMuch> {
         if self.ready > 0 {
             return Ok(Next::Take(self.ready));
@@ -80,13 +81,13 @@ impl Stranger {
         Ok(Next::Take(record))
     }
 
-    /// Rustls has taken so many bytes.
+    /// Records that rustls has read `bytes` of the current record.
     pub(crate) fn took(&mut self, bytes: usize) {
         self.ready = self.ready.saturating_sub(bytes);
     }
 
-    /// After the handshake: so many bytes came out of rustls, and whether that is all that it had. Who begins a long message of
-    /// TLS itself, and does not end it, is found out here.
+    /// Records that rustls yielded `bytes` of plaintext after the handshake; `is_all` is true if it had no more. Fails if the
+    /// peer has begun a long TLS control message without completing it.
     pub(crate) fn said(&mut self, bytes: usize, is_all: bool) -> Result<(), TooMuch> {
         self.mute = self.mute.saturating_sub(bytes);
         if is_all && self.mute > MUTE_BYTES { Err(TooMuch) } else { Ok(()) }

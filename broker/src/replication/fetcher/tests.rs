@@ -18,7 +18,7 @@ async fn broker_with(configs: &[(&str, &str)]) -> (TestBroker, Key, Followed) {
     broker_and_topic(&[("follower.replication.throttled.rate", "1")], configs).await
 }
 
-/// A broker with these settings, and a topic with those.
+/// Starts a broker with `settings`, and creates a topic with `configs`.
 async fn broker_and_topic(settings: &[(&str, &str)], configs: &[(&str, &str)]) -> (TestBroker, Key, Followed) {
     let broker = TestBroker::start(settings).await;
     broker.create("t", 1, configs);
@@ -86,14 +86,14 @@ fn one_record(topic: Uuid) -> FetchResponse {
     response
 }
 
-/// An answer without records for partition 0.
+/// A Fetch response without records for partition 0.
 fn answer_for(topic: Uuid, high_watermark: i64) -> FetchResponse {
     let data = PartitionData::default().with_high_watermark(high_watermark).with_log_start_offset(0);
     let topic = FetchableTopicResponse::default().with_topic_id(topic).with_partitions(vec![data]);
     FetchResponse::default().with_responses(vec![topic])
 }
 
-/// The port of a leader whose answers take 30 ms.
+/// Starts a mock leader that responds after 30 ms, and returns its port.
 async fn far_away(topic: Uuid) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -104,7 +104,7 @@ async fn far_away(topic: Uuid) -> u16 {
                     let mut request = vec![0; len as usize];
                     stream.read_exact(&mut request).await.unwrap();
                     tokio::time::sleep(Duration::from_millis(30)).await;
-                    // The correlation id, no tags, and the body.
+                    // The response consists of the correlation id, an empty list of tagged fields, and the body.
                     let mut answer = bytes::BytesMut::from(&request[4..8]);
                     answer.extend_from_slice(&[0]);
                     answer_for(topic, 0).encode(&mut answer, FETCH_VERSION).unwrap();
@@ -117,7 +117,7 @@ async fn far_away(topic: Uuid) -> u16 {
     port
 }
 
-/// A fetcher of a leader that is far away.
+/// A fetcher for a mock leader with high latency.
 async fn fetcher_from_far(broker: &TestBroker, topic: Uuid) -> Fetcher {
     let here = broker.broker();
     let name = here.config().inter_broker_listener_name.clone();
@@ -186,7 +186,7 @@ async fn a_fetcher_asks_for_no_more_than_it_takes_as_an_answer_whatever_is_set()
     assert!(asked <= taken / 2, "{asked} bytes are asked for, and {taken} taken");
 }
 
-/// Broker 2 leads the partition from now on, and this one is not in sync.
+/// Makes broker 2 the partition's leader, and removes this broker from the ISR.
 fn leave_in_sync(broker: &TestBroker, followed: Followed) -> Followed {
     let (topics, node) = (&broker.broker().topics, broker.broker().node_id());
     let id = followed.partition.topic_id();
@@ -220,7 +220,7 @@ async fn a_replica_that_has_everything_is_held_up_by_no_throttle() {
     assert!(fetcher.is_throttled(&key));
 }
 
-/// Takes the log directory away from under the broker.
+/// Simulates a disk failure by renaming the log directory while the broker runs.
 fn fail_disk(broker: &TestBroker) -> Arc<jackdaw_storage::LogDir> {
     let data = broker.data_dir();
     let removed = std::process::Command::new("mv").args([&data, &data.with_extension("gone")]).status();

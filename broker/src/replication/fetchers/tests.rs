@@ -9,7 +9,7 @@ async fn of_sixteen_partitions() -> (TestBroker, Fetchers) {
     of_sixteen_partitions_with(&[]).await
 }
 
-/// All of them follow broker 2.
+/// A broker with sixteen partitions, all assigned to fetchers of broker 2.
 async fn of_sixteen_partitions_with(settings: &[(&str, &str)]) -> (TestBroker, Fetchers) {
     let broker = TestBroker::start(settings).await;
     broker.create("t", 16, &[]);
@@ -48,12 +48,12 @@ async fn a_partition_is_followed_by_its_next_fetcher_when_the_round_of_the_last_
         fetchers.by_place.get(&(2, dir, index, Traffic::InSync)).map_or_else(Vec::new, |at| at.all())
     };
     let round = of(&fetchers, 0);
-    // There, back, and there again, before the round ends.
+    // Move the partitions to the second fetcher, back, and to the second again, before the round ends.
     [2, 1, 2].into_iter().for_each(|count| fetchers.spread(count));
     let moved = of(&fetchers, 1);
     assert!(!moved.is_empty() && moved.iter().all(|followed| !followed.turn.has_come()));
     drop(round);
-    // The fetchers' own rounds end by themselves.
+    // The rounds of the running fetchers end without help from the test.
     while !moved.iter().all(|followed| followed.turn.has_come()) {
         tokio::task::yield_now().await;
     }
@@ -116,7 +116,7 @@ async fn a_fetcher_that_panics_is_replaced_by_one_that_takes_over_its_partitions
     let (broker, fetchers) = of_sixteen_partitions_with(&[("num.replica.fetchers", "1")]).await;
     let assigned = fetchers.by_place.values().next().unwrap();
     until("the fetcher has taken its partitions", || assigned.pending_changes() == 0).await;
-    // As the jobs of the first fetcher would, which may still append.
+    // Hold the partitions as the first fetcher's jobs would, which may still be appending.
     let in_jobs = assigned.all();
     broker.broker().supervisor.inject_panic("replica-fetcher");
     let waiting = || assigned.all().iter().filter(|followed| !followed.turn.has_come()).count();

@@ -1,4 +1,5 @@
-//! Logs the ISR changes of a second with one line for each follower, because a restart changes those of all its partitions.
+//! Logs ISR changes once a second with one line for each follower, because a follower's restart changes the ISR of all its
+//! partitions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +11,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Summary {
-    /// The number of partitions and the name of the first, by the follower and the reason for its removal; `None` if it has joined.
+    /// The number of partitions and the name of the first, keyed by the follower and its removal reason (`None` if it joined the
+    /// ISR).
     changes: BTreeMap<(i32, Option<Removal>), (usize, String)>,
     next_at: Duration,
 }
@@ -21,7 +23,7 @@ impl Summary {
         self.changes.entry((follower, removal)).or_insert_with(first).0 += 1;
     }
 
-    /// Returns the time until changes are due that it has not logged.
+    /// Logs the collected changes if they are due. Otherwise returns the time until they are due, if there are any.
     pub(super) fn log_if_due(&mut self, now: Duration) -> Option<Duration> {
         if self.changes.is_empty() || now < self.next_at {
             return (!self.changes.is_empty()).then(|| self.next_at - now);

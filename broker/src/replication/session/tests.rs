@@ -35,7 +35,7 @@ fn a_session_that_is_lost_or_not_given_begins_with_everything() {
     assert_eq!((again.session_id, again.session_epoch, again.partitions.len()), (0, 0, 1));
 }
 
-/// Session 7, with partitions 1 and 2.
+/// An established fetch session with id 7 and partitions 1 and 2.
 fn open_session() -> FetchSession<i32> {
     let mut session = FetchSession::default();
     session.ask(&HashMap::from([(1, params(0)), (2, params(0))]));

@@ -75,7 +75,7 @@ fn listed(response: &FetchResponse) -> Vec<(i32, bool)> {
     partitions.map(|data| (data.partition_index, !data.records.as_ref().unwrap().is_empty())).collect()
 }
 
-/// The set that the test's connection has retained.
+/// The fetch set that the test's connection has retained.
 fn retained(test: &TestBroker) -> SharedSet {
     let (sets, id) = (&test.broker().retained_fetches, test.context(17).connection.id);
     let set = sets.take(id).unwrap();
@@ -113,7 +113,7 @@ impl InSession<'_> {
         let follower =
             ReplicaState::default().with_replica_id(BrokerId(FOLLOWER)).with_replica_epoch(far_epoch(FOLLOWER));
         let replica = if is_follower { follower } else { ReplicaState::default() };
-        // The session takes over this set.
+        // The new session takes over this retained fetch set, so the test can count its reads.
         let set = SharedSet::default();
         test.broker().retained_fetches.put(test.context(17).connection.id, set.clone(), 0, u64::MAX);
         let mut client = InSession { test, replica, id: NO_SESSION, epoch: INITIAL_EPOCH, set };
@@ -364,7 +364,7 @@ async fn a_metadata_change_of_another_topic_leaves_partitions_idle() {
 async fn a_metadata_change_resolves_only_its_partitions() {
     let test = leader(true).await;
     test.create("other", 1, &[]);
-    // A client with a rack reads each partition that is resolved again.
+    // For a client with a rack, each partition that is resolved again is also read, so the reads count the resolutions.
     let in_rack = || request(&all_at_start()).with_rack_id(StrBytes::from_static_str("a"));
     test.serve(17, in_rack()).await;
     let (set, node) = (retained(&test), test.broker().node_id());
@@ -428,7 +428,7 @@ async fn a_cold_partition_is_loaded_while_a_warm_one_is_served_from_a_set_that_i
     // The second timestamp is more than `segment.ms` later, so the log rolls.
     test.append("t", &[1]);
     test.append("t", &[1 << 40]);
-    // After a restart, a sealed segment is cold until its indexes are validated.
+    // After a restart, a sealed segment counts as cold (not cached) until its indexes are validated.
     let test = test.restart(&settings).await;
     append(&test, 1);
     let is_cold = || partition(&test, 0).log().probably_cold(0, 1 << 20);

@@ -1,12 +1,12 @@
 use super::*;
 
-/// A record with so many bytes behind its header.
+/// A TLS record with a payload of `sealed` bytes.
 fn record(sealed: u16) -> Vec<u8> {
     let [high, low] = sealed.to_be_bytes();
     [&[23, 3, 3, high, low][..], &vec![0; usize::from(sealed)]].concat()
 }
 
-/// Sends a record, and has rustls take it in pieces.
+/// Simulates a received TLS record that rustls reads in pieces.
 fn send(stranger: &mut Stranger, sealed: u16) -> Result<(), Next> {
     let record = record(sealed);
     let mut rest = &record[..];
