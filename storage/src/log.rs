@@ -1,7 +1,8 @@
 //! A log: the segments of one partition, and the only public interface to them.
 //!
-//! One mutex guards appends and everything that changes with them. Reads take no lock: the list of segments is swapped whole, and
-//! atomics publish what was written, in this order: the bytes, the index entries, the segment's end, the log end offset.
+//! One mutex, the append lock, guards appends and the state that changes with them. Reads take no lock: the segment list is
+//! replaced atomically, and an append becomes visible in this order: the bytes, the index entries, the segment's end, the log end
+//! offset.
 
 mod append;
 mod buffering;
@@ -90,7 +91,7 @@ pub use types::{Append, Appended, Buffering, Slice, TimestampOffset};
 pub struct Log {
     topic: Arc<str>,
     partition: i32,
-    /// Not set while it is unknown.
+    /// Unset while the topic id is unknown.
     topic_id: OnceLock<Uuid>,
     path: Arc<Path>,
     disk: Arc<Disk>,
@@ -98,12 +99,12 @@ pub struct Log {
     config: ArcSwap<LogConfig>,
     tiering: ArcSwapOption<Tiering>,
     segments: ArcSwap<Segments>,
-    /// The segments that have left the log and still have their files, oldest first. Changed under the flush lock.
+    /// The segments that were removed from the log but whose files still exist, oldest first. Changed under the flush lock.
     pending_removal: ArcSwapOption<Vec<Arc<Segment>>>,
     pub(crate) offsets: Offsets,
     pub(crate) stored: StoredOffsets,
     recent: Recent,
-    /// Some transaction has ended whose marker is not below the high watermark.
+    /// Whether some transaction has ended with a marker that is not yet below the high watermark.
     has_unreplicated: AtomicBool,
     journal: JournalState,
     writer: Mutex<Writer>,
@@ -115,12 +116,12 @@ pub struct Log {
     pub(crate) due: DueWork,
     /// The time of the next retention check if the log does not change; `i64::MAX` for never.
     pub(crate) retention_check_ms: AtomicI64,
-    /// The base offset in the name of the start marker, if that file exists.
+    /// The base offset in the name of the start marker (an empty file that names the log's first segment), if that file exists.
     marked_base: AtomicI64,
     removal: Removal,
     /// The number of truncations since the log was opened.
     truncations: AtomicU32,
-    /// Boxed, because few logs are corrupt.
+    /// The corruption that startup found. Boxed, because few logs are corrupt.
     damage: Option<Box<Damage>>,
 }
 
@@ -132,38 +133,38 @@ pub struct PausedLog<'a>(MutexGuard<'a, Writer>);
 pub(crate) struct Writer {
     pub(crate) producers: Producers,
     pub(crate) epochs: Epochs,
-    /// The directory's own name and its topic id are not synced yet.
+    /// Whether the partition directory's entry in its parent and its topic id file still need a sync.
     pub(crate) fresh: bool,
-    /// The index files and a snapshot are valid for a log that ends here.
+    /// The log end offset for which the active segment's index files and a producer snapshot were written at a clean shutdown.
     pub(crate) closed_at: Option<i64>,
-    /// Entries were added that the epoch file lacks.
+    /// Whether the leader epochs have changed since the leader epoch file was written.
     pub(crate) epochs_dirty: bool,
     /// Files were created, renamed or removed since the directory was synced.
     pub(crate) names_dirty: bool,
     pub(crate) active: Arc<Segment>,
-    /// The end including what is staged, and not published yet.
+    /// The end of the active segment, including staged batches that readers cannot see yet.
     pub(crate) end: End,
     reservation: Reservation,
     /// Bytes appended since the last index entry.
     pub(crate) since_index: u64,
     /// Max timestamp of the active segment's first batch, once known.
     first_timestamp: Option<i64>,
-    /// When the first append since opening saw the active segment, for batches without timestamps.
+    /// The time of the first append to the active segment since the log was opened. Used for batches without timestamps.
     first_append_ms: Option<i64>,
-    /// The active segment had records at opening, which `first_append_ms` does not cover yet.
+    /// Whether the active segment already had records when the log was opened, which `first_append_ms` does not reflect yet.
     has_earlier_appends: bool,
     /// The segments that have rolled since the last flush, with the files to write and to sync.
     pub(crate) sealed: Vec<Arc<SealedFiles>>,
     /// The next segment's file, created in advance.
     prepared: Option<Box<Prepared>>,
-    /// The next segment's file was requested.
+    /// Whether the creation of the next segment's file was already requested.
     is_next_requested: bool,
-    /// The log's fence when the current append began: one value for all of its batches.
+    /// The log's fence (the lowest accepted leader epoch), read once per append so that all its batches see the same value.
     fence: i32,
     scratch: append::Scratch,
-    /// The checkpointer will flush the log.
+    /// Whether the log is in the checkpointer's queue of logs to flush.
     is_queued: bool,
-    /// The appended bytes that the checkpointer does not know of, and those since the last recovery snapshot.
+    /// The appended bytes not yet reported to the checkpointer, and the reported bytes since the last recovery snapshot.
     unreported_bytes: u32,
     bytes_since_snapshot: u32,
 }
@@ -282,7 +283,8 @@ impl Log {
         true
     }
 
-    /// The next flush syncs the directory's name, its topic id and its copy id, and no record is durable before that.
+    /// Makes the next flush sync the partition directory's entry, the topic id and the copy id. No record becomes durable before
+    /// that flush.
     fn mark_fresh(&self, writer: &mut Writer) {
         (writer.fresh, writer.names_dirty) = (true, true);
         self.journal.require_flush();
@@ -293,12 +295,12 @@ impl Log {
         self.partition
     }
 
-    /// Its directory.
+    /// The partition's directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The first offset that may be read, here or from tiered storage.
+    /// The first offset that may be read, locally or from tiered storage.
     pub fn log_start_offset(&self) -> i64 {
         self.offsets.start()
     }
@@ -308,7 +310,7 @@ impl Log {
         self.offsets.end()
     }
 
-    /// Below it, records are on every replica that must have them.
+    /// The high watermark: the records below it are on all in-sync replicas.
     pub fn high_watermark(&self) -> i64 {
         self.offsets.high_watermark()
     }
@@ -321,21 +323,21 @@ impl Log {
         self.high_watermark()
     }
 
-    /// Below it, every transaction has ended: the bound of readers of committed records. Never above the high
-    /// watermark, and never below the log start: the records of an open transaction there are deleted.
+    /// The last stable offset: every transaction below it has ended, and `read_committed` consumers read up to it. It is never
+    /// above the high watermark, and never below the log start offset, even if an open transaction began in deleted records.
     pub fn last_stable_offset(&self) -> i64 {
-        // In this order: a transaction below the high watermark just read has been published before.
+        // Load the high watermark first: any transaction that begins below it has already been published in `first_unstable`.
         let high_watermark = self.high_watermark();
         let stable = high_watermark.min(self.offsets.first_unstable());
         stable.max(self.log_start_offset())
     }
 
-    /// Everything below it is on the disk, in the log's own files: the recovery point.
+    /// The recovery point: all records below it are synced in the log's own files.
     pub fn flushed_offset(&self) -> i64 {
         self.offsets.recovery_point()
     }
 
-    /// Everything below it outlasts a crash: it is synced in its segments, or in the journal.
+    /// The offset below which all records survive a crash, because they are synced in their segments or in the journal.
     pub fn durable_offset(&self) -> i64 {
         self.flushed_offset().max(self.journal.durable_offset())
     }
@@ -345,7 +347,7 @@ impl Log {
         self.segments.load().iter().map(|s| u64::from(s.end().size)).sum()
     }
 
-    /// The same without the segments that are entirely below the local start offset. Internal to Jackdaw.
+    /// The size of the log without the segments that are entirely below the local start offset. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn readable_size_bytes(&self) -> u64 {
         let (segments, start) = (self.segments.load(), self.local_start_offset());
@@ -358,7 +360,7 @@ impl Log {
         self.segments.load().len()
     }
 
-    /// What the log knows of its producers, by id.
+    /// The state of each producer that the log knows, ordered by producer id.
     pub fn producers(&self) -> Vec<ProducerState> {
         self.writer.lock().producers.states()
     }
@@ -369,8 +371,8 @@ impl Log {
         self.writer.lock().producers.expire(now_ms, expiration_ms);
     }
 
-    /// The same for a log that was just opened, if it has been idle for that long. In any other log, a producer may be about to
-    /// retry its batches in flight, whose timestamps may be old.
+    /// Expires idle producers at startup, but only if the whole log has been idle for `producer.id.expiration.ms`. In a log
+    /// written more recently, a producer may be about to retry in-flight batches whose timestamps are old.
     pub fn expire_producers_at_start(&self, now_ms: i64) -> Result<(), StorageError> {
         let written_ms = {
             let writer = self.writer.lock();
@@ -385,12 +387,12 @@ impl Log {
         Ok(())
     }
 
-    /// The current policy.
+    /// The log's current configuration.
     pub fn config(&self) -> Arc<LogConfig> {
         self.config.load_full()
     }
 
-    /// Changes the policy; it holds from the next append on. Logs of one topic may share one.
+    /// Replaces the log's configuration, with effect from the next append. The logs of one topic may share one `Arc`.
     pub fn update_config(&self, config: impl Into<Arc<LogConfig>>) {
         let config = config.into();
         let is_compacted = config.compact;
@@ -402,7 +404,7 @@ impl Log {
         }
     }
 
-    /// Notifies retention of a change that may bring records closer to deletion.
+    /// Queues the log for a retention check, after a change that may make records eligible for deletion sooner.
     pub(crate) fn queue_for_retention(&self) {
         if self.due.request_retention_check()
             && let Some(shared) = self.shared.upgrade()
@@ -431,19 +433,19 @@ impl Log {
         self.writer.lock().epochs.latest()
     }
 
-    /// The largest epoch that is not above the requested one, and its end offset; `None` if the epoch is newer than all known
-    /// ones, or none is known.
+    /// The largest leader epoch that is not above `requested_epoch`, and its end offset; `None` if the requested epoch is newer
+    /// than all known epochs, or no epoch is known.
     pub fn epoch_end_offset(&self, requested_epoch: i32) -> Option<(i32, i64)> {
         let writer = self.writer.lock();
         writer.epochs.end_offset(requested_epoch, writer.end.offset)
     }
 
-    /// The leader epoch of the record at `offset`, or of the next one at the log end.
+    /// The leader epoch of the record at `offset`; at the log end offset, the epoch of the next record.
     pub fn epoch_at(&self, offset: i64) -> Option<i32> {
         self.writer.lock().epochs.at(offset)
     }
 
-    /// The corruption below the recovery point for which the log rejects appends and some reads, if there is any.
+    /// The error of a quarantined log, which has corruption below its recovery point and so rejects appends and some reads.
     pub fn quarantine(&self) -> Option<&StorageError> {
         self.damage.as_deref().map(Damage::error)
     }
@@ -457,10 +459,10 @@ impl Log {
         self.holes().first().map(|hole| hole.from)
     }
 
-    /// To be called after the recovery point, the high watermark or the start changed: the next checkpoint writes them.
+    /// Requests a checkpoint. Call it after the recovery point, the high watermark or the log start offset has changed.
     pub(crate) fn checkpoint_is_due(&self) {
-        // SeqCst pairs with the swap in `Shared::checkpoint`: either that sees the value that changed, or this load
-        // sees its swap.
+        // SeqCst pairs with the swap in `Shared::checkpoint`: either the checkpoint sees the changed offset, or this load sees
+        // the cleared flag.
         if !self.disk.checkpoint_due.load(Ordering::SeqCst) {
             self.disk.checkpoint_due.store(true, Ordering::SeqCst);
         }
@@ -469,19 +471,19 @@ impl Log {
         }
     }
 
-    /// `Err` when nothing may be changed any more.
+    /// Fails if the log cannot be modified: it is deleted, moved or corrupt, or its log directory is closed or offline.
     fn check_writable(&self) -> Result<(), StorageError> {
         self.disk.check_open()?;
         self.check_syncable()
     }
 
-    /// `Err` when nothing can be synced any more.
+    /// Fails if the log cannot be synced: it is deleted, moved or corrupt, or its log directory is offline.
     fn check_syncable(&self) -> Result<(), StorageError> {
         self.check_here()?;
         self.disk.check_online()
     }
 
-    /// `Err` when this is no longer the partition's log, or it is corrupt.
+    /// Fails if the log was moved or deleted, or is corrupt.
     fn check_here(&self) -> Result<(), StorageError> {
         // Checked first: a moved log is deleted soon afterwards, but its partition continues in another directory.
         if self.removal.is_moved() {
@@ -504,7 +506,7 @@ impl Log {
         StorageError::Moved { topic: Arc::clone(&self.topic), partition: self.partition }
     }
 
-    /// The log is being deleted: no append begins after this returns.
+    /// Marks the log as deleted. No append begins after this returns.
     pub(crate) fn mark_deleted(&self) {
         let _syncs_end = self.hold_flushes();
         let writer = self.writer.lock();

@@ -1,4 +1,5 @@
-//! Append: admit, assign offsets, write everything of a call with one `pwritev` or into the buffer, publish.
+//! The append path: validates batches, assigns offsets, writes all batches of a call with one `pwritev` or into the log's buffer,
+//! and publishes them to readers.
 //!
 //! An appended batch is never changed. Only its base offset and leader epoch (and, with LogAppendTime, the max timestamp, its
 //! type and the CRC) differ from what the producer sent.
@@ -21,12 +22,12 @@ use crate::times::newest_of;
 
 /// With more unsynced sealed segments than this, the appender flushes the log after it has released the lock.
 const UNSYNCED_MAX: usize = 16;
-/// Parts of one `pwritev` kept on the stack; more go through an allocated list.
+/// The number of `pwritev` iovecs that fit on the stack; larger writes allocate a `Vec`.
 const STACK_PARTS: usize = 32;
-/// The most parts the system takes at once.
+/// The maximum number of iovecs in one `pwritev` (`IOV_MAX`).
 const PARTS_MAX: usize = 1024;
 
-/// See [`Log::append_gated`].
+/// A callback that can reject the batch of an unknown producer; see [`Log::append_gated`].
 type Gate<'a> = &'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync);
 
 /// The [`Buffers`] of a log, allocated at the first append, because most logs are idle.
@@ -53,12 +54,12 @@ impl DerefMut for Scratch {
 pub(crate) struct Buffers {
     pub(super) staged: Vec<Staged>,
     pub(super) aborted: Vec<AbortedTxn>,
-    /// The state before what is staged.
+    /// The producer state and leader epochs from before the staged batches, to roll back a failed write.
     pub(super) undo: Undo,
 }
 
 impl Buffers {
-    /// Nothing is staged.
+    /// Discards the staged batches, their aborted transactions and their undo state.
     pub(super) fn clear(&mut self) {
         self.staged.clear();
         self.aborted.clear();
@@ -66,11 +67,11 @@ impl Buffers {
     }
 }
 
-/// A batch that has its offset and waits for the write.
+/// A batch that has been assigned its offsets but is not written yet.
 pub(super) struct Staged {
-    /// Its index among the call's batches.
+    /// The index of this batch in the `batches` argument of the append.
     pub(super) index: usize,
-    /// The first `head_len` bytes as they go to the disk; the rest is the caller's.
+    /// The first `head_len` bytes of the batch, patched for the disk. The rest is written from the caller's buffer.
     pub(super) head: [u8; HEADER_LEN],
     pub(super) head_len: usize,
     pub(super) last_offset: i64,
@@ -89,7 +90,7 @@ impl Writer {
         self.sealed.len() > UNSYNCED_MAX
     }
 
-    /// Clears the producer state if this control batch is a reset.
+    /// Clears the state of all producers if this control batch is a producer reset.
     #[cold]
     pub(super) fn stage_reset(&mut self, batch: &Batch) {
         if is_producer_reset(batch.bytes()) {
@@ -101,24 +102,25 @@ impl Writer {
 }
 
 impl Log {
-    /// Appends batches in order, and adds one result for each to `out`. All are written under one lock with one write call, as
-    /// far as they fit one segment. A rejected batch does not affect the others.
+    /// Appends batches in order, and adds one result for each to `out`. The batches that fit the active segment are written under
+    /// one lock with one write call. A rejected batch does not affect the others.
     ///
-    /// When it returns, the batches are in the page cache and readers see them; [`Log::flush`] syncs them. A batch that fails
-    /// with [`AppendError::Storage`] leaves the log unchanged. While the directory is full, batches of clients are rejected
-    /// without IO.
+    /// On return, readers see the batches, but they are not durable until [`Log::flush`] syncs them. This method writes them to
+    /// the page cache; only `append_gated` can leave them in the log's buffer. A batch that fails with [`AppendError::Storage`]
+    /// leaves the log unchanged. While the disk is full, client batches are rejected without IO.
     pub fn append(&self, batches: &[Append<'_>], now_ms: i64, out: &mut Vec<Result<Appended, AppendError>>) {
         self.append_checked(batches, TxnCheck::None, now_ms, out);
     }
 
-    /// The ticket that a transactional batch needs for [`TxnCheck::Open`]; `None` if its transaction is open here in its epoch.
-    /// Otherwise the coordinator must verify the transaction first, with `fresh` or the ticket of a verification in flight.
-    /// `is_first_of_epoch` means that the producer's epoch rises with every transaction.
+    /// Returns the verification ticket that a transactional batch needs for [`TxnCheck::Open`]; `None` if its transaction is
+    /// already open in this log with the same producer epoch. The ticket is `fresh`, or that of a verification in flight, and the
+    /// transaction coordinator must verify the transaction before the append. `is_first_of_epoch` means that the producer epoch
+    /// is bumped with every transaction.
     pub fn ticket(&self, batch: &Batch, is_first_of_epoch: bool, fresh: Ticket) -> Option<Ticket> {
         self.writer.lock().producers.ticket(&batch.header(), is_first_of_epoch, fresh)
     }
 
-    /// Whether the log has state for this producer. It accepts any sequence number from one that it does not know.
+    /// Whether the log has state for this producer. The log accepts any sequence number from an unknown producer.
     pub fn knows_producer(&self, producer_id: i64) -> bool {
         self.writer.lock().producers.knows(producer_id)
     }
@@ -134,9 +136,10 @@ impl Log {
         self.append_gated(batches, (check, None), Buffering::Off, now_ms, out);
     }
 
-    /// Internal: [`Log::append_checked`], where `gate` can reject a client's batch whose producer the log does not know.
+    /// Internal: [`Log::append_checked`], where `gate` can reject a client's batch whose producer the log does not know. With
+    /// `Buffering::Deferred`, the batches may be only in the log's buffer on return, and not yet in the page cache.
     ///
-    /// It is called under the append lock, with the batch's header, the number of the log's producers, and whether an earlier
+    /// `gate` is called under the append lock, with the batch's header, the number of the log's producers, and whether an earlier
     /// batch of this call was rejected by the gate or for its size.
     #[doc(hidden)]
     pub fn append_gated(
@@ -157,12 +160,13 @@ impl Log {
             out.truncate(first + written);
             out.resize(first + batches.len(), Err(AppendError::Storage(error)));
         } else if unsynced {
-            // A failed sync takes the directory offline, which reports it.
+            // The error can be ignored: a failed sync takes the log directory offline, and is reported there.
             let _ = self.flush();
         }
     }
 
-    /// On failure, returns the number of batches whose result is final, and the error of all others.
+    /// Appends under the append lock. On failure, returns the number of leading batches whose reported result stays valid, and
+    /// the error that applies to the remaining batches.
     pub(super) fn append_locked(
         &self,
         writer: &mut Writer,
@@ -228,7 +232,7 @@ impl Log {
         match append.origin {
             Origin::Client => check_client_batch(&header, size, config, now_ms)?,
             Origin::Coordinator => {}
-            // The leader has already validated it, with the settings of that time.
+            // A replicated batch is not validated again: the leader did that, with the configuration of that time.
             Origin::Leader => return Ok((marker_of(append.batch), Admission::New)),
         }
         if append.leader_epoch < writer.fence {
@@ -313,7 +317,7 @@ impl Log {
         if writer.scratch.staged.is_empty() {
             return Ok(());
         }
-        // After an error, the writer's state includes batches that were not written.
+        // A failed write must roll back the writer's state, which already includes the staged batches.
         self.write_and_publish(writer, config, batches, buffering, now_ms).inspect_err(|_| self.undo_staged(writer))
     }
 
@@ -327,7 +331,7 @@ impl Log {
     ) -> Result<(), StorageError> {
         let (before, period) = (writer.active.end(), self.disk.period.load(Ordering::Relaxed));
         if before.size == 0 {
-            // A leader's batch may be larger than a segment is here.
+            // A batch replicated from the leader may be larger than this replica's `segment.bytes`.
             writer.active.set_capacity(config.segment_bytes.max(writer.end.size));
         }
         let bytes = writer.end.size - before.size;
@@ -401,7 +405,8 @@ impl Log {
     }
 }
 
-/// The base offset that a batch gets. A leader's batch keeps its own, which is beyond the end after a compacted gap.
+/// The base offset to assign to a batch. A replicated batch keeps the leader's offset, which is above the log end offset if
+/// compaction has left a gap.
 pub(super) fn base_offset(append: &Append<'_>, end: i64) -> i64 {
     if append.origin == Origin::Leader { append.batch.header().base_offset() } else { end }
 }

@@ -11,8 +11,8 @@ use crate::names::file_name;
 use crate::producers::encode_snapshot;
 
 impl Log {
-    /// Writes the active segment's indexes and the producer snapshot for the next startup. Returns the files that a flush does
-    /// not sync; none if the log is empty or unchanged since it was opened.
+    /// Writes the active segment's indexes and the producer snapshot for the next startup. Returns the written files, which a
+    /// flush does not sync; the list is empty if the log is empty or unchanged since it was opened.
     pub(crate) fn write_for_close(&self) -> Result<Vec<PathBuf>, StorageError> {
         if self.is_deleted() || self.is_moved() || self.quarantine().is_some() {
             return Ok(Vec::new());
@@ -38,7 +38,7 @@ impl Log {
         if let Some(before) = before.filter(|before| *before != end)
             && !self.segments.load().iter().any(|segment| segment.base() == before)
         {
-            // The snapshot of the previous shutdown. It is harmless if it stays.
+            // Remove the producer snapshot of the previous shutdown. A failure is harmless.
             let _ = self.disk.remove_file(&self.path.join(file_name(before, "snapshot")));
         }
         writer.epochs_dirty = true;
@@ -46,13 +46,14 @@ impl Log {
         Ok(vec![writer.active.path("index"), writer.active.path("timeindex"), writer.active.path("txnindex"), snapshot])
     }
 
-    /// The active data file.
+    /// The path of the active segment's `.log` file.
     pub(crate) fn active_path(&self) -> PathBuf {
         self.writer.lock().active.path("log")
     }
 
-    /// Adds the log to the index for the next startup, if it was closed cleanly and is simple enough; any other is loaded from
-    /// its own files. To be called after everything was synced, with the current stamps of its files.
+    /// Adds the log to the clean-shutdown index that the next startup reads, if it was closed cleanly and its state is small and
+    /// simple; other logs are loaded from their own files. Call it after all syncs, with the current stamps of the partition
+    /// directory and the active `.log` file.
     pub(crate) fn put_closed(&self, dir: Stamp, data: Stamp, to: &mut ClosedWriter) {
         let writer = self.writer.lock();
         let segments = self.segments.load();

@@ -16,8 +16,8 @@ use crate::segment::Segment;
 use crate::times::newest_known;
 
 impl Log {
-    /// The dirty range, whether or not a compaction is due; `None` if the log is not compacted, has moved, or has only its active
-    /// segment. Cheap, except that `min.compaction.lag.ms` and `max.compaction.lag.ms` read the dirty segments.
+    /// The dirty range, whether or not a compaction is due; `None` if the log is not compacted, is corrupt, has moved, or has
+    /// only its active segment. Reads the dirty segments only if `min.compaction.lag.ms` or `max.compaction.lag.ms` is set.
     pub fn compaction_candidate(&self, now_ms: i64) -> Result<Option<Dirty>, StorageError> {
         self.compaction_candidate_with_lag(now_ms, i64::MAX, 0)
     }
@@ -93,17 +93,18 @@ impl Log {
         }
     }
 
-    /// The share of the log that a compaction could clean, 0 to 1; `None` if it is no candidate, or the check failed.
+    /// The fraction of the log that a compaction could clean, 0 to 1; `None` if it is no compaction candidate, or the check
+    /// failed.
     pub fn cleanable_ratio(&self, now_ms: i64) -> Option<f64> {
         self.compaction_candidate(now_ms).ok().flatten().map(|dirty| dirty.ratio())
     }
 
-    /// Below it, the log has been compacted: the offset that `cleaner-offset-checkpoint` has.
+    /// The offset below which the log has been compacted, as stored in `cleaner-offset-checkpoint`.
     pub fn cleaned_offset(&self) -> Option<i64> {
         self.shared.upgrade()?.cleaned_offset(self)
     }
 
-    /// Notes how far the log has been compacted, in the directory's file too.
+    /// Sets the offset below which the log has been compacted, and writes it to `cleaner-offset-checkpoint`.
     pub fn set_cleaned_offset(&self, offset: i64) -> Result<(), StorageError> {
         match self.shared.upgrade() {
             Some(shared) if !self.is_deleted() => shared.set_cleaned_offset(self, offset),
@@ -111,7 +112,8 @@ impl Log {
         }
     }
 
-    /// The same, but a higher offset reaches the file only with its next write. Internal to Jackdaw.
+    /// Like `set_cleaned_offset`, but a higher offset is stored only with the next write of the checkpoint file. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn advance_cleaned_offset(&self, offset: i64) -> Result<(), StorageError> {
         match self.shared.upgrade() {
@@ -120,10 +122,10 @@ impl Log {
         }
     }
 
-    /// Below this offset, tombstones and transaction markers may have been removed. Where nothing is stored (the log had no
-    /// other replica, an earlier release compacted it, or the file is lost), that may be so in all of the compacted part.
+    /// The offset below which compaction may have removed tombstones and transaction markers. If none is stored (the log had no
+    /// other replica, an earlier release compacted it, or the file is lost), it is the cleaned offset.
     ///
-    /// A replica that continues copying this log from below that offset may keep deleted keys and open transactions.
+    /// A follower that resumes fetching this log below that offset may miss them, and so keep deleted keys and open transactions.
     pub fn removal_offset(&self) -> i64 {
         self.stored_removal_offset().or_else(|| self.cleaned_offset()).unwrap_or(0)
     }
@@ -137,8 +139,8 @@ impl Log {
         }
     }
 
-    /// For a log whose files are not those that the directory's checkpoints describe. Any rolled segment may lack tombstones and
-    /// markers, and none is known to be compacted. Internal to Jackdaw.
+    /// Resets the compaction offsets of a log whose files are not the ones that the checkpoint files describe. Any rolled segment
+    /// may then lack tombstones and markers, and no segment is known to be compacted. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn reset_compaction(&self) -> Result<(), StorageError> {
         if self.segment_count() > 1 {

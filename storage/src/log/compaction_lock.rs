@@ -1,4 +1,4 @@
-//! Keeps a compaction apart from truncations, moves and removals of its log.
+//! The lock that keeps a compaction from running concurrently with a truncation, move or removal of its log.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -8,11 +8,11 @@ use parking_lot::{Mutex, MutexGuard};
 #[derive(Default)]
 pub(super) struct CompactionLock {
     held: Mutex<()>,
-    /// The number of pauses, including those that still wait for the lock.
+    /// The number of callers that have paused compaction, including those that still wait for the lock.
     pauses: AtomicU32,
 }
 
-/// No compaction of the log runs while this exists.
+/// A guard that prevents compaction of the log until it is dropped.
 pub(crate) struct NotCleaning<'a> {
     lock: &'a CompactionLock,
     _held: MutexGuard<'a, ()>,
@@ -38,7 +38,7 @@ impl CompactionLock {
         NotCleaning { lock: self, _held: self.held.lock() }
     }
 
-    /// A pause that lasts until [`CompactionLock::resume`], and does not keep the lock.
+    /// Pauses compaction until [`CompactionLock::resume`], and waits for a running pass to abort. Does not keep the lock.
     pub(super) fn stop(&self) {
         self.pauses.fetch_add(1, Ordering::AcqRel);
         drop(self.held.lock());

@@ -22,17 +22,17 @@ use crate::walk::{Step, WalkError, Walker, Want};
 
 use jackdaw_protocol::records::Header;
 
-/// The throttle counts bytes in steps of this.
+/// The cleaner's throttle is called once per this many bytes read or written.
 const PACE_BYTES: u64 = 128 << 10;
-/// The cached pages of a cold segment are dropped in steps of this size.
+/// The pages of a segment that was not cached before the pass are evicted from the page cache in steps of this size.
 const FORGET_BYTES: u64 = 16 << 20;
 
 impl Log {
     /// One compaction pass: cleans the range that [`Log::compaction_candidate`] found, or as much of it as `memory` can hold keys
     /// for. Blocks. Appends and reads continue, and see each segment replaced atomically.
     ///
-    /// No segment is replaced before the records that supersede its own are synced, so a key never loses its last durable record.
-    /// `clean_until` is stored ([`Log::cleaned_offset`]) before the log can be truncated.
+    /// A segment is replaced only after the records that supersede its records are synced, so a key never loses its last durable
+    /// record. The new cleaned offset ([`Log::cleaned_offset`]) is stored before the log can be truncated.
     ///
     /// An unreadable batch is kept, and supersedes no earlier record.
     pub fn compact(
@@ -45,9 +45,9 @@ impl Log {
         self.compact_with(dirty, None, memory, hooks, now_ms, &|offset| self.set_cleaned_offset(offset))
     }
 
-    /// [`Log::compact`] for a log that has other replicas. An expired tombstone or marker is removed only if `may_remove`
-    /// agrees, given the last offset of its batch and the milliseconds since its delete horizon. Each removal is
-    /// covered by [`Log::removal_offset`] before any reader can see it.
+    /// [`Log::compact`] for a log that has other replicas. An expired tombstone or marker is removed only if `may_remove` returns
+    /// true for the last offset of its batch and the milliseconds since its delete horizon. [`Log::removal_offset`] is raised
+    /// past each removal before any reader can see the result.
     pub fn compact_replica(
         &self,
         dirty: &Dirty,
@@ -59,9 +59,9 @@ impl Log {
         self.compact_with(dirty, Some(may_remove), memory, hooks, now_ms, &|offset| self.set_cleaned_offset(offset))
     }
 
-    /// [`Log::compact`], or with `may_remove` [`Log::compact_replica`], which leaves the write of the cleaned offset to
-    /// [`LogDir::end_compactions`](crate::LogDir::end_compactions). That must precede the next pass of this log. Internal to
-    /// Jackdaw.
+    /// Runs [`Log::compact`], or [`Log::compact_replica`] if `may_remove` is given, but does not write the cleaned offset to
+    /// disk. The caller must call [`LogDir::end_compactions`](crate::LogDir::end_compactions) for that before the next pass of
+    /// this log. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn compact_in_batch(
         &self,
@@ -85,43 +85,45 @@ impl Log {
         set_cleaned: &dyn Fn(i64) -> Result<(), StorageError>,
     ) -> Result<Compacted, CompactError> {
         if replica_may_remove.is_some() {
-            // From now on the offset is stored, and no longer follows the cleaned offset.
+            // Store the removal offset explicitly, so that it stops defaulting to the cleaned offset.
             self.raise_removal_offset(0)?;
         }
-        // A batch of the dirty part may have come from the leader with its horizon set. The records that it deletes go in
-        // this round, and a follower may be copying them right now.
+        // Keep tombstones and markers in the dirty range, even if they came from the leader with an expired delete horizon. The
+        // records that they delete are removed only in this pass, and a follower may be fetching those records concurrently.
         let may_remove = &|offset: i64, expired_ms: i64| {
             replica_may_remove.is_none_or(|agrees| offset < dirty.first_dirty_offset && agrees(offset, expired_ms))
         };
         let Some(_cleaning) = self.compaction.try_begin_pass() else { return Err(CompactError::Interrupted) };
         self.check_cleaning_wanted()?;
         let dirty = self.still_dirty(dirty).ok_or(CompactError::Interrupted)?;
-        // The leftovers of an earlier pass would cause startup to undo this one.
+        // Temporary files left by an earlier pass would cause the next startup to undo this pass.
         remove_leftovers(&self.disk, &self.path)?;
         self.leave_journal_with_sealed()?;
-        // To the end, because the marker of an aborted transaction may be far above its records.
+        // Flush up to the log end, because the marker of an aborted transaction may be far above its records.
         if self.needs_flush() {
             self.flush()?;
         }
         if self.flushed_offset() < dirty.first_uncleanable_offset {
-            // The disk was too full for the leader epochs, so the recovery point has not advanced.
+            // The disk was too full to write the leader epoch file or the indexes, so the recovery point has not advanced.
             return Err(CompactError::Interrupted);
         }
-        let writer = self.writer.lock(); // under which the start moves and a checkpoint becomes due
+        let writer = self.writer.lock(); // a change of the start offset requests its checkpoint under this lock
         let start = self.local_start_offset();
         drop(writer);
         if let Some(shared) = self.shared.upgrade() {
-            // Above the recovery point, recovery mistakes a gap for a lost tail, and truncates there.
+            // Compaction leaves offset gaps. Above the checkpointed recovery point, recovery would take a gap for lost data and
+            // truncate there.
             shared.raise_checkpoint(self, dirty.first_uncleanable_offset)?;
         }
         memory.filter.reset();
         let all = self.segments.load_full();
         let sealed = all.len().saturating_sub(1);
         let cleanable = all[..sealed].partition_point(|s| s.base() < dirty.first_uncleanable_offset);
-        // Of deleted segments, a crash may have brought back the names without the bytes. Retention removes them.
+        // Skip segments below the start offset: a crash may have restored their file names without their contents. Retention
+        // removes them.
         let deleted = all[..cleanable].partition_point(|s| s.end().offset <= start);
         if !all[..cleanable].iter().all(|s| s.is_sealed()) {
-            return Err(CompactError::Interrupted); // no space for its indexes, which the flush writes
+            return Err(CompactError::Interrupted); // a segment lacks its index files because the disk is full
         }
         let mut round = Round {
             log: self,
@@ -139,11 +141,11 @@ impl Log {
         let done = round.done;
         memory.shrink();
         if result.is_err() && !self.is_deleted() {
-            // If this fails, the next pass retries it first.
+            // If the cleanup fails, the next pass retries it before it starts.
             let _ = remove_leftovers(&self.disk, &self.path);
         }
         result?;
-        // Before the compaction lock is released, so that a later truncation lowers it.
+        // Store the cleaned offset before the compaction lock is released, so that a later truncation can lower it.
         set_cleaned(done.clean_until)?;
         Ok(done)
     }
@@ -165,7 +167,7 @@ impl Log {
 struct Round<'a> {
     log: &'a Log,
     config: Arc<LogConfig>,
-    /// Sealed, from the log start to the first uncleanable offset.
+    /// The sealed segments from the log start offset to the first uncleanable offset.
     segments: Vec<Arc<Segment>>,
     dirty: Dirty,
     may_remove: MayRemove<'a>,
@@ -190,8 +192,8 @@ impl Round<'_> {
         let rewritten = self.segments.partition_point(|s| s.base() <= covers);
         let facts: Vec<Facts> = self.segments[..rewritten].iter().map(|s| facts_with_indexes(s)).collect();
         let next_base = self.next_base(rewritten);
-        // To the end of the rewritten range, though the map may cover less. Otherwise the marker of an aborted transaction could
-        // seem unnecessary.
+        // Collect aborted transactions to the end of the rewritten range, even if the key map covers less. Otherwise the marker
+        // of an aborted transaction could seem unnecessary and be removed.
         let mut transactions = Transactions::new(self.log.aborted_transactions(first, next_base)?);
         for group in plan::groups(&facts, next_base, self.config.segment_bytes, self.config.segment_index_bytes) {
             let (start, end) = (group.start, group.end);
@@ -206,12 +208,12 @@ impl Round<'_> {
         segment.base() < self.log.first_base()
     }
 
-    /// Where the segment at `at` begins, or would.
+    /// The base offset of the segment at index `at`; past the last segment, the first uncleanable offset.
     fn next_base(&self, at: usize) -> i64 {
         self.segments.get(at).map_or(self.dirty.first_uncleanable_offset, |s| s.base())
     }
 
-    /// Fills the map from the dirty segments; the last offset up to which it is complete.
+    /// Fills the key map from the dirty segments. Returns the last offset up to which the map is complete.
     fn learn_keys(&mut self) -> Result<i64, CompactError> {
         let (from, to) = (self.dirty.first_dirty_offset, self.dirty.first_uncleanable_offset);
         let at = self.segments.partition_point(|s| s.base() <= from).saturating_sub(1);
@@ -238,7 +240,7 @@ impl Round<'_> {
                 } else if !transactions.data(&step.header) && step.header.last_offset() >= from {
                     let memory = &mut *self.memory;
                     if memory.filter.keys(step.bytes, from, &memory.map, &mut memory.keys).is_err() {
-                        memory.keys.clear(); // the rewrite of the segment reports it
+                        memory.keys.clear(); // the unreadable batch is logged when its segment is rewritten
                     }
                     let noted = memory.map.put_all(&memory.keys);
                     if let Some(&(_, offset)) = memory.keys.get(noted) {
@@ -252,7 +254,7 @@ impl Round<'_> {
         Ok(to - 1)
     }
 
-    /// Rewrites the remaining segments of `start..end` into one, which replaces them.
+    /// Compacts the segments at indexes `start..end` that are still in the log into one new segment, which replaces them.
     fn rewrite(
         &mut self,
         start: usize,
@@ -286,7 +288,7 @@ impl Round<'_> {
         self.memory.output = buffer;
         let Some(Written { size, has_txns }) = written else {
             self.done.bytes_out += u64::from(first.end().size);
-            return Ok(()); // everything stays
+            return Ok(()); // no record was removed, so the segment is not replaced
         };
         self.check_wanted()?;
         let log = self.log;
@@ -309,8 +311,9 @@ impl Round<'_> {
         Ok(())
     }
 
-    /// A tombstone gets its delete horizon when the records that it deletes are removed. So one without it below the cleaned
-    /// offset shows that the offset is wrong, as after the restore of a backup. Its expiry would bring its key back.
+    /// Detects a wrong cleaned offset, as after a backup was restored, and restarts compaction from the log start. A tombstone
+    /// gets its delete horizon when the records that it deletes are removed, so every tombstone below the cleaned offset must
+    /// have one. Otherwise those records may still exist, and the key would reappear when the tombstone expires.
     fn check_cleaned_offset(&self) -> Result<(), CompactError> {
         let first_dirty = self.dirty.first_dirty_offset;
         let start = self.log.local_start_offset();
@@ -443,13 +446,13 @@ fn facts_with_indexes(segment: &Segment) -> Facts {
     Facts { base: segment.base(), size: segment.end().size, index_sizes: (len("index"), len("timeindex")) }
 }
 
-/// An error of a segment that was removed concurrently only interrupts the pass.
+/// Turns the error into `Interrupted` if the segment was removed concurrently.
 fn unless_dropped<T>(segment: &Segment, asked: Result<T, StorageError>) -> Result<T, CompactError> {
     asked.map_err(|error| if segment.is_gone() { CompactError::Interrupted } else { error.into() })
 }
 
-/// No checksum covers a base offset. A batch that claims offsets of a later segment would share their bits, so the keys of either
-/// could remove records of the other.
+/// Fails if a batch has offsets beyond its segment, which is possible because the CRC does not cover the base offset. Compaction
+/// tracks records by offset, so such a batch and the later segment with the same offsets could remove each other's records.
 fn check_within(segment: &Segment, step: &Step<'_>) -> Result<(), CompactError> {
     let (last, end) = (step.header.last_offset(), segment.end().offset);
     if last < end {

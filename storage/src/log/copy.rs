@@ -1,4 +1,4 @@
-//! Copy of a log: batches as they are, offsets included, segment by segment, while the source is appended to and read.
+//! Copies a log segment by segment, with unchanged batches and offsets, while appends to the source and reads continue.
 
 use std::sync::Arc;
 
@@ -16,11 +16,13 @@ use crate::segment::{End, Segment};
 use crate::times::newest_of;
 
 impl Log {
-    /// Appends what `source` has beyond the end of this log: at most about `max_bytes`, or one batch, all of one segment. Returns
-    /// the number of bytes, which is 0 only if it has caught up. Segments begin where the source's do.
+    /// Appends the batches that `source` has beyond the end of this log: at most about `max_bytes`, or one batch, all from one
+    /// segment. Returns the number of bytes, which is 0 only if the copy has caught up. The copy rolls at the same offsets as the
+    /// source.
     ///
     /// # Errors
-    /// The source cannot be read, or has a corrupt batch, before which this log then ends. Or this log cannot be written.
+    /// Fails if the source cannot be read or this log cannot be written. If the source has a corrupt batch, this log ends before
+    /// that batch.
     pub(crate) fn copy_from(&self, source: &Log, max_bytes: usize) -> Result<usize, StorageError> {
         let mut writer = self.writer.lock();
         self.check_writable()?;
@@ -43,15 +45,16 @@ impl Log {
             }
             let was_online = source.disk.failure().is_none();
             match segment.read_held(offset, max_bytes, true, end.offset) {
-                // From a copy: a write from an unreadable map would take this log's directory offline too.
+                // Copy the bytes out of the source's memory map first: a write from an unreadable map would take this log's
+                // directory offline too.
                 Ok(Some(found)) => {
                     return self.append_copied(&mut writer, segment, copy_records(&found.bytes)?, &config);
                 }
-                // A gap that compaction left ends the segment.
+                // The rest of the segment is an offset gap that compaction left.
                 Ok(None) => self.end_at(&mut writer, end.offset),
-                // Fails if the directory went offline while the segments were replaced.
+                // The segment was replaced or removed, so retry. This fails if the source is deleted or its directory is offline.
                 Err(_) if source.is_deleted() || segment.is_gone() => source.await_new_segments()?,
-                // The next read uses no map, and may succeed.
+                // The source's directory has just gone offline. The retry reads without the memory map, and may succeed.
                 Err(_) if was_online && source.disk.failure().is_some() => {}
                 Err(error) => return Err(error),
             }
@@ -64,7 +67,7 @@ impl Log {
         if has_many { self.flush().map(drop) } else { Ok(()) }
     }
 
-    /// Whether `source` has at most `bytes` more: both are in their last segment, and those are alike up to there.
+    /// Whether this copy lags `source` by at most `bytes`. False unless their active segments have the same base offset.
     pub(crate) fn is_close_to(&self, source: &Log, bytes: u64) -> bool {
         let (own, other) = (self.segments.load(), source.segments.load());
         let (Some(own), Some(other)) = (own.last(), other.last()) else { return false };
@@ -129,7 +132,7 @@ impl Log {
         }
     }
 
-    /// Loads the producers from the snapshot of the source's first segment, if it has one. Precedes the first batch.
+    /// Loads the producer state from the snapshot of the source's first segment, if it exists. Call it before copying any batch.
     pub(crate) fn copy_first_snapshot(&self, source: &Log) -> Result<(), StorageError> {
         let mut writer = self.writer.lock();
         let base = writer.active.base();
@@ -143,14 +146,14 @@ impl Log {
     }
 }
 
-/// The policy for a copy of `segment`, which may be larger than the current `segment.bytes`.
+/// The log configuration for copying `segment`, which may be larger than the current `segment.bytes`.
 fn config_like(log: &Log, segment: &Arc<Segment>) -> LogConfig {
     let config = log.config();
     let segment_bytes = config.segment_bytes.max(segment.capacity()).max(segment.end().size);
     LogConfig { segment_bytes, ..LogConfig::clone(&config) }
 }
 
-/// The source's producer snapshot at `base`. It also has the producers whose batches were removed.
+/// The source's producer snapshot at `base`. Unlike a replay, it includes the producers whose batches were removed.
 fn snapshot_of(source: &Log, base: i64) -> Result<Option<Vec<u8>>, StorageError> {
     let bytes = source.disk.read_file(&source.path.join(file_name(base, "snapshot")))?;
     Ok(bytes.filter(|bytes| decode_snapshot(bytes).is_ok()))

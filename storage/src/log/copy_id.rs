@@ -1,6 +1,6 @@
 //! The id that distinguishes this copy of a replica's log from earlier and later ones on the same broker.
 //!
-//! It is stored in the partition's directory, so it survives a move by hand. The first copy has no file, and the id 0.
+//! The id is stored in the partition's directory, so it survives a manual move. The first copy has the id 0 and no file.
 
 use uuid::Uuid;
 
@@ -9,13 +9,13 @@ use crate::error::StorageError;
 use crate::suspects::{COPY_ID, read_copy_id};
 
 impl Log {
-    /// Reads the id. Internal to Jackdaw.
+    /// Reads the log's copy id. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn read_copy_id(&self) -> Result<i64, StorageError> {
         read_copy_id(&self.disk, &self.path).map(|(id, _)| id)
     }
 
-    /// Reads the id, with the log directory in which it was written. Internal to Jackdaw.
+    /// Reads the log's copy id, and the id of the log directory in which it was written. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn read_copy_id_and_directory(&self) -> Result<(i64, Option<Uuid>), StorageError> {
         read_copy_id(&self.disk, &self.path)
@@ -25,14 +25,16 @@ impl Log {
         format!("{id}\n{}\n", self.disk.directory_id.get().copied().unwrap_or_default()).into_bytes()
     }
 
-    /// Stores the id durably. After a failure or a crash, the log has this one or its previous one. Internal to Jackdaw.
+    /// Stores the copy id durably and atomically: a failure or a crash leaves the new id or the previous one. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn replace_copy_id(&self, id: i64) -> Result<(), StorageError> {
         self.disk.replace_file(&self.path.join(COPY_ID), &self.encode_copy_id(id))?;
         self.disk.sync_dir(&self.path)
     }
 
-    /// Writes the id, which the next flush makes durable. A failure or a crash can leave none. Internal to Jackdaw.
+    /// Writes the copy id, which the next flush makes durable. A failure or a crash can leave the log without an id. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn write_copy_id(&self, id: i64) -> Result<(), StorageError> {
         if self.is_deleted() || self.is_moved() {

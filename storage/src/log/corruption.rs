@@ -2,21 +2,20 @@
 
 use crate::error::StorageError;
 
-/// Offsets that cannot be read.
+/// A range of offsets that cannot be read because of corruption.
 #[derive(Debug, Clone)]
 pub(crate) struct Hole {
     pub(crate) from: i64,
-    /// The next offset that can; `i64::MAX` where there is none.
+    /// The first readable offset after the range; `i64::MAX` if there is none.
     pub(crate) to: i64,
     pub(crate) error: StorageError,
 }
 
-/// The holes of a log: at least one, by offset.
+/// The unreadable offset ranges of a corrupt log: at least one, sorted by offset.
 #[derive(Debug, Default)]
 pub(crate) struct Damage(Vec<Hole>);
 
 impl Damage {
-    /// Adds a hole.
     pub(crate) fn add(&mut self, hole: Hole) {
         self.0.insert(self.0.partition_point(|known| known.from <= hole.from), hole);
     }
@@ -25,12 +24,12 @@ impl Damage {
         &self.0
     }
 
-    /// The first damage.
+    /// The error of the first unreadable range.
     pub(crate) fn error(&self) -> &StorageError {
         &self.0[0].error
     }
 
-    /// Why `offset` cannot be read, or the first offset above it that cannot.
+    /// Fails with the cause if `offset` is unreadable. Otherwise returns the next unreadable offset, or `i64::MAX`.
     pub(crate) fn at(&self, offset: i64) -> Result<i64, StorageError> {
         match self.0.iter().find(|hole| offset < hole.to) {
             Some(hole) if offset >= hole.from => Err(hole.error.clone()),
@@ -39,7 +38,7 @@ impl Damage {
         }
     }
 
-    /// What can be read, for people.
+    /// Formats the readable offset ranges in `start..end` for a message, such as "3 to 9, 20 to 39".
     pub(crate) fn readable(&self, start: i64, end: i64) -> String {
         let froms = std::iter::once(start).chain(self.0.iter().map(|hole| hole.to));
         let tos = self.0.iter().map(|hole| hole.from.min(end)).chain([end]);

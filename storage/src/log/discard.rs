@@ -1,4 +1,4 @@
-//! What a log passes to [`crate::discard`]: the offsets to remove, and their files.
+//! Describes to [`crate::discard`] which offsets and files a log is about to remove, so that their records are set aside first.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use crate::error::StorageError;
 use crate::segment::Segment;
 
 impl Log {
-    /// Keeps the records from `from` on, and calls `remove` to take them out of the log. If it then starts at a higher offset,
-    /// that is `restart_offset`.
+    /// Sets aside the records from offset `from` on, then calls `remove` to remove them from the log. `restart_offset` is the new
+    /// log start offset if the log restarts, and 0 otherwise.
     pub(crate) fn discard_from<T>(
         &self,
         reason: Reason,
@@ -36,7 +36,7 @@ impl Log {
         }
     }
 
-    /// The same for the whole log, which is out of service.
+    /// Sets aside the whole directory of a log that is no longer in use, then calls `remove`.
     pub(crate) fn discard_all<T>(
         &self,
         reason: Reason,
@@ -45,15 +45,16 @@ impl Log {
         self.discard_from(reason, (0, 0), Records::Directory(&self.path), remove)
     }
 
-    /// The first step of a soft deletion that shares its syncs: see [`prepare`].
+    /// The first step of a soft deletion of several logs that share their syncs; see [`prepare`].
     pub(crate) fn prepare_soft_deletion(&self, store: &Store) -> Option<Entry> {
         prepare(store, &self.discard_request(Reason::SoftDeleted, 0, 0), &self.path)
     }
 
-    /// The reason of a restart at `start`, and the first offset to keep.
+    /// For a follower that restarts its log at `start`, returns the discard reason to record and the first offset to set aside.
     ///
-    /// The leader has deleted its records below `start`, and with them the epochs that would show whether these are the same.
-    /// DeleteRecords and `retention.ms` cover older records too, but `retention.bytes` may have counted only others.
+    /// The leader has deleted its records below `start`, and with them the epochs that would show whether the follower's records
+    /// there are the same. DeleteRecords and `retention.ms` would apply to diverged records too. But `retention.bytes` may have
+    /// counted only the leader's records, so with that setting all local records are set aside.
     pub(super) fn kept_by_restart(&self, reason: Reason, start: i64) -> (Reason, i64) {
         let config = self.config.load();
         if reason != Reason::Diverged || !config.delete || config.retention_bytes < 0 {
@@ -62,7 +63,7 @@ impl Log {
         (if start >= self.log_end_offset() { Reason::Retention } else { reason }, 0)
     }
 
-    /// Those of `segments` that have records at or above `from`, as whole files.
+    /// Describes the `segments` that have records at or above `from` as whole files to set aside.
     pub(super) fn whole_parts(&self, segments: &[Arc<Segment>], from: i64) -> Vec<Part> {
         let from = from.max(self.local_start_offset());
         let wanted = segments.iter().filter(|segment| segment.end().size > 0 && segment.end().offset > from);
@@ -75,7 +76,7 @@ impl Log {
     }
 }
 
-/// The `bytes` at the end of a segment whose file stays in the log.
+/// Describes `bytes` at the end of a segment as a part to set aside, while the segment's file stays in the log.
 pub(super) fn tail_part(segment: &Segment, first_offset: i64, bytes: Range<u64>) -> Part {
     Part { path: segment.path("log"), base: first_offset, bytes, is_whole: false, is_settled: false }
 }

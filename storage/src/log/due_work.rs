@@ -3,14 +3,15 @@
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release, SeqCst};
 
-/// A request is cleared before its work begins, so a change during that work requests it again.
+/// Flags for a log's pending background work. Each request is cleared before its work begins, so a change during the work
+/// requests it again.
 #[derive(Default)]
 pub(crate) struct DueWork {
-    /// [`Log::tend`](super::Log::tend) has work.
+    /// Whether [`Log::tend`](super::Log::tend) must prepare the next segment or write the files of a rolled one.
     tending: AtomicBool,
     /// The stored segment list is missing or incomplete.
     segment_list: AtomicBool,
-    /// The file of the complete time indexes was written since startup. Used under the flush lock.
+    /// Whether the file that records which time indexes are complete was written since startup. Used under the flush lock.
     has_stored_times: AtomicBool,
     /// The log is queued for a retention check.
     retention_check: AtomicBool,
@@ -46,10 +47,11 @@ impl DueWork {
         self.has_stored_times.store(is_stored, Relaxed);
     }
 
-    /// Returns whether the request is new, so that the caller must queue the log.
+    /// Returns true if no check was requested yet, in which case the caller must queue the log.
     #[inline]
     pub(super) fn request_retention_check(&self) -> bool {
-        // SeqCst pairs with `begin_retention_check`: either that check sees the change, or this sees its store.
+        // SeqCst pairs with `begin_retention_check`: either the retention check sees the log's change, or this load sees the
+        // cleared flag.
         !self.retention_check.load(SeqCst) && !self.retention_check.swap(true, SeqCst)
     }
 

@@ -10,27 +10,28 @@ use crate::disk::DataFile;
 use crate::error::ReadError;
 use crate::index::AbortedTxn;
 
-/// An excerpt takes no further segment at either limit.
+/// An excerpt includes no further segment once it has this many files, or `MAX_BYTES` bytes.
 const MAX_FILES: usize = 16;
 const MAX_BYTES: u64 = 64 << 20;
 
-/// The batches of consecutive offsets. [`io::Read`] returns them, unchecked, even if their segments are replaced meanwhile.
+/// The batches of a range of offsets. [`io::Read`] returns them unverified, even if their segments are replaced meanwhile.
 #[doc(hidden)]
 #[derive(Default)]
 pub struct Excerpt {
-    /// The offset after those that it covers.
+    /// The exclusive end of the offsets that the excerpt covers.
     pub end_offset: i64,
-    /// The bytes of the batches.
+    /// The total size of the excerpt's batches, in bytes.
     pub size: u64,
     /// Every aborted transaction that overlaps the batches, wherever its marker is.
     pub aborted: Vec<AbortedTxn>,
-    /// If compaction has removed a record from it, the record that superseded it is below this offset.
+    /// If compaction has removed a record from the excerpt's range, the record that superseded it is below this offset.
     pub compactable_end: i64,
     files: VecDeque<(DataFile, Range<u64>)>,
 }
 
 impl Log {
-    /// The first part of `offsets`, which must end between batches, at or below the last stable offset. Blocks. Internal.
+    /// Opens an excerpt of `offsets`, or of a prefix of them if they exceed the size limits. The range must end on a batch
+    /// boundary, at or below the last stable offset. Blocks. Internal.
     #[doc(hidden)]
     pub fn excerpt(&self, offsets: Range<i64>) -> Result<Excerpt, ReadError> {
         self.check_here()?;
@@ -56,7 +57,7 @@ impl Log {
             excerpt.compactable_end = segments.last().map_or(0, |active| active.base()).min(self.last_stable_offset());
             Ok(excerpt)
         })?;
-        // Last, because the local start offset rises before segments leave the list.
+        // Check the local start offset after the read, because it rises before segments are removed from the list.
         let local_start = self.local_start_offset();
         if offsets.start < local_start {
             return Err(self.not_readable(offsets.start, local_start, self.log_end_offset()));

@@ -1,4 +1,4 @@
-//! What a change of leader needs of a log, without an unbounded wait for the append lock, which a hung write holds.
+//! The log operations for a leader change. None waits indefinitely for the append lock, which a hung write may hold.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -26,14 +26,14 @@ impl PausedLog<'_> {
 }
 
 impl Log {
-    /// Internal to Jackdaw. Takes the append lock, unless that takes longer than `timeout`; [`Duration::MAX`] waits for it.
+    /// Internal to Jackdaw. Takes the append lock; `None` if that takes longer than `timeout`. [`Duration::MAX`] means no limit.
     #[doc(hidden)]
     pub fn pause(&self, timeout: Duration) -> Option<PausedLog<'_>> {
         self.writer.try_lock().or_else(|| self.writer.try_lock_for(timeout)).map(PausedLog)
     }
 
-    /// Internal to Jackdaw. [`Log::fence`] without the wait: an append in flight may still complete in an older epoch. It
-    /// holds the append lock, so it precedes every append in `epoch`.
+    /// Internal to Jackdaw. Like [`Log::fence`], but does not wait for an append in flight, which may still complete in an older
+    /// epoch. That append holds the append lock, so it precedes every append in `epoch`.
     #[doc(hidden)]
     pub fn raise_fence(&self, epoch: i32) {
         self.fence.fetch_max(epoch, Ordering::AcqRel);
@@ -47,7 +47,7 @@ impl Log {
     }
 
     /// Internal to Jackdaw. [`Log::set_high_watermark`] without a lock; [`Log::advance_stable_offset`] must follow. Returns
-    /// whether it rose.
+    /// whether the high watermark rose.
     #[doc(hidden)]
     pub fn raise_high_watermark(&self, offset: i64) -> bool {
         let is_raised = self.offsets.raise_high_watermark(offset);

@@ -1,7 +1,7 @@
-//! Flushes a log. It syncs without the append lock, so it delays no append.
+//! Flushes a log. The syncs run without the append lock, so they delay no append.
 //!
-//! The order is: the data, indexes and snapshots of sealed segments, the active segment, the epoch file, and the names in the
-//! directory. Only then does the recovery point move.
+//! Files are synced in this order: the data, indexes and snapshots of sealed segments, the active segment, the leader epoch file,
+//! and the partition's directory. Only then does the recovery point advance.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,11 +22,11 @@ use crate::suspects::COPY_ID;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     All,
-    /// Not the batches that are only in its buffer, whose write would dirty the file again after [`Log::start_writeback`].
+    /// Only the batches already written to the file. Writing buffered ones would dirty it again after [`Log::start_writeback`].
     Written,
 }
 
-/// What one flush has to sync: taken under the append lock, done outside of it.
+/// The files that one flush must sync. They are collected under the append lock, and synced after it is released.
 pub(crate) struct FlushJob<'a> {
     log: &'a Log,
     flushing: MutexGuard<'a, ()>,
@@ -39,7 +39,7 @@ pub(crate) struct FlushJob<'a> {
     sealed: Vec<Arc<SealedFiles>>,
     epochs: Option<Vec<u8>>,
     sync_names: bool,
-    /// The directory is new: its own name and topic id are not synced yet.
+    /// Whether the partition directory is new, so that its entry in the parent directory and its topic id need a sync too.
     fresh: bool,
 }
 
@@ -49,7 +49,7 @@ impl Writer {
         self.fresh || self.names_dirty || self.epochs_dirty || !self.sealed.is_empty()
     }
 
-    /// The end of the active segment's file.
+    /// The end of the batches that are written to the active segment's file, without those that are only in the buffer.
     fn written_end(&self) -> End {
         self.active.unwritten().map_or(self.end, |unwritten| unwritten.from)
     }
@@ -63,12 +63,12 @@ impl Log {
         let flushing = self.flush_lock.lock();
         if self.flushed_offset() >= target && !self.needs_flush() {
             self.check_syncable()?;
-            return Ok(self.flushed_offset()); // a concurrent flush has covered it
+            return Ok(self.flushed_offset()); // a concurrent flush has synced up to `target`
         }
         self.flush_job(flushing, Scope::All)?.sync()
     }
 
-    /// Whether anything waits to be synced.
+    /// Whether the log has unsynced records, leader epochs or directory changes.
     pub fn needs_flush(&self) -> bool {
         if self.is_moved() {
             return false;
@@ -79,18 +79,18 @@ impl Log {
         self.writer.lock().has_more_than_records()
     }
 
-    /// Whether its active segment holds a descriptor until the next flush.
+    /// Whether the active segment has unsynced writes, and so holds a file descriptor until the next flush.
     pub(crate) fn has_dirty_file(&self) -> bool {
         self.segments.load().last().is_some_and(|active| active.dirty_file().is_some())
     }
 
-    /// False only for an empty log before its first flush. Never waits.
+    /// Whether the log may have been synced before: false only for an empty log before its first flush. Never blocks.
     pub(crate) fn may_be_synced(&self) -> bool {
         self.log_end_offset() > 0 || self.writer.try_lock().is_none_or(|writer| !writer.fresh)
     }
 
-    /// Writes the buffer, and starts the writeback of the files that the next flush will sync, with a `pause` after each. Takes
-    /// no lock that another flush would wait for.
+    /// Writes the buffer, and starts the kernel's writeback of the files that the next flush will sync, calling `pause` after
+    /// each file. Does not take the flush lock, so it delays no other flush.
     pub(crate) fn start_writeback(&self, pause: &dyn Fn()) -> Result<(), StorageError> {
         let writer = self.writer.lock();
         self.check_syncable()?;
@@ -110,7 +110,7 @@ impl Log {
         Ok(())
     }
 
-    /// A flush that runs together with others; `None` if another one is in progress.
+    /// Starts this log's part in a flush of several logs; `None` if another flush of this log is in progress.
     pub(crate) fn try_flush_job(&self, scope: Scope) -> Option<Result<FlushJob<'_>, StorageError>> {
         Some(self.flush_job(self.flush_lock.try_lock()?, scope))
     }
@@ -121,9 +121,10 @@ impl Log {
         self.take_job(&mut writer, flushing, scope)
     }
 
-    /// Must precede the removal of the files of `gone`, which were just dropped from the front. Until the later records,
-    /// producers and names are synced, these files are all that a crash would leave. They are synced too: a crash may bring their
-    /// names back, and recovery ends the log at an unsynced segment. Then they leave the segment list. Returns the flush lock.
+    /// Flushes the log before the files of `gone`, segments just dropped from its front, are removed. Until the later records,
+    /// the producer snapshot and the directory are synced, those files are all that a crash would leave. They are synced too: a
+    /// crash may undo their removal, and recovery ends the log at an unsynced segment. Finally removes them from the stored
+    /// segment list, and returns the flush lock.
     pub(super) fn flush_before_removal<'a>(
         &'a self,
         mut writer: MutexGuard<'_, Writer>,
@@ -132,15 +133,16 @@ impl Log {
     ) -> Result<MutexGuard<'a, ()>, StorageError> {
         let Some(last) = gone.last() else { return Ok(flushing) };
         let first = self.segments.load()[0].base();
-        // A flush that came further has synced the next segment's name, and the snapshot where it begins.
+        // No flush is needed if an earlier one got past these segments: it synced the next segment's directory entry and the
+        // producer snapshot at its base offset.
         if last.end().offset < self.flushed_offset() && self.has_snapshot(first)? {
             drop(writer);
             return self.replace_segment_list().map(|()| flushing);
         }
         let job = self.take_job(&mut writer, flushing, Scope::All)?;
         drop(writer);
-        // The flush writes the snapshots of these segments too: a crash may bring back any of them. If the last one was
-        // lost (in a crash, on a full disk), its producers are still in their batches.
+        // Write the producer snapshots of the dropped segments too, because a crash may restore any of them. If the last snapshot
+        // was lost (in a crash, or on a full disk), rebuild it from their batches.
         let sync = || {
             job.write_sealed()?;
             if !self.has_snapshot(first)? {
@@ -184,7 +186,8 @@ impl Log {
         let is_dirty = end > self.flushed_offset() && end > writer.active.base();
         let file = if is_dirty { Some(writer.active.data_file()?) } else { None };
         let epochs = std::mem::take(&mut writer.epochs_dirty).then(|| encode_epochs(&writer.epochs));
-        // Even if a flush on a full disk has synced the directory: the files that it left unwritten will be new.
+        // New files need a directory sync even if `names_dirty` is clear: an earlier flush on a full disk may have synced the
+        // directory without creating them.
         let makes_files = epochs.is_some() || !writer.sealed.is_empty();
         Ok(FlushJob {
             log: self,
@@ -202,7 +205,7 @@ impl Log {
 }
 
 impl<'a> FlushJob<'a> {
-    /// Syncs file by file.
+    /// Runs the flush, one file after another. Returns the offset below which the log is synced.
     pub(crate) fn sync(self) -> Result<i64, StorageError> {
         match self.sync_files() {
             Ok(epochs) => Ok(self.finish(epochs)),
@@ -217,7 +220,7 @@ impl<'a> FlushJob<'a> {
         FlushJob::sync_names(&[self]).map(|()| epochs)
     }
 
-    /// Syncs all files except that of the epochs.
+    /// Syncs all files except the leader epoch file.
     fn sync_contents(&self) -> Result<(), StorageError> {
         let disk = &self.log.disk;
         for sealed in &self.sealed {
@@ -242,13 +245,13 @@ impl<'a> FlushJob<'a> {
         Ok(())
     }
 
-    /// Syncs the files that [`FlushJob::stage`] has left.
+    /// Syncs the log's files, including those that [`FlushJob::stage`] has written.
     pub(crate) fn sync_staged(&self) -> Result<(), StorageError> {
         self.sync_contents()?;
         if self.epochs.is_some() { self.log.disk.sync_path(&aside(&self.log.path)) } else { Ok(()) }
     }
 
-    /// Syncs the directories of logs on one disk, after their files.
+    /// Syncs the partition directories of logs in one log directory. Call it after their files are synced.
     pub(crate) fn sync_names(jobs: &[&Self]) -> Result<(), StorageError> {
         if let Some(job) = jobs.iter().find(|job| job.fresh) {
             job.log.disk.sync_dir(job.log.disk.root())?;
@@ -257,7 +260,7 @@ impl<'a> FlushJob<'a> {
         FlushJob::list_new_logs(jobs.iter().copied())
     }
 
-    /// The last step of the first flush of logs of one directory.
+    /// Adds the logs that were flushed for the first time to their log directory's list of synced logs. The last step of a flush.
     pub(crate) fn list_new_logs<'job>(jobs: impl IntoIterator<Item = &'job Self>) -> Result<(), StorageError>
     where
         'a: 'job,
@@ -277,13 +280,14 @@ impl<'a> FlushJob<'a> {
     /// Writes the indexes and snapshots of the sealed segments.
     fn write_sealed(&self) -> Result<(), StorageError> {
         for sealed in &self.sealed {
-            // On a full disk they are written later. The recovery point waits for them, so recovery would scan the segment.
+            // On a full disk, a later flush writes these files. The recovery point does not advance until then, so recovery would
+            // scan the segment.
             unless_full(sealed.seal(&self.log.disk))?;
         }
         Ok(())
     }
 
-    /// For a flush of several logs: writes the files that are to be synced, the epochs under a temporary name.
+    /// For a flush of several logs: writes the files that are to be synced. The leader epoch file gets a temporary name.
     pub(crate) fn stage(&self) -> Result<EpochFile, StorageError> {
         self.write_sealed()?;
         let Some(bytes) = &self.epochs else { return Ok(EpochFile::Current) };
@@ -291,14 +295,14 @@ impl<'a> FlushJob<'a> {
         Ok(if written { EpochFile::Current } else { EpochFile::Behind })
     }
 
-    /// Lets the staged epochs of several logs share one commit of the file system.
+    /// Starts the writeback of the temporary leader epoch file, so that those of several logs share one file system commit.
     pub(crate) fn start_writeback_of_epochs(&self) {
         if self.epochs.is_some() {
             self.log.disk.start_writeback(&aside(&self.log.path));
         }
     }
 
-    /// Renames the staged epochs, which must be synced. Returns whether there were any.
+    /// Renames the temporary leader epoch file, which must be synced, to its final name. Returns whether there was such a file.
     pub(crate) fn commit_epochs(&self, staged: EpochFile) -> Result<bool, StorageError> {
         if self.epochs.is_none() || staged == EpochFile::Behind {
             return Ok(false);
@@ -313,9 +317,9 @@ impl<'a> FlushJob<'a> {
         Ok(if written { EpochFile::Current } else { EpochFile::Behind })
     }
 
-    /// Follows the syncs: moves the recovery point, and releases the descriptor if nothing was appended meanwhile. If the epochs
-    /// or indexes did not fit on the disk, the records are durable, but the recovery point stays, so that recovery rebuilds those
-    /// files.
+    /// Completes the flush after its syncs: advances the recovery point, and releases the file descriptor if nothing was appended
+    /// meanwhile. If the leader epochs or indexes did not fit on the disk, the records are durable but the recovery point does
+    /// not advance, so that recovery rebuilds those files.
     pub(crate) fn finish(self, epochs: EpochFile) -> i64 {
         self.finish_holding(epochs).0
     }
@@ -347,7 +351,8 @@ impl<'a> FlushJob<'a> {
         (self.end, self.flushing)
     }
 
-    /// Leaves its work to the next flush. After a failed sync, the directory is offline and has none.
+    /// Returns the work of a failed flush to the log, so that the next flush retries it. A failed sync is never retried, because
+    /// it takes the log directory offline.
     pub(crate) fn give_back(mut self, error: StorageError) -> StorageError {
         let mut writer = self.log.writer.lock();
         std::mem::swap(&mut self.sealed, &mut writer.sealed);
@@ -363,9 +368,9 @@ impl<'a> FlushJob<'a> {
 /// The state of the leader epoch file after a flush.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EpochFile {
-    /// It holds all epochs.
+    /// The file has all leader epochs.
     Current,
-    /// The disk was too full to write it.
+    /// The file is stale, because the disk was too full to write it.
     Behind,
 }
 

@@ -1,4 +1,4 @@
-//! A log that follows another broker's: the leader's batches are appended as they are, with their offsets and epochs.
+//! The follower's side of a log: the leader's batches are appended unchanged, with their offsets and leader epochs.
 
 use std::sync::atomic::Ordering;
 
@@ -10,20 +10,20 @@ use crate::discard::Reason;
 use crate::error::{AppendError, StorageError};
 use crate::producers::{Origin, TxnCheck};
 
-/// Offsets farther apart than this do not fit one segment.
+/// The widest offset gap allowed between two batches. A wider gap might not fit a segment's 31-bit relative offsets.
 const GAP_MAX: i64 = i32::MAX as i64 / 2;
-/// The widest gap is bridged with so many batches without records.
+/// The maximum number of filler batches (batches without records) that one append may use to bridge offset gaps.
 const FILLERS_MAX: usize = 64;
 
 impl Log {
-    /// Rejects later appends, as leader or as follower, in a leader epoch below `epoch`. Waits for the append in flight. A fence
-    /// is never lowered, and is not stored on the disk.
+    /// Fences the log: later appends, as leader or as follower, are rejected if their leader epoch is below `epoch`. Waits for
+    /// the append in flight. The fence is never lowered, and is not stored on the disk.
     pub fn fence(&self, epoch: i32) {
         self.fence_and(epoch, || {});
     }
 
-    /// The same, and calls `tell` under the append lock, so that appends in the new epoch follow all in older ones. Otherwise
-    /// epochs might decrease within the log, which followers reject.
+    /// Fences the log and calls `tell` under the append lock, so that appends in the new epoch follow all appends in older
+    /// epochs. Otherwise leader epochs might decrease within the log, which followers reject.
     pub fn fence_and(&self, epoch: i32, tell: impl FnOnce()) {
         let _no_append = self.writer.lock();
         self.raise_fence(epoch);
@@ -33,11 +33,11 @@ impl Log {
     /// Appends batches from the leader of `epoch`, in order and unchanged, and returns the log end offset. An empty log accepts a
     /// first batch that begins below its end, because the leader's log may start within a batch.
     ///
-    /// When it returns, they are in the page cache; [`Log::flush`] syncs them.
+    /// On return, the batches are in the page cache; [`Log::flush`] syncs them.
     ///
     /// # Errors
-    /// A batch does not continue where this log ends, or has an older epoch than its last: neither it nor a later one is
-    /// appended. `epoch` is below the fence. Or the disk failed.
+    /// No batch is appended if one overlaps the preceding offsets or has an older leader epoch than its predecessor, or if
+    /// `epoch` is below the fence. Also fails if the disk fails.
     pub fn append_as_follower(&self, epoch: i32, batches: &[Batch], now_ms: i64) -> Result<i64, AppendError> {
         self.append_fetched(epoch, batches, Buffering::Off, now_ms)
     }
@@ -62,8 +62,8 @@ impl Log {
         self.append_leaders(epoch, batches, buffering, now_ms)
     }
 
-    /// Restarts an empty log at `offset`, with the higher log start offset `start`. The epoch is checked under the truncation's
-    /// lock, so a replica that has become leader keeps what it has appended.
+    /// Restarts an empty log at `offset`, with the higher log start offset `start`. The fence is checked under the same lock as
+    /// the truncation, so a replica that has meanwhile become leader keeps the records that it has appended.
     fn begin_below(&self, epoch: i32, offset: i64, start: i64) -> Result<(), AppendError> {
         let _not_cleaning = self.pause_cleaning();
         let _not_journaled = self.leave_journal()?;
@@ -91,7 +91,7 @@ impl Log {
             Err(refused) => return Err(refused.clone()),
         };
         let as_append = |batch| Append { batch, leader_epoch: batch.header().leader_epoch(), origin: Origin::Leader };
-        // Most responses have one batch for a partition, which needs no list.
+        // Most fetch responses have one batch for a partition, and that case needs no allocation.
         let appends = match batches {
             [batch] => &[as_append(batch)][..],
             _ => &Vec::from_iter(batches.iter().map(as_append)),
@@ -104,21 +104,21 @@ impl Log {
         written.map_err(|(_, error)| AppendError::Storage(error))?;
         rejection.map_or(Ok(()), Err)?;
         if unsynced {
-            // A failed sync takes the directory offline, which reports it.
+            // The error can be ignored: a failed sync takes the log directory offline, and is reported there.
             let _ = self.flush();
         }
         Ok(self.log_end_offset())
     }
 
-    /// Drops epochs that began where the log ends: their leaders never appended, and they would hide from another leader
-    /// which epoch the last record is of (KAFKA-10706).
+    /// Removes the leader epochs that start at the log end offset. They have no records, and would hide the epoch of the last
+    /// record when this replica reconciles its log with a new leader (KAFKA-10706).
     pub fn forget_empty_epochs(&self) {
         let mut writer = self.writer.lock();
         let end = writer.end.offset;
         writer.epochs_dirty |= writer.epochs.truncate_end(end);
     }
 
-    /// The result holds for the change that the caller begins under the append lock.
+    /// Fails if `epoch` is fenced. The result is valid for a change that the caller makes while it still holds the append lock.
     pub(super) fn check_fence(&self, _locked: &Writer, epoch: i32) -> Result<(), AppendError> {
         let current = self.fence.load(Ordering::Acquire);
         if epoch < current { Err(AppendError::Fenced { epoch, current }) } else { Ok(()) }
@@ -148,7 +148,8 @@ impl Log {
     }
 }
 
-/// Checks that the batches continue where the log ends. Returns them with fillers if they have a wide gap.
+/// Checks that the batches' offsets and leader epochs continue the log in order. If an offset gap exceeds `GAP_MAX`, returns the
+/// batches with empty filler batches inserted.
 fn fitting(writer: &Writer, batches: &[Batch]) -> Result<Option<Vec<Batch>>, AppendError> {
     let (mut end, mut latest) = (writer.end.offset, writer.epochs.latest().unwrap_or(-1));
     let mut is_wide = false;

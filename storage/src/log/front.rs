@@ -1,8 +1,8 @@
 //! Removes segments from the front of a log, for retention and DeleteRecords.
 //!
-//! A segment leaves the log before its files are removed, and the flush in between can fail, for example without a free file
-//! descriptor. Its removal is then pending, and precedes that of any later segment: startup would take the gap for compaction,
-//! and fetches would skip it.
+//! A segment is removed from the log before its files are deleted, and the flush in between can fail, for example without a free
+//! file descriptor. The deletion is then pending, and must happen before that of any later segment. Otherwise startup would take
+//! the resulting offset gap for a result of compaction, and fetches would skip it.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::error::StorageError;
 use crate::segment::Segment;
 
 impl Log {
-    /// Removes the pending segments and the first `count` of the log, except its last one. Returns the flush lock.
+    /// Removes the log's first `count` segments, but never the active one, and any whose removal is pending. Returns the flush
+    /// lock.
     pub(super) fn remove_front<'a>(
         &'a self,
         mut writer: MutexGuard<'_, Writer>,
@@ -33,17 +34,17 @@ impl Log {
             .inspect_err(|_| self.queue_for_retention())
     }
 
-    /// Whether a removal has failed, or is in progress. Retention retries it.
+    /// Whether a removal of segment files has failed or is in progress. Retention retries a failed one.
     pub(super) fn has_pending_removal(&self) -> bool {
         self.pending_removal.load().is_some()
     }
 
-    /// The segments that have left the log and may still have their files, oldest first.
+    /// The segments that were removed from the log but whose files may still exist, oldest first.
     pub(super) fn pending_segments(&self) -> Vec<Arc<Segment>> {
         self.pending_removal.load().as_deref().cloned().unwrap_or_default()
     }
 
-    /// Finishes a removal that has failed. Takes no lock if there is none.
+    /// Retries a failed removal of segment files. Takes no lock if no removal is pending.
     pub(super) fn retry_removal(&self) -> Result<(), StorageError> {
         if !self.has_pending_removal() {
             return Ok(());
@@ -54,7 +55,8 @@ impl Log {
         self.remove_front(writer, flushing, 0).map(drop)
     }
 
-    /// The caller holds the flush lock, and has taken these segments off the segment list.
+    /// Deletes the files of the segments whose removal is pending. The caller holds the flush lock, and has removed them from the
+    /// stored segment list.
     pub(super) fn remove_pending_files(&self) -> Result<(), StorageError> {
         let delay_ms = self.config.load().file_delete_delay_ms;
         self.pending_segments().iter().try_for_each(|segment| segment.remove(delay_ms))?;
@@ -62,15 +64,16 @@ impl Log {
         Ok(())
     }
 
-    /// Takes the first segments off the log, and raises the local start offset to the next one; the log start offset too,
-    /// unless the log has a remote part.
+    /// Removes the first `count` segments from the in-memory list, and raises the local start offset to the next segment. Raises
+    /// the log start offset too, unless some records are only in tiered storage.
     fn drop_front(&self, writer: &mut Writer, count: usize) -> Vec<Arc<Segment>> {
         let segments = self.segments.load_full();
         let (dropped, kept) = segments.split_at(count.min(segments.len() - 1));
         if dropped.is_empty() {
             return Vec::new();
         }
-        // Before the segments are removed: a reader of what they held must find itself out of range, not further on.
+        // Raise the start offset before removing the segments, so that a reader of their offsets gets an out-of-range error
+        // instead of skipping to later records.
         if self.has_remote_part() {
             self.offsets.raise_local_start(kept[0].base());
         } else {
@@ -81,7 +84,7 @@ impl Log {
             writer.epochs_dirty = true;
         }
         self.segments.store(Arc::new(kept.to_vec().into()));
-        // Those of them that wait to be synced continue to wait: see `flush_before_removal`.
+        // Dropped segments that are not synced yet stay in `writer.sealed`, because `flush_before_removal` must sync them.
         writer.names_dirty = true;
         dropped.to_vec()
     }

@@ -1,8 +1,8 @@
-//! A log's part in the journal of its directory: which of its bytes the next frame takes, and when it needs a flush instead.
+//! A log's side of its directory's journal: which of its bytes go into the next journal frame, and when it needs a flush instead.
 //!
-//! The journal never takes the append lock, so a blocked append delays no other log. A frame can replace the sync of whatever
-//! recovery rebuilds: a new leader epoch, one new segment, and the directory of a new log. It cannot replace that of a
-//! truncation.
+//! The journal never takes the append lock, so a blocked append delays no other log. Syncing a frame is sufficient for every
+//! change that recovery can rebuild: a new leader epoch, one new segment, and the directory of a new log. A truncation needs a
+//! flush.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,29 +16,30 @@ use crate::error::StorageError;
 use crate::journal::{Entry, Frame, Key, Location, TailSize};
 use crate::segment::{End, Segment};
 
-/// How far a log is durable without its recovery point.
+/// Tracks how far a log is durable beyond its recovery point, mostly through the journal.
 pub(super) struct JournalState {
-    /// Held while a frame with bytes of the log is in flight, and to keep the log out of the next one. Taken before the flush
-    /// lock.
+    /// Held while a journal frame with bytes of this log is in flight, or to keep the log out of the next frame. Lock order:
+    /// before the flush lock.
     in_flight: Mutex<()>,
-    /// `None` until a flush has synced the changes that no frame can cover. Never held during IO.
+    /// Where the next journal frame continues. `None` while the log has changes that only a flush can sync. Never locked during
+    /// IO.
     cursor: Mutex<Option<Cursor>>,
-    /// The records below it are on the disk: in the journal, or in segments whose indexes or epochs a full disk has left
-    /// unwritten.
+    /// The offset below which records are durable: in the journal, or in synced segments whose indexes or leader epochs could not
+    /// be written on a full disk.
     durable: AtomicI64,
 }
 
-/// The first byte of a log that is not durable.
+/// The position of the first byte of a log that is not durable yet.
 struct Cursor {
     segment: Arc<Segment>,
     position: u32,
     /// The active segment, if `segment` has rolled.
     next: Option<Arc<Segment>>,
-    /// What waited for the last sync.
+    /// The number of bytes that waited for the last journal sync, and their moving average.
     last_tail: TailSize,
-    /// The period in which the segment's file was last checked for a removal by hand.
+    /// The last time period in which the segment's file was checked for having been deleted externally.
     checked_period: Option<u32>,
-    /// The log's creation precedes its first bytes in the journal.
+    /// Whether the journal must record the log's creation before its first bytes.
     is_new_log: bool,
 }
 
@@ -65,7 +66,8 @@ impl Cursor {
 }
 
 impl JournalState {
-    /// `synced` is the active segment of a log whose files are all on the disk.
+    /// `synced` is the active segment if all files of the log are synced. With `None`, the log needs a flush before it can use
+    /// the journal.
     pub(super) fn new(synced: Option<&Arc<Segment>>) -> JournalState {
         JournalState {
             in_flight: Mutex::new(()),
@@ -78,12 +80,12 @@ impl JournalState {
         self.durable.load(Ordering::Acquire)
     }
 
-    /// Waits for the frame in flight, and keeps the log out of further ones.
+    /// Waits for the journal frame in flight, and keeps the log out of further frames until the guard is dropped.
     pub(super) fn pause(&self) -> MutexGuard<'_, ()> {
         self.in_flight.lock()
     }
 
-    /// No frame takes the log before its next flush. Needs the append lock, as the next three do.
+    /// Keeps the log out of the journal until its next flush. The caller holds the append lock, as for the next three methods.
     pub(super) fn require_flush(&self) {
         *self.cursor.lock() = None;
     }
@@ -93,12 +95,13 @@ impl JournalState {
         self.require_flush();
     }
 
-    /// The log continues in `next`.
+    /// Records a roll to the segment `next`. After a second roll that no sync has covered, the log needs a flush.
     pub(super) fn note_roll(&self, next: &Arc<Segment>) {
         self.cursor.lock().take_if(|cursor| cursor.next.replace(Arc::clone(next)).is_some());
     }
 
-    /// A flush has synced the log up to `end` of `segment`. If `is_current`, nothing but records has been added since it began.
+    /// Records that a flush has synced the log up to `end` of `segment`. `is_current` means that the log has neither rolled nor
+    /// been marked fresh since the flush began, so it may use the journal again.
     pub(super) fn note_flush(&self, segment: &Arc<Segment>, end: End, is_current: bool) {
         self.advance(segment, end);
         if is_current {
@@ -131,7 +134,7 @@ impl Extent {
     }
 }
 
-/// The bytes of a log that a frame must have to make all of it durable.
+/// The bytes of a log that are not durable yet, and that the next journal frame must contain.
 pub(crate) struct Tail<'a> {
     log: &'a Log,
     _in_flight: MutexGuard<'a, ()>,
@@ -140,7 +143,7 @@ pub(crate) struct Tail<'a> {
     active: Extent,
     size: TailSize,
     creation: Option<Entry<'a>>,
-    /// The active segment's file, if its check is due.
+    /// The active segment's file, if it is due to be checked for having been deleted externally.
     unchecked: Option<Arc<DataFile>>,
 }
 
@@ -149,14 +152,15 @@ impl Log {
         (Arc::clone(&self.topic), self.partition)
     }
 
-    /// Lets a log that was just created use the journal before its first flush. Its name must be missing from the
-    /// [synced logs](crate::synced_logs), or replay would take it for lost if a power failure undid its creation.
+    /// Lets a newly created log use the journal before its first flush. The log must not be listed in the
+    /// [synced logs](crate::synced_logs), or journal replay would consider it lost if a power failure undid its creation.
     pub(crate) fn journal_creation(&self) {
         let active = Arc::clone(&self.writer.lock().active);
         *self.journal.cursor.lock() = Some(Cursor { is_new_log: true, ..Cursor::at(&active, 0) });
     }
 
-    /// `None` if only a flush can make the log durable, or report its error. Waits neither for a flush nor for an append.
+    /// The log's bytes for the next journal frame; `None` if the caller must flush instead, to make the log durable or to get its
+    /// error. Waits neither for a flush nor for an append.
     pub(crate) fn tail(&self) -> Option<Tail<'_>> {
         let _in_flight = self.journal.in_flight.try_lock()?;
         self.check_syncable().ok()?;
@@ -171,7 +175,7 @@ impl Log {
         cursor.last_tail =
             cursor.last_tail.followed_by(rolled.as_ref().map_or(0, Extent::len).saturating_add(active.len()));
         let is_first = cursor.is_new_log && (cursor.segment.base(), cursor.position) == (0, 0);
-        // The first frame of a new log replaces a flush, which has a check of its own.
+        // Always check the file for a new log's first frame: that frame replaces a flush, which would check that the file exists.
         let (size, is_check_due) =
             (cursor.last_tail, is_first || cursor.checked_period.replace(period) != Some(period));
         drop(locked);
@@ -180,14 +184,14 @@ impl Log {
         Some(Tail { log: self, _in_flight, directory, rolled, active, size, creation, unchecked })
     }
 
-    /// Must precede the replacement of the log's files by others of their names, and needs neither the flush nor the append lock.
-    /// Until the guard is dropped, the journal has nothing of this log.
+    /// Removes this log's data from the journal, and keeps it out until the guard is dropped. Call it before the log's files are
+    /// replaced by others with the same names, while holding neither the flush lock nor the append lock.
     pub(super) fn leave_journal(&self) -> Result<MutexGuard<'_, ()>, StorageError> {
         let paused = self.journal.pause();
         self.shared.upgrade().map_or(Ok(()), |shared| shared.leave_journal(&[self.key()], i64::MAX)).map(|()| paused)
     }
 
-    /// [`Log::leave_journal`] for the segments that are sealed now, which get no further frame.
+    /// Like [`Log::leave_journal`], but only for the segments that are already sealed. No later journal frame has their bytes.
     pub(super) fn leave_journal_with_sealed(&self) -> Result<(), StorageError> {
         let (_paused, writer) = (self.journal.pause(), self.writer.lock());
         self.journal.cursor.lock().take_if(|cursor| cursor.next.is_some());
@@ -198,7 +202,7 @@ impl Log {
 }
 
 impl Tail<'_> {
-    /// Bytes of batches.
+    /// The total size of the tail's batches, in bytes.
     pub(crate) fn len(&self) -> u32 {
         self.size.len()
     }
@@ -207,7 +211,7 @@ impl Tail<'_> {
         self.size
     }
 
-    /// Its log, with the offsets from the base of its first segment to its end.
+    /// The log's topic and partition, and the offsets from the base of the tail's first segment to the tail's end.
     pub(crate) fn key_and_offsets(&self) -> (Key, Range<i64>) {
         (self.log.key(), self.rolled.as_ref().unwrap_or(&self.active).segment.base()..self.active.end.offset)
     }
@@ -219,13 +223,13 @@ impl Tail<'_> {
         })
     }
 
-    /// Its size in a frame.
+    /// The size of the tail's entries in a journal frame, in bytes.
     pub(crate) fn entries_len(&self) -> usize {
         let records = self.extents().map(|(location, extent)| location.entry_len(extent.len() as usize));
         records.chain(self.creation.as_ref().map(Entry::len)).sum()
     }
 
-    /// After an error, the frame is unchanged.
+    /// Copies the tail's entries into a journal frame. After an error, the frame is unchanged.
     pub(crate) fn copy_into(&self, frame: &mut Frame) -> Result<(), StorageError> {
         frame.push_all(|frame| {
             self.creation.into_iter().for_each(|entry| frame.push(entry));
@@ -235,7 +239,7 @@ impl Tail<'_> {
         })
     }
 
-    /// Follows the sync of its frame. Returns the log's durable offset.
+    /// Marks the tail as durable, after its journal frame was synced. Returns the log's durable offset.
     pub(crate) fn finish(self) -> Result<i64, StorageError> {
         let Extent { segment, end, .. } = &self.active;
         if let Some(file) = &self.unchecked {

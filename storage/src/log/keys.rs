@@ -1,7 +1,8 @@
-//! How many different keys a log has: the sketches of its segments, made in the background and merged when asked for.
+//! Estimates the number of distinct keys in a log. Each sealed segment gets a key sketch in the background, and the sketches are
+//! merged on request.
 //!
-//! Nothing here is on the way of an append. A segment that was sealed is queued in its directory; a thread that has
-//! time takes the log from there ([`crate::LogDir::take_unsketched`]) and lets it make what is missing.
+//! Nothing here runs on the append path. A log that seals a segment is queued in its log directory; a background thread takes it
+//! from that queue ([`crate::LogDir::take_unsketched`]) and builds the missing sketches.
 
 use bytes::Bytes;
 use jackdaw_protocol::records::{Batch, CompressionError, DecodeError, records};
@@ -14,38 +15,38 @@ use crate::segment::{End, Segment};
 use crate::sketch::KeySketch;
 use crate::walk::{Walker, Want};
 
-/// Suffix of the file beside a segment.
+/// The file suffix of a segment's key sketch.
 pub(crate) const KEYS: &str = "keys";
-/// Most bytes that one compressed batch may unfold to; the keys of a larger one are not counted.
+/// The maximum decompressed size of one batch. The keys of a larger batch are not counted.
 const DECODED_MAX: usize = 128 << 20;
-/// Larger batches are unfolded by one thread at a time, however many ask for estimates.
+/// Batches that decompress to more than this are decoded by one thread at a time, to bound the memory of concurrent estimates.
 const DECODED_AT_ONCE: usize = 4 << 20;
 
 static ALONE: Mutex<()> = Mutex::new(());
 
-/// How many different keys a log has, as far as it has been looked at.
+/// An estimate of the number of distinct keys in the examined part of a log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct KeyEstimate {
-    /// Different keys, with a standard error of 0.6 %.
+    /// The number of distinct keys, with a standard error of 0.6 %.
     pub keys: u64,
-    /// Records looked at, without control records.
+    /// The number of records examined, without control records.
     pub records: u64,
-    /// Of them, those with a key.
+    /// The number of examined records that have a key.
     pub keyed: u64,
-    /// Bytes of the segments looked at.
+    /// The bytes of the log that the estimate covers.
     pub seen_bytes: u64,
-    /// Bytes of all segments.
+    /// The total size of the log's segments, in bytes.
     pub size_bytes: u64,
-    /// Bytes of segments that had to be read for it.
+    /// The bytes that had to be read from segments without a sketch.
     pub read_bytes: u64,
 }
 
 impl Log {
-    /// The estimate for the whole log: what the sketches beside its sealed segments say, and of the segments that have
-    /// none (the active one always) as much as fits into `read_max` bytes, read now, the newest first; of one that does not
-    /// fit its beginning. Missing sketches are queued, so that a later question sees them.
+    /// Estimates the distinct keys of the whole log by merging the sketches of its sealed segments. Segments without a sketch,
+    /// which always include the active one, are read newest first, up to `read_max` bytes in total; of a segment that exceeds the
+    /// limit, only the beginning is read. Missing sketches are queued, so that a later call can use them.
     ///
-    /// Reads files: not to be called where nothing may wait.
+    /// Reads files, so call it only on a thread that may block.
     pub fn distinct_keys(&self, read_max: u64) -> Result<KeyEstimate, StorageError> {
         let segments = self.segments.load_full();
         let mut all = KeySketch::default();
@@ -87,11 +88,11 @@ impl Log {
         })
     }
 
-    /// Makes the sketches that sealed segments lack. `pace` gets the number of bytes before they are worked on, may wait, and
-    /// ends the work by `false`.
+    /// Builds the missing key sketches of the sealed segments. `pace` is called with the size of each batch before it is
+    /// processed; it may sleep, and stops the work by returning `false`.
     ///
-    /// A segment that is removed or replaced meanwhile is passed over; a full disk is an error and takes nothing
-    /// offline: the files can be made again at any time.
+    /// A segment that is removed or replaced meanwhile is skipped. A full disk is an error, but does not take the log directory
+    /// offline, because sketches can be rebuilt at any time.
     pub fn make_sketches(&self, pace: &mut dyn FnMut(usize) -> bool) -> Result<(), StorageError> {
         let segments = self.segments.load_full();
         for segment in segments.iter().take(segments.len() - 1) {
@@ -108,7 +109,7 @@ impl Log {
         Ok(())
     }
 
-    /// Lets the directory know that a segment waits for its sketch.
+    /// Notifies the log directory that a sealed segment needs a key sketch.
     pub(super) fn queue_for_sketches(&self) {
         if let Some(shared) = self.shared.upgrade() {
             shared.queue_for_sketches(self);
@@ -116,7 +117,7 @@ impl Log {
     }
 }
 
-/// The keys of a segment's records, as far as `pace` lets it go, and whether that is to the end.
+/// Builds a sketch of a segment's keys until `pace` returns false. Also returns whether the whole segment was read.
 fn look_at(
     segment: &Segment,
     end: End,
@@ -156,7 +157,8 @@ fn add_keys(batch: &Batch, sketch: &mut KeySketch) -> Result<(), DecodeError> {
 }
 
 impl Segment {
-    /// The sketch beside this segment, if it is there and tells of this very segment.
+    /// Reads the segment's key sketch; `None` if the file is missing, invalid, or does not match the segment's base offset and
+    /// end.
     pub(crate) fn read_sketch(&self) -> Result<Option<KeySketch>, StorageError> {
         let bytes = self.disk().read_file(&self.path(KEYS))?;
         let sketch = bytes.and_then(|bytes| KeySketch::decode(&bytes, self.base(), self.end()));
@@ -164,18 +166,18 @@ impl Segment {
         Ok(sketch)
     }
 
-    /// Whether the sketch is there; looks for it once.
+    /// Whether the segment has a valid key sketch. Reads the file only if no sketch has been found or written yet.
     fn has_sketch(&self) -> bool {
         self.is_sketched() || self.read_sketch().is_ok_and(|sketch| sketch.is_some())
     }
 
-    /// Puts the sketch of all records of this sealed segment beside it.
+    /// Writes the key sketch file of this sealed segment. The sketch must cover all of its records.
     pub(crate) fn write_sketch(&self, sketch: &KeySketch) -> Result<(), StorageError> {
         let path = self.path(KEYS);
         self.disk().write_expendable(&path, &sketch.encode(self.base(), self.end()))?;
         self.set_sketched(true);
         if self.is_gone() {
-            // Removed or replaced meanwhile: the names are not this segment's any more.
+            // The segment was removed or replaced meanwhile, so the file name no longer belongs to it.
             self.disk().remove_file(&path)?;
         }
         Ok(())

@@ -1,4 +1,5 @@
-//! Keeps the [segment list](crate::segment_list) of a log up to date. Callers hold the flush lock, or the only reference.
+//! Keeps the [segment list](crate::segment_list) of a log up to date. Callers hold the flush lock, or the only reference to the
+//! log.
 
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -8,11 +9,11 @@ use crate::error::StorageError;
 use crate::log_start::encode_log_start;
 use crate::segment_list::{COMPLETE_TIMES, ListedSegment, SEGMENT_LIST, encode_segment_list, start_marker_name};
 
-/// The list while it is written. Startup removes it.
+/// The temporary name of the segment list file while it is written. Startup removes the file.
 const NEXT_LIST: &str = "next-segment-list.tmp";
 
 impl Log {
-    /// What the list should contain now.
+    /// The entries that the segment list file should contain for the log's current segments.
     pub(crate) fn listed_segments(&self) -> Vec<ListedSegment> {
         let (segments, flushed) = (self.segments.load(), self.flushed_offset());
         let Some((active, rolled)) = segments.split_last().filter(|_| segments.len() > 1) else { return Vec::new() };
@@ -23,31 +24,33 @@ impl Log {
         rolled.chain([ListedSegment { base: active.base(), synced_bytes: 0 }]).collect()
     }
 
-    /// Adds what the stored list lacks, if anything. After a failure that list is still valid, and the next call retries.
+    /// Rewrites the segment list file if it is incomplete. After a failure the old list is still valid, and the next call
+    /// retries.
     pub(super) fn extend_segment_list(&self) {
         if self.due.needs_segment_list() {
             self.write_segment_list();
         }
     }
 
-    /// Ensures that the stored list has no segment that has left the log. Needs no free space.
+    /// Ensures that the segment list file names no segment that was removed from the log. Needs no free disk space.
     pub(crate) fn replace_segment_list(&self) -> Result<(), StorageError> {
         self.move_start_marker()?;
         if self.write_segment_list() { Ok(()) } else { self.disk.remove_file(&self.path.join(SEGMENT_LIST)) }
     }
 
-    /// Removes the list until the next [`Log::extend_segment_list`], before segments are shortened or replaced.
+    /// Removes the segment list file before segments are truncated or replaced. The next [`Log::extend_segment_list`] recreates
+    /// it.
     pub(super) fn remove_segment_list(&self) -> Result<(), StorageError> {
         self.due.request_segment_list();
         self.disk.remove_file(&self.path.join(SEGMENT_LIST))
     }
 
-    /// Sets the base offset of the start marker that startup has found.
+    /// Records the base offset in the name of the start marker file that startup found.
     pub(crate) fn adopt_start_marker(&self, base: i64) {
         self.marked_base.store(base, Ordering::Relaxed);
     }
 
-    /// Precedes the removal of all segments.
+    /// Removes the start marker, the empty file that names the log's first segment. Call it before removing all segments.
     pub(super) fn remove_start_marker(&self) -> Result<(), StorageError> {
         self.disk.remove_file(&self.start_marker())
     }
@@ -56,7 +59,7 @@ impl Log {
         self.path.join(start_marker_name(self.marked_base.load(Ordering::Relaxed)))
     }
 
-    /// Ensures that no start marker names a segment that has left the log.
+    /// Renames or removes the start marker file, so that it does not name a segment that was removed from the log.
     fn move_start_marker(&self) -> Result<(), StorageError> {
         let segments = self.segments.load();
         let (old, new) = (self.start_marker(), self.path.join(start_marker_name(segments[0].base())));
@@ -73,7 +76,8 @@ impl Log {
         if self.disk.exists(&path)? { Ok(()) } else { self.disk.write_expendable(&path, &[]) }
     }
 
-    /// Stores which time indexes are complete, once after each startup. Without the file, a crash only causes more reads.
+    /// Stores the offset from which the time indexes are complete, once after each startup. If the file is missing after a crash,
+    /// the only cost is more reads.
     fn store_complete_times(&self) {
         if self.due.needs_complete_times()
             && let Some(offset) = self.times_known_from()
@@ -83,7 +87,7 @@ impl Log {
         }
     }
 
-    /// Returns whether a list was written.
+    /// Writes the segment list file, and returns whether it did. A deleted log, or one with a single segment, gets no list.
     fn write_segment_list(&self) -> bool {
         self.due.begin_segment_list();
         let segments = self.listed_segments();

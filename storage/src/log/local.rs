@@ -1,7 +1,8 @@
-//! The local start offset: the records between the log start offset and it are only in tiered storage.
+//! The local start offset of a tiered log. The records from the log start offset up to it are only in tiered storage, and are
+//! called the log's remote part.
 //!
-//! The `local-start` file is durable before the local start offset rises above the log start offset, and is removed when the
-//! two meet again. Every change holds the flush lock.
+//! The `local-start` file is durable before the local start offset rises above the log start offset, and is removed when the two
+//! are equal again. Every change is made under the flush lock.
 
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ impl Log {
 
     /// Whether some records are only in tiered storage.
     pub(crate) fn has_remote_part(&self) -> bool {
-        // In this order, because the log start offset of a log that is not tiered rises first.
+        // Load the local start offset first: in a log that is not tiered, the log start offset is raised before it.
         self.local_start_offset() > self.log_start_offset()
     }
 
@@ -42,7 +43,7 @@ impl Log {
         }
         if base > self.local_start_offset() {
             let state = self.state_at(&segments, base)?;
-            // Deletion is what ends a full disk, so it must not depend on free space.
+            // Deleting segments is how a full disk recovers, so it must not need free space.
             if !unless_full(self.write_local_start(&state))? {
                 self.mark_remote_part(&segments[0])?;
             }
@@ -53,8 +54,8 @@ impl Log {
         Ok(self.local_start_offset())
     }
 
-    /// Ensures that the `local-start` file exists on a full disk. If not even an empty file fits, the time index of a
-    /// segment that is about to be deleted takes that name.
+    /// Ensures that the `local-start` file exists on a full disk. If not even an empty file can be created, the time index of
+    /// `doomed`, a segment that is about to be deleted, is renamed to it.
     fn mark_remote_part(&self, doomed: &Segment) -> Result<(), StorageError> {
         let path = self.path.join(LOCAL_START);
         if !self.disk.exists(&path)?
@@ -69,7 +70,7 @@ impl Log {
         self.disk.sync_dir(&self.path)
     }
 
-    /// The epochs and producers at `offset`, where one of `segments` begins. Takes the append lock briefly.
+    /// The leader epochs and producer state at `offset`, the base offset of one of `segments`. Takes the append lock briefly.
     pub(super) fn state_at(&self, segments: &[Arc<Segment>], offset: i64) -> Result<LocalStart, StorageError> {
         let (epochs, producers) = state_in_memory(&self.writer.lock(), offset);
         self.completed_state(segments, offset, epochs, producers)
@@ -89,7 +90,7 @@ impl Log {
         Ok(LocalStart { offset, log_start: self.log_start_offset(), epochs, producers })
     }
 
-    /// Drops all local records of a log that has a remote part.
+    /// Drops all local records of a log whose older records are only in tiered storage.
     pub(super) fn truncate_to_local_start(&self, writer: &mut Writer, reason: Reason) -> Result<(), StorageError> {
         let offset = self.local_start_offset();
         let (epochs, producers) = state_in_memory(writer, offset);
@@ -97,8 +98,8 @@ impl Log {
         self.restart_with(writer, state, reason)
     }
 
-    /// Drops all segments, and continues at `state.offset`. A crash leaves the log as it was, a prefix of it, or restarted.
-    /// So the log must end below that offset, or have that state there.
+    /// Drops all segments, and restarts the log at `state.offset`. A crash may leave the log unchanged, truncated to a prefix, or
+    /// restarted. So the log must end below that offset, or have the same epochs and producers there as `state`.
     pub(super) fn restart_with(
         &self,
         writer: &mut Writer,
@@ -106,7 +107,7 @@ impl Log {
         reason: Reason,
     ) -> Result<(), StorageError> {
         self.write_local_start(&state)?;
-        // From here on, recovery completes the restart, so the log must not continue as it was.
+        // Once `local-start` is written, recovery would complete the restart, so the log must not continue in its old state.
         let LocalStart { offset, log_start, epochs, producers } = state;
         let is_ahead = offset > writer.end.offset;
         if let Err(error) = self.cut_end(writer, offset, Some(log_start), reason) {
@@ -119,12 +120,13 @@ impl Log {
         writer.producers = producers;
         self.publish_stability(&writer.producers);
         let snapshot = self.path.join(file_name(offset, "snapshot"));
-        // Truncation and uploads read the producers from there.
+        // Truncations and uploads read the producer state from this snapshot.
         let written = self.disk.write_file(&snapshot, &encode_snapshot(&writer.producers));
         written.inspect_err(|error| self.disk.take_offline(error))
     }
 
-    /// Takes back the file of a restart that failed. A log with a remote part keeps an empty one.
+    /// Undoes the write of `local-start` after a failed restart of the log. If some records are only in tiered storage, the file
+    /// is emptied instead of removed.
     fn remove_local_start_after_failure(&self) -> Result<(), StorageError> {
         if !self.has_remote_part() {
             return self.remove_local_start();
@@ -138,19 +140,19 @@ impl Log {
         self.disk.sync_dir(&self.path)
     }
 
-    /// Records that the log has no remote part.
+    /// Durably removes the `local-start` file, which records that no records are only in tiered storage.
     pub(super) fn remove_local_start(&self) -> Result<(), StorageError> {
         let path = self.path.join(LOCAL_START);
         if !self.disk.exists(&path)? {
             return Ok(());
         }
-        // Segments that were just removed must not come back without it.
+        // Sync first, so that a crash cannot restore recently removed segments while the `local-start` file stays removed.
         self.disk.sync_dir(&self.path)?;
         self.disk.remove_file(&path)?;
         self.disk.sync_dir(&self.path)
     }
 
-    /// Gives the copy of a moving log the `local-start` file of `source`, whose flushes the caller holds.
+    /// Writes the `local-start` file of `source` for this copy of it, during a move. The caller blocks the flushes of `source`.
     pub(crate) fn copy_local_start(&self, source: &Log) -> Result<(), StorageError> {
         if !source.has_remote_part() {
             return Ok(());
@@ -159,7 +161,7 @@ impl Log {
     }
 }
 
-/// The epochs below `offset`, and the producers there if their snapshot may not be written yet.
+/// The leader epochs below `offset`, and the producer state at `offset` if a rolled segment still holds that snapshot in memory.
 fn state_in_memory(writer: &Writer, offset: i64) -> (Epochs, Option<Producers>) {
     let mut epochs = writer.epochs.clone();
     epochs.truncate_end(offset);

@@ -1,5 +1,6 @@
-//! Lookups by time: the time index narrows, the batches' headers decide, and the records of one batch are walked over.
-//! Compressed ones come piece by piece, so that many lookups at once take little memory. Only local records are searched.
+//! Offset lookups by timestamp. The time index gives a starting position, the batch headers select a batch, and its records are
+//! scanned. Compressed batches are decompressed incrementally, so concurrent lookups use little memory. Only local records are
+//! searched.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -63,13 +64,14 @@ impl Log {
         })
     }
 
-    /// The first offset from which on no time index lacks a batch, as far as is known.
+    /// The lowest base offset from which all segments are known to have complete time indexes.
     pub(crate) fn times_known_from(&self) -> Option<i64> {
         let segments = self.segments.load();
         segments.iter().rev().take_while(|segment| segment.leaves_complete_times()).last().map(|s| s.base())
     }
 
-    /// What [`Log::times_known_from`] said before the last stop.
+    /// Marks the time indexes from `offset` on as complete. `offset` is the result of [`Log::times_known_from`] before the last
+    /// shutdown.
     pub(crate) fn believe_times_from(&self, offset: i64) {
         self.segments.load().iter().filter(|segment| segment.base() >= offset).for_each(|s| s.set_knows_times());
     }
@@ -104,12 +106,12 @@ fn offset_for_timestamp(
 
 fn max_timestamp(segments: &[Arc<Segment>], log_start: i64) -> Result<Option<TimestampOffset>, StorageError> {
     let mut best: Option<(i64, &Segment)> = None;
-    // From the end, where the largest one usually is: older segments then cannot have it, and are not looked into.
+    // Scan from the newest segment, which usually has the largest timestamp, so that older segments need not be read.
     for segment in segments.iter().rev().filter(|s| s.end().offset > log_start) {
         let known = best.map_or(-1, |(timestamp, _)| timestamp);
         let Some(mut largest) = segment.largest_time(known)? else { continue };
         if segment.base() + i64::from(largest.relative_offset) < log_start {
-            // The youngest batch of the segment has been deleted: look at the others.
+            // The batch with the segment's largest timestamp is below the log start offset, so scan the remaining batches.
             let Some(timestamp) = largest_from(segment, log_start)? else { continue };
             largest.timestamp = timestamp;
         }
@@ -123,7 +125,7 @@ fn max_timestamp(segments: &[Arc<Segment>], log_start: i64) -> Result<Option<Tim
     if found.is_some() { Ok(found) } else { max_timestamp_of_records(segments, log_start) }
 }
 
-/// [`max_timestamp`] by looking at every record.
+/// The slow path of [`max_timestamp`]: scans the records instead of using the time indexes.
 fn max_timestamp_of_records(
     segments: &[Arc<Segment>],
     log_start: i64,
@@ -138,7 +140,7 @@ fn max_timestamp_of_records(
     best.map_or(Ok(None), |(timestamp, segment)| first_at(segment, timestamp, log_start))
 }
 
-/// The first record of the segment that is not older than `timestamp`, its largest.
+/// The first record of the segment with a timestamp of at least `timestamp`, which is the segment's largest.
 fn first_at(segment: &Segment, timestamp: i64, log_start: i64) -> Result<Option<TimestampOffset>, StorageError> {
     let floor = segment.time_floor(timestamp)?.unwrap_or(0);
     let from = log_start.max(segment.base() + i64::from(floor));
@@ -150,8 +152,8 @@ fn first_at(segment: &Segment, timestamp: i64, log_start: i64) -> Result<Option<
     )
 }
 
-/// Walks from the batch that holds `from`, and shows `look` the whole batches whose max timestamp `is_wanted`, or not
-/// known.
+/// Scans from the batch that contains `from`, and calls `look` on each batch whose max timestamp satisfies `is_wanted` or is
+/// unknown. Returns the first result.
 fn search(
     segment: &Segment,
     from: i64,
@@ -173,7 +175,7 @@ fn search(
     }
 }
 
-/// Largest timestamp of the batches that reach to `log_start` or beyond.
+/// The largest timestamp of the segment's records at or above `log_start`.
 fn largest_from(segment: &Segment, log_start: i64) -> Result<Option<i64>, StorageError> {
     let file = segment.open_read()?;
     let start = u64::from(segment.walk_start(log_start)?);
@@ -182,7 +184,7 @@ fn largest_from(segment: &Segment, log_start: i64) -> Result<Option<i64>, Storag
     while let Some(step) = walker.next(|_| Want::Whole).map_err(|e| as_storage(segment, e))? {
         let may_be_larger = step.header.is_unlabelled() || largest.is_none_or(|l| step.header.max_timestamp() > l);
         if step.header.last_offset() >= log_start && may_be_larger {
-            // The max timestamp of a batch that begins before the start may be a deleted record's.
+            // Read the records, because the header's max timestamp may belong to a record below the log start offset.
             let candidate = last_of(&step, log_start);
             largest = largest.max(candidate);
         }
@@ -202,13 +204,13 @@ fn last_of(step: &Step<'_>, log_start: i64) -> Option<i64> {
     largest
 }
 
-/// Within the batch, whatever the record says: earlier versions stored some that say more, and who reads from there
-/// would miss what follows.
+/// The record's offset, clamped to the range of its batch. Logs written by earlier releases may have larger offset deltas, and a
+/// consumer that started at such an offset would miss records.
 fn offset_of(header: &Header<'_>, record: &RecordMark) -> i64 {
     (header.base_offset() + i64::from(record.offset_delta)).clamp(header.base_offset(), header.last_offset())
 }
 
-/// The first record at or above `log_start` whose timestamp is `wanted`.
+/// The first record of the batch at or above `log_start` whose timestamp satisfies `wanted`.
 fn first_record(step: &Step<'_>, log_start: i64, wanted: impl Fn(i64) -> bool) -> Option<TimestampOffset> {
     let (base_offset, leader_epoch) = (step.header.base_offset(), step.header.leader_epoch());
     let found = verify_stored(step.bytes).map_err(|error| error.into()).and_then(|_| {

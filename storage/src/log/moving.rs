@@ -11,21 +11,21 @@ use crate::error::StorageError;
 use crate::names::file_name;
 use crate::producers::encode_snapshot;
 
-/// The bytes per step of the final copy.
+/// The chunk size for copying the last records of a moving log, in bytes.
 const LAST_CHUNK: usize = 16 << 20;
 
 impl Log {
-    /// What it shares with the other logs of its directory.
+    /// The log directory that contains this log.
     pub(crate) fn directory(&self) -> Result<Arc<dyn Directory>, StorageError> {
         self.shared.upgrade().ok_or_else(|| self.deleted_error())
     }
 
-    /// Where its first segment begins.
+    /// The base offset of the log's first segment.
     pub(crate) fn first_base(&self) -> i64 {
         self.segments.load().first().map_or(0, |segment| segment.base())
     }
 
-    /// Whether another log has taken its place.
+    /// Whether a copy in another log directory has replaced this log.
     pub(crate) fn is_moved(&self) -> bool {
         self.removal.is_moved()
     }
@@ -35,7 +35,8 @@ impl Log {
         [self.journal.pause(), self.flush_lock.lock()]
     }
 
-    /// The same log after its directory was renamed to `path`. Only the caller may have used it so far.
+    /// Returns a new `Log` for this log's files, after its directory was renamed to `path`. Only the caller may have used this
+    /// log.
     pub(crate) fn renamed(&self, path: &Arc<Path>) -> Result<Log, StorageError> {
         let mut writer = self.writer.lock();
         let mut segments = Vec::new();
@@ -70,13 +71,13 @@ impl Log {
         }))
     }
 
-    /// Takes over both start offsets of `source`.
+    /// Copies the log start offset and the local start offset from `source`.
     pub(crate) fn adopt_start(&self, source: &Log) {
         self.offsets.adopt_starts(&source.offsets);
     }
 
-    /// Copies the rest, less than a segment, and closes this log for appends. Runs `taken` before any append is rejected. After
-    /// an error, this log is unchanged.
+    /// Completes a move: copies the remaining records, less than a segment, to `to`, and closes this log for appends. Calls
+    /// `taken` before any append is rejected. After an error, this log is unchanged.
     pub(crate) fn hand_over(
         &self,
         to: &Arc<Log>,
@@ -91,13 +92,13 @@ impl Log {
         if self.truncations() != truncations {
             return Err(self.truncated_error());
         }
-        // Its directory may be offline: as long as it can be read, a log can be saved from there.
+        // The source directory may be offline: a log can be moved away from a failed disk as long as it is readable.
         self.disk.check_open()?;
         self.check_here()?;
         while to.copy_from(self, LAST_CHUNK)? > 0 {}
         let active = to.segments.load().last().map_or(0, |segment| segment.base());
         if to.stored.recovery_point() < active {
-            // Rare: a segment has rolled since the checkpoint, so appends wait for the disk.
+            // Rare: the copy has rolled a segment since its last checkpoint, so it is flushed here while appends wait.
             to.flush()?;
             directory.checkpoint()?;
         }
@@ -114,7 +115,7 @@ impl Log {
             let snapshot = to.path.join(file_name(new.end.offset, "snapshot"));
             to.disk.write_file(&snapshot, &encode_snapshot(&new.producers))?;
             to.adopt_start(self);
-            // A thread that has raised it here may not have updated the producer state yet.
+            // Apply the high watermark to the producer state again: a thread that has just raised it may not have done so yet.
             let high_watermark = self.high_watermark();
             to.offsets.adopt_high_watermark(high_watermark);
             new.producers.on_high_watermark(high_watermark);
@@ -126,9 +127,10 @@ impl Log {
         to.queue_for_compaction();
         to.queue_for_roll();
         taken();
-        // A thread that has raised it here since then either did so before this read, or finds the new log.
+        // Copy the high watermark again. A concurrent thread either raised it on the old log before this read, or finds the new
+        // log.
         to.set_high_watermark(self.high_watermark());
-        // The files of its directory lack the high watermark that it has taken over.
+        // The checkpoint files of the destination directory do not have the copied high watermark yet.
         to.checkpoint_is_due();
         self.removal.mark_moved();
         Ok(())

@@ -4,21 +4,21 @@ use std::ops::Range;
 use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release, SeqCst};
 
-/// Start <= local start <= high watermark <= end, but a reader may see a change that is only partly stored.
+/// Invariant: log start <= local start <= high watermark <= log end. A reader may see it violated in the middle of an update.
 pub(crate) struct Offsets {
     start: AtomicI64,
     /// The records between `start` and this offset are only in tiered storage.
     local_start: AtomicI64,
     high_watermark: AtomicI64,
     end: AtomicI64,
-    /// `i64::MAX` if no transaction holds back the last stable offset.
+    /// The first offset of the earliest open or unreplicated transaction; `i64::MAX` if there is none.
     first_unstable: AtomicI64,
-    /// Everything below it is synced: data, snapshots, epochs and names.
+    /// The offset below which everything is synced: data, producer snapshots, leader epochs and directory entries.
     recovery_point: AtomicI64,
-    /// The local start offset when the log was loaded, or a lower one at which it has restarted. A crash may have brought
-    /// back older states of the segments below it.
+    /// The local start offset when the log was loaded, or a lower offset at which it has restarted. Segments below it are
+    /// unreliable, because a crash may have restored older versions of their files.
     loaded_start: AtomicI64,
-    /// The records below it were loaded from the disk, with the high watermark of an earlier checkpoint.
+    /// The end of the records that were loaded at startup. Their high watermark came from a checkpoint, and may be stale.
     loaded_end: AtomicI64,
 }
 
@@ -69,7 +69,7 @@ impl Offsets {
         self.first_unstable.load(Acquire)
     }
 
-    /// Needs the append lock, as the next two do.
+    /// The log start offset, with a relaxed load. The caller holds the append lock, as for the next two methods.
     #[inline]
     pub(super) fn start_under_lock(&self) -> i64 {
         self.start.load(Relaxed)
@@ -85,12 +85,12 @@ impl Offsets {
         self.first_unstable.load(Relaxed) != i64::MAX
     }
 
-    /// From `loaded_start` to `loaded_end`.
+    /// The range of offsets that were loaded from the disk at startup.
     pub(super) fn loaded(&self) -> Range<i64> {
         self.loaded_start.load(Relaxed)..self.loaded_end.load(Relaxed)
     }
 
-    /// Follows the bytes, the index entries and the segment's end.
+    /// Publishes the log end offset to readers. Call it after the bytes, the index entries and the segment's end are published.
     #[inline]
     pub(super) fn publish_end(&self, end: i64) {
         self.end.store(end, Release);
@@ -101,25 +101,25 @@ impl Offsets {
         self.first_unstable.store(offset.unwrap_or(i64::MAX), Release);
     }
 
-    /// Never beyond the end. Returns whether it rose.
+    /// Raises the high watermark, at most to the log end offset. Returns whether it rose.
     #[inline]
     pub(super) fn raise_high_watermark(&self, offset: i64) -> bool {
         let wanted = offset.min(self.end());
         wanted > self.high_watermark.fetch_max(wanted, SeqCst)
     }
 
-    /// For the copy that takes over from a moved log.
+    /// Sets the high watermark of the copy that replaces a moved log.
     pub(super) fn adopt_high_watermark(&self, offset: i64) {
         self.high_watermark.store(offset, Release);
     }
 
-    /// Takes over both start offsets of `source`, up to this log's end.
+    /// Copies the log start offset and the local start offset from `source`, capped at this log's end offset.
     pub(super) fn adopt_starts(&self, source: &Offsets) {
         self.start.store(source.start().min(self.end()), Release);
         self.local_start.store(source.local_start().min(self.end()), Release);
     }
 
-    /// Raises the local start offset too.
+    /// Raises both the log start offset and the local start offset to at least `offset`.
     pub(super) fn raise_start(&self, offset: i64) {
         self.start.fetch_max(offset, SeqCst);
         self.raise_local_start(offset);
@@ -129,20 +129,21 @@ impl Offsets {
         self.local_start.fetch_max(offset, SeqCst);
     }
 
-    /// For DeleteRecords, whose `start` is not below the current one.
+    /// Sets the log start offset for DeleteRecords. `start` must not be below the current log start offset.
     pub(super) fn delete_before(&self, start: i64) {
         self.start.store(start, SeqCst);
         self.raise_local_start(start);
     }
 
-    /// Sets both start offsets in an order that shows readers no remote part where there is none.
+    /// Sets the log start offset and the local start offset, in an order that never makes an untiered log appear to readers to
+    /// have records in tiered storage.
     pub(super) fn set_starts(&self, start: i64, local_start: i64) {
         self.local_start.fetch_min(local_start, SeqCst);
         self.start.store(start, SeqCst);
         self.local_start.store(local_start, SeqCst);
     }
 
-    /// Returns whether it changed.
+    /// Sets the recovery point, and returns whether it changed.
     pub(super) fn set_recovery_point(&self, offset: i64) -> bool {
         self.recovery_point.swap(offset, SeqCst) != offset
     }
@@ -151,9 +152,11 @@ impl Offsets {
         self.recovery_point.fetch_min(offset, AcqRel);
     }
 
-    /// Precedes [`Offsets::publish_end`] in a truncation. A restart may also raise the high watermark.
+    /// Lowers the other offsets for a truncation; call it before [`Offsets::publish_end`]. With `is_restart`, the high watermark
+    /// is set to `offset` even if that raises it.
     pub(super) fn prepare_truncation(&self, offset: i64, is_restart: bool) {
-        // A transaction whose marker is removed is open again. Nothing is stable until the open ones are known.
+        // Truncating a marker reopens its transaction, so hold the last stable offset at the log start until the producer state
+        // is rebuilt.
         self.first_unstable.store(self.start(), SeqCst);
         self.high_watermark.fetch_min(offset, SeqCst);
         if is_restart {
@@ -162,7 +165,7 @@ impl Offsets {
         self.loaded_end.fetch_min(offset, Relaxed);
     }
 
-    /// All segments were removed, and the log restarts at `offset`.
+    /// Records that all segments were removed and the log restarts at `offset`.
     pub(super) fn note_restart(&self, offset: i64) {
         self.loaded_start.fetch_min(offset, Relaxed);
     }

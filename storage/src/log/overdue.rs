@@ -3,8 +3,8 @@
 use super::Log;
 use crate::error::StorageError;
 
-/// A segment stays active for this long, or for the lag if that is shorter. Otherwise, a stream of records with old timestamps
-/// would have the whole log rewritten in every round of the cleaner.
+/// The minimum time that a segment stays active, unless `max.compaction.lag.ms` is shorter. Without it, a stream of records with
+/// old timestamps would cause a roll, and a rewrite of the whole log, in every round of the cleaner.
 const MIN_ACTIVE_MS: i64 = 3_600_000;
 
 impl Log {
@@ -14,7 +14,7 @@ impl Log {
         Some(config.max_compaction_lag_ms).filter(|ms| config.compact && (1..i64::MAX).contains(ms))
     }
 
-    /// Adds a log with a maximum lag to those that [`crate::LogDir::roll_overdue_segments`] checks.
+    /// Queues the log for [`crate::LogDir::roll_overdue_segments`], if it is compacted and sets `max.compaction.lag.ms`.
     pub(crate) fn queue_for_roll(&self) {
         if self.max_lag_ms().is_some()
             && let Some(shared) = self.shared.upgrade()
@@ -23,10 +23,10 @@ impl Log {
         }
     }
 
-    /// Rolls the active segment if it is overdue. Returns whether it has records that will be overdue later.
+    /// Rolls the active segment if it has exceeded `max.compaction.lag.ms`. Returns whether it must be checked again later.
     pub(crate) fn roll_if_overdue(&self, now_ms: i64) -> Result<bool, StorageError> {
         let Some(lag_ms) = self.max_lag_ms().filter(|_| self.check_here().is_ok()) else { return Ok(false) };
-        // An append that holds the lock may be about to add the first record.
+        // If the lock is busy, check again later: an append may be about to add the segment's first record.
         let Some(mut writer) = self.writer.try_lock() else { return Ok(true) };
         if writer.end.size == 0 {
             return Ok(false);

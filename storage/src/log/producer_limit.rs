@@ -1,11 +1,11 @@
-//! What a broker needs to limit the producer state of all its logs together.
+//! The log operations with which a broker limits the total producer state of all its logs.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use super::Log;
 
-/// A log whose append lock is held for longer, as by a write that hangs, is skipped.
+/// The longest wait for a log's append lock. A log that stays locked longer, for example by a hung write, is skipped.
 const LOCK_WAIT: Duration = Duration::from_millis(200);
 
 static ADDED: AtomicUsize = AtomicUsize::new(0);
@@ -16,14 +16,14 @@ pub(super) fn count_added_producer() {
 }
 
 impl Log {
-    /// How many producer entries appends have added to all logs of this process. It only grows, and it saves the caller
-    /// from scanning idle logs.
+    /// The total number of producer entries that appends have added to all logs of this process. It never decreases, so the
+    /// caller can skip scanning the logs while it is unchanged.
     pub fn producers_added() -> usize {
         ADDED.load(Ordering::Relaxed)
     }
 
-    /// Adds to `times_ms` when each producer without an open transaction last wrote. Returns the number of all producers; 0
-    /// while a write hangs.
+    /// Adds to `times_ms` the last write time of each producer without an open transaction. Returns the log's total number of
+    /// producers, or 0 if the wait for the append lock times out.
     pub fn producer_last_writes(&self, now_ms: i64, times_ms: &mut Vec<i64>) -> usize {
         self.writer.try_lock_for(LOCK_WAIT).map_or(0, |writer| writer.producers.last_writes(now_ms, times_ms))
     }

@@ -1,4 +1,4 @@
-//! Read: whole batches, unchanged, in the memory of a map or a tail buffer. It never takes the append lock.
+//! The read path: returns whole, unchanged batches as slices of a memory map or a tail buffer. It never takes the append lock.
 //!
 //! A read below the local start offset fails. It never skips to the first local record.
 
@@ -17,9 +17,9 @@ use crate::segment::Segment;
 const INDEXES_PER_READ: usize = 2;
 
 impl Log {
-    /// Whole batches from the one that holds `offset` on, out of one segment: at most `max_bytes`, all below
-    /// `upper_bound` (exclusive: the high watermark, the last stable offset or the log end). With `at_least_one`, the
-    /// first batch comes even if it is larger than `max_bytes`. Empty if the bounds leave nothing.
+    /// Reads whole batches from one segment, starting with the batch that contains `offset`: at most `max_bytes`, all below
+    /// `upper_bound` (the high watermark, the last stable offset or the log end offset). With `at_least_one`, the first batch is
+    /// returned even if it is larger than `max_bytes`. The slice is empty if no batch is within these limits.
     ///
     /// Pages that are not in memory are read from the disk while the caller waits: see [`Log::probably_cold`]. A read
     /// error takes the log directory offline.
@@ -31,7 +31,8 @@ impl Log {
         upper_bound: i64,
     ) -> Result<Slice, ReadError> {
         loop {
-            // Before the start offset: retention raises that first, so a segment that has left the list is below it.
+            // Load the segments before the start offset. Retention raises the offset first, so any segment missing from this list
+            // is below it.
             let segments = self.segments.load();
             let (local_start, end) = (self.local_start_offset(), self.log_end_offset());
             let intact_end = self.damage.as_ref().map_or(Ok(i64::MAX), |damage| damage.at(offset))?;
@@ -81,7 +82,7 @@ impl Log {
         Ok(copy_records(&self.read(offset, max_bytes, true, upper_bound)?.bytes)?)
     }
 
-    /// Internal. Fails once a read in the log directory has failed: another one may wait for the failing disk.
+    /// Internal. Fails once any read in the log directory has failed, because further reads may block on the failing disk.
     #[doc(hidden)]
     #[inline]
     pub fn check_readable(&self) -> Result<(), StorageError> {
@@ -101,11 +102,11 @@ impl Log {
     /// Whether [`Log::read`] would probably wait for the disk. Then that read and [`Slice::populate`] should run first, on
     /// a thread that may block.
     ///
-    /// The log end and the records of the last few seconds (see [`LogDir::set_time`](crate::LogDir::set_time)) cost no
-    /// system call; for older records, a few pages are looked up in the page cache. The result is an estimate. It may stay
-    /// `true` if that read fails or its upper bound is not above `offset`, or if memory is short.
+    /// At the log end, and for records of the last few seconds (see [`LogDir::set_time`](crate::LogDir::set_time)), this makes no
+    /// system call; for older records, it looks up a few pages in the page cache. The result is an estimate. It may stay `true`
+    /// after the read if that read fails, if its upper bound is not above `offset`, or if memory is short.
     pub fn probably_cold(&self, offset: i64, max_bytes: usize) -> bool {
-        // An offline directory has no maps to probe, and its disk may be slow to fail.
+        // Assume a cold read in an offline directory: it has no memory maps to probe, and its disk may be slow to fail.
         if self.disk.failure().is_some() {
             return offset < self.log_end_offset();
         }
@@ -143,7 +144,7 @@ impl Log {
         .inspect_err(|error| self.disk.note_read_error(error))
     }
 
-    /// The aborted transactions that a reader of `from..to` needs to know.
+    /// The aborted transactions that overlap the offsets `from..to`, which a `read_committed` consumer must filter out.
     pub fn aborted_transactions(&self, from: i64, to: i64) -> Result<Vec<AbortedTxn>, StorageError> {
         let search = |segments: &Segments, aborted: &mut Vec<AbortedTxn>| {
             for at in segments.with_aborts_from(from) {
@@ -157,7 +158,8 @@ impl Log {
         loop {
             let (segments, mut aborted) = (self.segments.load_full(), Vec::new());
             match search(&segments, &mut aborted) {
-                // A truncation retires the active segment first. Other changes add no abort to a segment that was skipped.
+                // The result is valid unless the last searched or the active segment was retired. A truncation retires the active
+                // segment first, and no other change adds an aborted transaction to a skipped segment.
                 Ok(last) if !segments[last].is_gone() && !segments[segments.len() - 1].is_gone() => return Ok(aborted),
                 Err(error) if !segments.iter().any(|segment| segment.is_gone()) => {
                     self.disk.note_read_error(&error);
@@ -168,7 +170,7 @@ impl Log {
         }
     }
 
-    /// Skips the segments below the local start offset: after a crash they may hold anything.
+    /// Skips the segments below the local start offset, whose contents are unreliable after a crash.
     pub(super) fn above_start<'a>(&self, segments: &'a [Arc<Segment>]) -> &'a [Arc<Segment>] {
         let start = self.local_start_offset();
         let deleted = segments.iter().take_while(|segment| segment.end().offset <= start).count();
@@ -191,8 +193,8 @@ impl Log {
         }
     }
 
-    /// To be called when a segment of the list was found replaced: the new list is about to be published. `Err` if there
-    /// will be none.
+    /// Yields before a retry, after a segment was found to be replaced: the new segment list is about to be published. Fails if
+    /// it never will be, because the log is deleted or its directory is offline.
     pub(super) fn await_new_segments(&self) -> Result<(), StorageError> {
         if self.is_deleted() {
             return Err(self.deleted_error());

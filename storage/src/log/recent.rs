@@ -1,23 +1,25 @@
-//! The offsets that a log received in the last few seconds. They are in the page cache, so their readers need no probe.
+//! Tracks the offsets that were appended in the last few seconds. They are assumed to be in memory, so their reads skip the page
+//! cache check.
 
 use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 use std::time::Duration;
 
-/// A record is recent in the period of its append and in the next one: for 2 to 4 seconds.
+/// The length of a period. A record counts as recent in the period of its append and in the next one, so for 2 to 4 seconds.
 pub(super) const PERIOD_SECONDS: u64 = 2;
 
-/// The number of the period that contains a time.
+/// The sequence number of the 2-second period that contains the time `now`.
 pub(crate) fn period_at(now: Duration) -> u32 {
     (now.as_secs() / PERIOD_SECONDS) as u32
 }
 
-/// Written under the append lock. A reader may see a mix of old and new values, which only makes its estimate wrong once.
+/// The recently appended offsets of a log. Written under the append lock; a reader may see a mix of old and new values, which
+/// only makes one page cache estimate wrong.
 pub(super) struct Recent {
-    /// The period of the last append.
+    /// The number of the 2-second period in which the last append happened.
     period: AtomicU32,
-    /// The first offset appended in that period.
+    /// The first offset appended in the period of the last append.
     first: AtomicI64,
-    /// The first offset appended in that period or the one before it.
+    /// The first offset appended in the period of the last append or in the period before it.
     first_of_two: AtomicI64,
 }
 
@@ -34,7 +36,7 @@ impl Recent {
     pub(super) fn note_append(&self, offset: i64, now: u32) {
         let first = self.first.load(Ordering::Relaxed);
         let age = self.age(now);
-        // Only a truncation makes the offset smaller.
+        // Only the first append of a period is recorded, unless a truncation has lowered the offset.
         if age == 0 && offset >= first {
             return;
         }

@@ -1,12 +1,12 @@
-//! Whether a log is still the log of its partition.
+//! Tracks whether a log has been deleted, or moved to another log directory.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Neither flag is ever cleared. A moved log is deleted soon afterwards, and then has both.
+/// The deleted and moved flags of a log. Neither is ever cleared. A moved log is deleted soon afterwards, and then has both.
 #[derive(Default)]
 pub(super) struct Removal {
     is_deleted: AtomicBool,
-    /// A log in another directory has replaced it. It can be read for a while, and rejects all changes.
+    /// Whether a copy in another directory has replaced the log. A moved log stays readable for a while, but rejects all changes.
     is_moved: AtomicBool,
 }
 

@@ -16,15 +16,15 @@ use crate::error::StorageError;
 use crate::segment::Segment;
 use crate::swap::{CLEANED, SWAP, remove_leftovers};
 
-/// Whether the new segment is in its place.
+/// Whether the new segment has replaced the old ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Replaced {
     Yes,
-    /// The old segments are not what they were, or may not be replaced any more: the new files are of no use.
+    /// The old segments have changed, or the log is no longer writable, so the new files must be discarded.
     OutOfDate,
 }
 
-/// The data file is renamed after these to `.swap`, and before them to its final name.
+/// The index suffixes. The `.log` file is renamed to `.swap` after the indexes, and to its final name before them.
 const INDEXES: [&str; 3] = ["txnindex", "timeindex", "index"];
 
 impl Log {
@@ -32,17 +32,18 @@ impl Log {
     /// `.cleaned` names. Holds the append lock only for the renames. The caller holds the compaction lock, which excludes
     /// truncations.
     ///
-    /// A removal from the front holds the flush lock until its files are gone. So startup never completes the swap of removed
-    /// segments and mistakes the gap after them for a lost tail, and no tombstone is removed before the records that it deletes.
+    /// Takes the flush lock, which a removal of segments from the front holds until their files are deleted. So startup never
+    /// completes the swap of removed segments, which would leave a gap that it takes for lost data. And no tombstone is removed
+    /// before the records that it deletes.
     pub(crate) fn replace(&self, old: &[Arc<Segment>], new: &Arc<Segment>) -> Result<Replaced, StorageError> {
         let _not_dropping = self.flush_lock.lock();
-        // It stays there: only appends change the list meanwhile, at its end.
+        // The index `at` stays valid: under the flush lock only appends change the segment list, and only at its end.
         let Some(at) = place_of(old, &self.segments.load()) else { return Ok(Replaced::OutOfDate) };
         let suffixes: Vec<&str> = INDEXES.into_iter().filter(|s| *s != "txnindex" || new.has_txns()).collect();
         self.rename_all(new, CLEANED, SWAP, suffixes.iter().copied().chain(["log"]))?;
         if let Err(error) = self.disk.sync_dir(&self.path) {
-            // Without a free descriptor, they may stay until the log is truncated and grows again. As `.swap` files, they would
-            // then replace newer records at the next startup.
+            // Undo the rename. Without a free file descriptor, the new files may remain until the log is truncated and grows
+            // again. As `.swap` files, they would then replace newer records at the next startup.
             self.rename_all(new, SWAP, CLEANED, ["log"])?;
             return Err(error);
         }
@@ -56,7 +57,8 @@ impl Log {
                 })?;
             } else {
                 drop(writer);
-                // The data is the first to lose its name, so that a crash cannot mistake the rest for a swap half done.
+                // Rename the `.log` file back first, so that startup after a crash does not take the other files for a swap to
+                // complete.
                 self.rename_all(new, SWAP, CLEANED, ["log"])?;
                 remove_leftovers(&self.disk, &self.path)?;
                 return Ok(Replaced::OutOfDate);
@@ -64,7 +66,7 @@ impl Log {
         }
         self.extend_segment_list();
         if new.has_txns() {
-            unless_full(new.write_abort_flag())?; // otherwise the next startup writes it
+            unless_full(new.write_abort_flag())?; // on a full disk, the next startup writes the `.aborts` file
         }
         self.disk.sync_dir(&self.path)?;
         Ok(Replaced::Yes)
@@ -80,11 +82,11 @@ impl Log {
         suffixes: &[&str],
     ) -> Result<(), StorageError> {
         self.remove_segment_list()?;
-        // Readers that open these files now fail, and wait for the new list.
+        // Readers that open the retired segments' files fail, and retry with the new segment list.
         old.iter().for_each(|segment| segment.retire());
         let delay_ms = self.config.load().file_delete_delay_ms;
         for (i, segment) in old.iter().enumerate() {
-            // The state of the producers where the first one begins is as true for the new one.
+            // Keep the producer snapshot at the first segment's base offset, because it is valid for the new segment too.
             segment.remove_replaced(i == 0, delay_ms)?;
         }
         self.rename_all(new, SWAP, "", ["log"].into_iter().chain(suffixes.iter().copied()))?;

@@ -1,5 +1,5 @@
-//! Preallocated blocks of the active segment. They keep its file contiguous and its syncs cheap, but no log size shows them, so
-//! they follow the write rate and are freed when the log is idle or the disk is full.
+//! Preallocates disk blocks for the active segment. They keep its file contiguous and its syncs cheap. But they do not count in
+//! the reported log size, so their amount follows the write rate, and they are freed when the log is idle or the disk is full.
 
 use std::sync::atomic::Ordering;
 
@@ -9,7 +9,7 @@ use crate::config::LogConfig;
 use crate::error::StorageError;
 
 impl Log {
-    /// Preallocates from `position`, the published end, at least up to the end of what is staged.
+    /// Preallocates blocks from `position`, the end of the published batches, at least up to the end of the staged batches.
     pub(super) fn reserve(&self, writer: &mut Writer, config: &LogConfig, position: u64) -> Result<(), StorageError> {
         let now = self.disk.period.load(Ordering::Relaxed);
         let left = u64::from(config.segment_bytes).saturating_sub(position);
@@ -21,18 +21,19 @@ impl Log {
         Ok(())
     }
 
-    /// Frees the blocks of an idle log, if they are more than a slow log would get again with its next append.
+    /// Frees the preallocated blocks of an idle log, if they exceed what its next append would preallocate again.
     pub(crate) fn release_idle_blocks(&self) -> Result<(), StorageError> {
         let is_idle = u64::from(self.recent.age(self.disk.period.load(Ordering::Relaxed))) > STEP_PERIODS;
         if is_idle { self.release_blocks_above(SLOW_STEP) } else { Ok(()) }
     }
 
-    /// Frees the blocks beyond the end of the active segment.
+    /// Frees the preallocated blocks beyond the end of the active segment.
     pub(crate) fn release_blocks(&self) -> Result<(), StorageError> {
         self.release_blocks_above(0)
     }
 
-    /// Skips a log that is being changed, and one whose topic sets `preallocate`.
+    /// Frees the preallocated blocks if they exceed `tolerated` bytes. Skips a log that is locked, or whose topic sets
+    /// `preallocate`.
     fn release_blocks_above(&self, tolerated: u64) -> Result<(), StorageError> {
         let Some(mut writer) = self.writer.try_lock() else { return Ok(()) };
         let size = u64::from(writer.end.size);

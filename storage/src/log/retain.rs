@@ -1,4 +1,4 @@
-//! Retention: drop from the front of a log what its policy does not keep any longer.
+//! Retention: deletes the oldest segments of a log when its retention settings no longer keep them.
 
 use std::sync::Arc;
 
@@ -9,49 +9,50 @@ use crate::error::StorageError;
 use crate::retention::{Bounds, Facts, Hold, Plan, Reason, near_ms, plan, reason};
 use crate::segment::Segment;
 
-/// Clocks that go wrong by less than this are nothing to talk about.
+/// Timestamps less than this far in the future count as normal clock skew, and cause no warning.
 const FUTURE_MIN_MS: i64 = 60_000;
 
 /// A segment that retention dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Dropped {
-    /// Its first offset.
+    /// The segment's base offset.
     pub base_offset: i64,
-    /// The offset after its last record.
+    /// The offset after the segment's last record.
     pub end_offset: i64,
-    /// Bytes of its batches.
+    /// The size of the segment's batches, in bytes.
     pub bytes: u32,
-    /// Why it went.
+    /// Why the segment was deleted.
     pub reason: Reason,
 }
 
 /// What a round of retention did to one log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Retained {
-    /// What went, oldest first.
+    /// The deleted segments, oldest first.
     pub dropped: Vec<Dropped>,
-    /// Bytes that are due and are kept by the [`Hold`].
+    /// The bytes that are past the retention limits but are kept by the [`Hold`].
     pub held_bytes: u64,
 }
 
-/// How far the records of a log are from being dropped.
+/// How close the records of a log are to deletion by retention.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Outlook {
-    /// Something would go, were it not held.
+    /// Whether retention has segments to delete, if no hold keeps them.
     pub is_due: bool,
-    /// Records below this offset are due by size or time, or have come at least 80 % of the way; the log start offset
-    /// if there are none.
+    /// The records below this offset have reached at least 80 % of the size or time limit of retention. It is the log start
+    /// offset if there are no such records.
     pub near_until: i64,
-    /// When the first of those goes by `retention.ms`, in ms since 1970; `None` where only the size decides.
+    /// When the first records near deletion will exceed `retention.ms`, in ms since the Unix epoch; `None` if there are no such
+    /// records, or only the size limit applies.
     pub goes_at_ms: Option<i64>,
-    /// Where there are none, and as long as nothing happens to the log: before this time there are none; `i64::MAX` for
+    /// If no records are near deletion yet, the earliest time at which some will be, unless the log changes; `i64::MAX` for
     /// never.
     pub look_at_ms: i64,
 }
 
 impl Log {
-    /// What the policy will do next. Looks at the disk at most once for each segment, and not at all where nothing can
-    /// be due; allocates nothing.
+    /// Predicts what retention will delete next. Reads the disk at most once for each segment, and not at all if no segment can
+    /// be due. Allocates nothing.
     pub fn retention_outlook(&self, now_ms: i64) -> Result<Outlook, StorageError> {
         if let Some(tiering) = self.tiering() {
             return self.local_outlook(tiering, now_ms);
@@ -64,7 +65,8 @@ impl Log {
             _ => self.log_start_offset(),
         };
         let (mut goes_at_ms, mut look_at_ms) = (None, i64::MAX);
-        // Where compaction has left nothing of the first segment, those behind it wait for that one all the same.
+        // Only an empty active segment means an empty log. A first segment that compaction has emptied still counts, because
+        // later segments are deleted only after it.
         let is_empty = plan.start + 1 == segments.len() && segments[plan.start].end().size == 0;
         if config.delete && config.retention_ms >= 0 && !is_empty {
             let newest_ms = segments[plan.start].newest_ms()?;
@@ -74,12 +76,12 @@ impl Log {
         Ok(Outlook { is_due: plan.due > 0 || self.has_pending_removal(), near_until, goes_at_ms, look_at_ms })
     }
 
-    /// Drops the segments that are past `retention.ms`, `retention.bytes` or below the log start, as far as `hold` lets
-    /// it, and moves the log start with them. The rest of their files goes with [`crate::LogDir::purge`].
+    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, unless `hold` keeps them, and those below the log
+    /// start offset. Advances the log start offset past them. [`crate::LogDir::purge`] deletes their remaining files later.
     ///
-    /// Costs a look at memory where nothing is due. Otherwise it waits for a sync that is going on, and holds up appends
-    /// only while the list of segments is changed. A compaction goes on with what is left: if it gave up each time, it
-    /// would never come to the end of a large log.
+    /// If no segment is due, this only checks in-memory state. Otherwise it waits for a flush in progress, and blocks appends
+    /// only while the segment list is changed. A running compaction continues with the remaining segments: if it aborted each
+    /// time, it would never finish a large log.
     ///
     /// For a tiered log, see [`Log::set_tiering`].
     pub fn retain(&self, now_ms: i64, hold: Hold) -> Result<Retained, StorageError> {
@@ -92,7 +94,7 @@ impl Log {
             self.retry_removal()?;
             return Ok(Retained { dropped: Vec::new(), held_bytes: ahead.held_bytes });
         }
-        // Flushes and truncation use the files' names too.
+        // Take the flush lock, because flushes and truncations also access the segment files by name.
         let flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         self.check_writable()?;
@@ -101,7 +103,7 @@ impl Log {
         let plan = self.plan(&segments, &config, now_ms, &hold)?;
         let mut dropped = self.describe(&segments[..plan.drop], &segments, plan, &config, now_ms)?;
         if plan.drop == segments.len() && !unless_full(self.roll(&mut writer, &config))? {
-            // The active segment stays until there is room for the next one: the others make some.
+            // The disk is too full to roll, so keep the active segment for now. Deleting the other segments frees space.
             dropped.pop();
         }
         let _flushing = self.remove_front(writer, flushing, plan.drop)?;
@@ -115,7 +117,8 @@ impl Log {
         now_ms: i64,
         hold: &Hold,
     ) -> Result<Plan, StorageError> {
-        // Deleting a local segment by these rules would move the log start offset past the whole remote part.
+        // Disable size and time retention while records are only in tiered storage: deleting a local segment would move the log
+        // start offset past all of them.
         let keep_all = self.has_remote_part().then(|| LogConfig { delete: false, ..config.clone() });
         let config = keep_all.as_ref().unwrap_or(config);
         let bounds = Bounds { log_start: self.local_start_offset(), high_watermark: self.high_watermark(), now_ms };
@@ -123,7 +126,7 @@ impl Log {
             let end = segments[i].end();
             Facts { end: end.offset, size: end.size }
         };
-        // A segment goes when it is older than this: then, and only then, it is worth a closer look.
+        // A segment is deleted only if it is older than this time, so only then must its largest timestamp be verified.
         let horizon_ms = now_ms.saturating_sub(config.retention_ms);
         plan(segments.len(), facts, |i| segments[i].surely_newest_ms(horizon_ms), config, bounds, hold)
     }
@@ -151,7 +154,7 @@ impl Log {
         dropped.iter().enumerate().map(describe).collect()
     }
 
-    /// A segment with timestamps well in the future stays longer than its policy says: told once.
+    /// Warns, once per segment, if timestamps far in the future delay its deletion by retention.
     fn warn_of_future(&self, plan: Plan, now_ms: i64) -> Result<(), StorageError> {
         let segments = self.segments.load();
         let Some(segment) = plan.future.and_then(|at| segments.get(at)) else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! Rolling to the next segment, so that no append waits for it.
+//! Rolls a log to its next segment, with the slow work done off the append path.
 //!
 //! Under the append lock, a roll renames a prepared file and swaps the list of segments: a few system calls. [`Log::tend`] or the
 //! next flush does the rest: it writes the indexes and the snapshot of the rolled segment. [`Log::tend`] also creates and
@@ -24,11 +24,11 @@ use crate::times::newest_known;
 
 /// The file that becomes the next segment. Startup removes it because of its suffix.
 const NEXT: &str = "next-segment.tmp";
-/// The next segment is created when this many bytes are left, or half of a segment.
+/// The next segment's file is created when this many bytes are left in the active segment, or half of it if that is less.
 const AHEAD_MAX: u32 = 64 << 20;
-/// Smaller segments are for tests, and are not created in advance.
+/// The minimum segment size for creating the next file in advance. Smaller segments are only used in tests.
 const PREPARED_MIN: u32 = 1 << 20;
-/// Blocks that the next segment gets beforehand: this share of a segment, and no more than so many bytes.
+/// The next segment's file is preallocated with `segment.bytes` divided by this, and at most `RESERVED_MAX` bytes.
 const RESERVED_SHARE: u32 = 8;
 const RESERVED_MAX: u32 = 16 << 20;
 
@@ -41,10 +41,11 @@ pub(crate) struct Prepared {
 /// A rolled segment that is not synced yet.
 pub(crate) struct SealedFiles {
     pub(super) segment: Arc<Segment>,
-    /// Kept open since it was written, so that no write-back error can be missed. `None` if an earlier process wrote it.
+    /// The segment's data file, kept open since it was written so that no writeback error is missed. `None` if it was written
+    /// before the last startup.
     pub(super) file: Option<Arc<DataFile>>,
     pub(super) snapshot: PathBuf,
-    /// Empty if recovery has handled the snapshot.
+    /// The encoded producer snapshot at the segment's end. Empty if recovery has already handled the snapshot.
     snapshot_bytes: Vec<u8>,
 }
 
@@ -55,7 +56,7 @@ impl SealedFiles {
         SealedFiles { segment, file: None, snapshot, snapshot_bytes: Vec::new() }
     }
 
-    /// The same once the directory has another name, and the segment with it.
+    /// A copy of this entry for `segment`, after the partition's directory was renamed to `dir`.
     pub(super) fn in_directory(&self, dir: &Path, segment: &Arc<Segment>) -> SealedFiles {
         SealedFiles {
             segment: Arc::clone(segment),
@@ -65,8 +66,8 @@ impl SealedFiles {
         }
     }
 
-    /// Writes its snapshot and its index files, unless they are written. The caller holds the log's flush lock, as does every
-    /// thread that removes these files.
+    /// Writes the segment's producer snapshot and index files, unless they are already written. The caller holds the log's flush
+    /// lock, as does every thread that removes these files.
     pub(super) fn seal(&self, disk: &Disk) -> Result<(), StorageError> {
         if self.is_written() {
             return Ok(());
@@ -77,7 +78,7 @@ impl SealedFiles {
         self.segment.write_index_files()?;
         let file = self.file.as_ref().map_or_else(|| self.segment.data_file(), |file| Ok(Arc::clone(file)))?;
         file.set_len(disk, u64::from(self.segment.end().size))?;
-        self.segment.mark_sealed(); // from here on, a compaction may put another segment in its place
+        self.segment.mark_sealed(); // from here on, compaction may replace the segment
         Ok(())
     }
 
@@ -93,7 +94,7 @@ impl SealedFiles {
 }
 
 impl Log {
-    /// Whether [`Log::tend`] has work. Cheap enough for every append; `true` once for each cause.
+    /// Whether [`Log::tend`] has work. Cheap enough for every append. Clears the flag, so it returns `true` once per request.
     pub fn needs_tending(&self) -> bool {
         self.due.take_tending()
     }
@@ -107,7 +108,7 @@ impl Log {
             self.check_writable()?;
             (writer.sealed.clone(), writer.is_next_requested && writer.prepared.is_none())
         };
-        // First what producers would wait for.
+        // Prepare the next segment's file first, because producers would otherwise wait for its creation.
         let prepared = if wants_next { self.prepare().map(Some) } else { Ok(None) };
         self.extend_segment_list();
         ended.iter().try_for_each(|ended| ended.seal(&self.disk))?;
@@ -149,7 +150,8 @@ impl Log {
             && self.disk.set_name(&prepared.path, &path)?
         {
             let opened = self.disk.open_data(&path, false).inspect_err(|_| {
-                // A retry creates a new one. If this one cannot be removed, the retry fails, and no record is lost.
+                // Remove the file, so that a retry can create it. If the removal fails, the retry fails too, but no record is
+                // lost.
                 let _ = self.disk.remove_file(&path);
             });
             return Ok((opened?, prepared.blocks));
@@ -165,14 +167,14 @@ impl Log {
         }
     }
 
-    /// Starts the next segment at the log end. The old one's indexes and snapshot wait for [`Log::tend`] or the next flush, which
-    /// syncs them before it moves the recovery point. After an error, the active segment is unchanged.
+    /// Starts a new segment at the log end offset. The old segment's indexes and snapshot are written by [`Log::tend`] or the
+    /// next flush, which syncs them before it advances the recovery point. After an error, the active segment is unchanged.
     pub(super) fn roll(&self, writer: &mut Writer, config: &LogConfig) -> Result<(), StorageError> {
         let snapshot = encode_snapshot(&writer.producers);
         self.roll_with(writer, config, snapshot)
     }
 
-    /// The same, with what the snapshot of producers is to hold.
+    /// Like `roll`, but with the given encoded producer snapshot for the new segment's base offset.
     pub(super) fn roll_with(
         &self,
         writer: &mut Writer,
@@ -188,7 +190,8 @@ impl Log {
             End { offset: base, size: 0 },
             (OffsetIndex::default(), TimeIndex::default(), Vec::new()),
         );
-        // The steps that can fail without harm (too few descriptors, no space) come first.
+        // Do the steps that can fail (too few file descriptors, a full disk) first, while a failure still leaves the log
+        // unchanged.
         let old = Arc::clone(&writer.active);
         old.release_buffer()?;
         let file = old.data_file()?;
@@ -223,7 +226,7 @@ impl Log {
         Ok(())
     }
 
-    /// Whether the next batch belongs into a new segment.
+    /// Whether the log must roll to a new segment before this batch is appended.
     pub(super) fn must_roll(
         &self,
         writer: &mut Writer,
@@ -256,7 +259,7 @@ impl Log {
         Ok(age > segment_ms.saturating_sub(self.jitter(config, segment_ms, writer.active.base())))
     }
 
-    /// When the active segment got its first record. If that is unknown, as after a restart, when its file was created.
+    /// The time of the first append to the active segment. If that is unknown, as after a restart, the creation time of its file.
     pub(super) fn first_append_ms(&self, writer: &mut Writer, now_ms: i64) -> Result<i64, StorageError> {
         let since_ms = match writer.first_append_ms {
             Some(since_ms) if !writer.has_earlier_appends => since_ms,
@@ -266,7 +269,7 @@ impl Log {
         Ok(since_ms)
     }
 
-    /// A share of `segment.jitter.ms` that differs between partitions and segments, and is the same at every call.
+    /// A deterministic jitter below `segment.jitter.ms`, derived from the topic, the partition and the segment's base offset.
     fn jitter(&self, config: &LogConfig, segment_ms: i64, base: i64) -> i64 {
         let most = config.segment_jitter_ms.min(segment_ms);
         if most <= 0 {
@@ -289,7 +292,7 @@ fn index_is_full(active: &Segment, limit: usize) -> Result<bool, StorageError> {
 }
 
 impl Writer {
-    /// The max timestamp of the first batch of the active segment, which must have one. Reads the disk at most once.
+    /// The max timestamp of the active segment's first batch. The segment must not be empty. Reads the disk at most once.
     pub(super) fn first_timestamp(&mut self) -> Result<i64, StorageError> {
         if let Some(first) = self.first_timestamp {
             return Ok(first);

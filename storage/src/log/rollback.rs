@@ -8,11 +8,11 @@ use crate::segment::Segment;
 use crate::segment::scan::{Replay, as_storage};
 use crate::walk::{Step, Walker, Want};
 
-/// The offsets in the first window, and the factor by which each further window grows.
+/// The number of offsets in the first window that is scanned before the truncation point, and the growth factor of later windows.
 const WINDOW: i64 = 8;
 
-/// The producers at `offset`, which is at `position` in `segment`. `current` is their state at the end of `later`, the
-/// segments after it. `None` if the batches of `segment` do not determine them.
+/// The producer state at `offset`, which is at `position` in `segment`. `later` are the segments after it, and `current` is the
+/// state at the log end. `None` if the batches of `segment` are not enough to determine the state.
 pub(super) fn producers_at(
     current: &Producers,
     segment: &Segment,
@@ -47,7 +47,7 @@ pub(super) fn producers_at(
     Ok(rollback.finish())
 }
 
-/// Visits the headers of the batches between two positions, and whole markers.
+/// Visits the batches between two file positions. Reads control batches completely, and only the header of other batches.
 fn walk(segment: &Segment, from: u32, to: u32, mut visit: impl FnMut(&Step<'_>)) -> Result<(), StorageError> {
     let file = segment.open_read()?;
     let mut walker = Walker::new(&file, u64::from(from), u64::from(to), segment.base());

@@ -1,19 +1,20 @@
-//! The segments of a log at one moment.
+//! An immutable snapshot of a log's list of segments.
 
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
 use crate::segment::Segment;
 
-/// Never empty, and ordered by base offset. The last one is the active segment.
+/// The segments of a log: never empty, and ordered by base offset. The last one is the active segment.
 pub(super) struct Segments {
     all: Vec<Arc<Segment>>,
-    /// The positions of the rolled segments that may have aborted transactions. Only the active segment gains any.
+    /// The indexes in `all` of the rolled segments that may have aborted transactions. This can be cached, because only the
+    /// active segment gains aborted transactions.
     with_aborts: OnceLock<Box<[usize]>>,
 }
 
 impl Segments {
-    /// The positions of the segments that may have an abort marker at or after `offset`, ascending.
+    /// The list indexes of the segments that may have an abort marker at or after `offset`, ascending.
     pub(super) fn with_aborts_from(&self, offset: i64) -> impl Iterator<Item = usize> {
         let active = self.all.len() - 1;
         let rolled = if offset >= self.all[active].base() { &[][..] } else { self.rolled_with_aborts_from(offset) };
@@ -21,7 +22,7 @@ impl Segments {
     }
 
     fn rolled_with_aborts_from(&self, offset: i64) -> &[usize] {
-        // `has_txns` would wait for an index that is being rebuilt.
+        // Avoid `has_txns` here, because it would block while a transaction index is being rebuilt.
         let find = || (0..self.all.len() - 1).filter(|at| self.all[*at].txns_need_loading().is_some()).collect();
         let positions = self.with_aborts.get_or_init(find);
         &positions[positions.partition_point(|at| self.all[at + 1].base() <= offset)..]

@@ -1,4 +1,4 @@
-//! Keeps the [file of the log start offset](crate::log_start) up to date, and tracks which start is durable.
+//! Keeps the [file of the log start offset](crate::log_start) up to date, and tracks which log start offset is durable.
 
 use std::io::IoSlice;
 
@@ -8,8 +8,8 @@ use crate::error::StorageError;
 use crate::log_start::{LOG_START_FILE, decode_log_start, encode_log_start};
 
 impl Log {
-    /// Records below this offset stay deleted after a power failure. It reaches the log start offset with the next checkpoint
-    /// or [`Log::sync_log_start`]. Internal.
+    /// The durable log start offset: records below it stay deleted after a power failure. It catches up with the log start offset
+    /// at the next checkpoint or [`Log::sync_log_start`]. Internal.
     #[doc(hidden)]
     pub fn durable_log_start(&self) -> i64 {
         self.stored.durable_start().min(self.log_start_offset())
@@ -18,10 +18,12 @@ impl Log {
     /// Makes the result of [`Log::delete_records_before`] survive a power failure. Internal.
     ///
     /// # Errors
-    /// A full disk fails it if the start is within a segment, and removing the deleted segments frees no block for it.
+    /// Fails on a full disk if the log start offset is within a segment, and purging the deleted segments frees no space for the
+    /// file.
     #[doc(hidden)]
     pub fn sync_log_start(&self) -> Result<(), StorageError> {
-        // Before its first flush, a power failure can take the whole directory, and the journal restores only the records.
+        // Flush a new log first: a power failure could lose its whole directory, and the journal would restore only the records,
+        // not the log start offset.
         if self.durable_log_start() < self.log_start_offset() && self.writer.lock().fresh {
             self.flush()?;
         }
@@ -45,15 +47,15 @@ impl Log {
     pub(super) fn write_start_file(&self) -> Result<(), StorageError> {
         let (start, path) = (self.log_start_offset(), self.path.join(LOG_START_FILE));
         if self.needs_start_file() {
-            // In place, so that a power failure leaves the previous start or this one.
+            // Overwrite the file in place, so that a power failure leaves either the previous log start offset or the new one.
             let file = self.disk.open_data(&path, !self.disk.exists(&path)?)?;
             file.write_all_at(&self.disk, &mut [IoSlice::new(&encode_log_start(start))], 0)?;
         }
         Ok(())
     }
 
-    /// Lets a copy of the partition's directory keep the start. After a move or a restart, or from an earlier release, only the
-    /// checkpoint has it. The caller holds the flush lock.
+    /// Writes the log start offset file if it is missing or stale, so that a copy of the partition's directory keeps that offset.
+    /// After a move, a restart of the log or an upgrade, only the checkpoint has the offset. The caller holds the flush lock.
     pub(super) fn update_start_file(&self) -> Result<(), StorageError> {
         let start = self.log_start_offset();
         let stored = || self.disk.read_file(&self.path.join(LOG_START_FILE));
@@ -63,13 +65,14 @@ impl Log {
         Ok(())
     }
 
-    /// Whether neither the name of the first segment's file nor the head of a tiered partition shows the log start offset.
+    /// Whether the log start offset needs its own file, because neither the first segment's file name nor the partition's
+    /// metadata in tiered storage records it.
     fn needs_start_file(&self) -> bool {
         let is_within_segment = self.log_start_offset() > self.segments.load()[0].base();
         (is_within_segment || self.has_pending_removal()) && !self.has_remote_part()
     }
 
-    /// Precedes a restart of the log, which may lower its start.
+    /// Removes the log start offset file. Call it before the log restarts at another offset, which may lower its start.
     pub(super) fn remove_start_file(&self) -> Result<(), StorageError> {
         self.stored.set_synced_start(0);
         self.disk.remove_file(&self.path.join(LOG_START_FILE))

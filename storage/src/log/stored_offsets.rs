@@ -1,13 +1,14 @@
-//! The offsets of a log that its directory's checkpoint files and its own start file contain.
+//! Tracks which offsets of a log are stored in its directory's checkpoint files and in its own log start offset file.
 
 use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Release};
 
 use super::offsets::Offsets;
 
-/// A checkpoint may fail at any step. So the upper bound rises before its write, and the lower bounds only after its sync.
+/// Bounds on the offsets that are stored on disk. A checkpoint may fail at any step, so the upper bound is raised before the
+/// checkpoint is written, and the lower bounds only after it is synced.
 pub(crate) struct StoredOffsets {
-    /// An upper bound of the checkpointed recovery point; -1 if the file lacks the log.
+    /// An upper bound of the checkpointed recovery point; -1 if the checkpoint file has no entry for the log.
     recovery_point: AtomicI64,
     /// The high watermark in the last checkpoint since the log was opened, or -1.
     high_watermark: AtomicI64,
@@ -42,22 +43,23 @@ impl StoredOffsets {
         self.synced_start.store(offset, Release);
     }
 
-    /// The higher of the two stored log start offsets.
+    /// The higher of the log start offsets in the checkpoint and in the log's own synced file.
     pub(super) fn durable_start(&self) -> i64 {
         self.start.load(Acquire).max(self.synced_start.load(Acquire))
     }
 
-    /// Recovery ignores a snapshot above this offset.
+    /// The lower of the checkpointed high watermark and recovery point. Recovery ignores a recovery snapshot above it.
     pub(super) fn snapshot_limit(&self) -> i64 {
         self.high_watermark.load(Acquire).min(self.recovery_point())
     }
 
-    /// Whether the checkpointed recovery point and high watermark are above `offset`, and the start has reached the local one.
+    /// Whether the checkpointed recovery point and high watermark are above `offset`, and the checkpointed log start offset has
+    /// reached the local start offset.
     pub(crate) fn covers(&self, offset: i64, offsets: &Offsets) -> bool {
         self.floor.load(Acquire) > offset && self.start.load(Acquire) >= offsets.local_start()
     }
 
-    /// Reads `offsets` for a checkpoint that is about to be written. The caller holds the lock of the files.
+    /// Reads `offsets` for a checkpoint that is about to be written. The caller holds the lock of the checkpoint files.
     pub(crate) fn begin_checkpoint(&self, offsets: &Offsets) -> CheckpointEntry {
         let recovery_point = offsets.recovery_point();
         self.recovery_point.fetch_max(recovery_point, AcqRel);
@@ -69,7 +71,7 @@ impl StoredOffsets {
         CheckpointEntry { recovery_point, high_watermark, start, has_advanced }
     }
 
-    /// Follows the sync of that checkpoint.
+    /// Raises the lower bounds, after the checkpoint with `entry` was synced.
     pub(crate) fn finish_checkpoint(&self, entry: &CheckpointEntry) {
         self.floor.store(entry.recovery_point.min(entry.high_watermark), Release);
         self.start.store(entry.start, Release);
@@ -81,6 +83,6 @@ pub(crate) struct CheckpointEntry {
     pub(crate) recovery_point: i64,
     pub(crate) high_watermark: i64,
     pub(crate) start: i64,
-    /// [`StoredOffsets::finish_checkpoint`] will raise a lower bound.
+    /// Whether this checkpoint advances an offset, so that [`StoredOffsets::finish_checkpoint`] will raise a lower bound.
     pub(crate) has_advanced: bool,
 }

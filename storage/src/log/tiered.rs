@@ -1,4 +1,4 @@
-//! The log's side of tiered storage: local retention, rolling by age, and the restart at the tiered end.
+//! The log's side of tiered storage: local retention, rolling by age, and restarting a log at the end of its tiered records.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -20,13 +20,13 @@ use crate::tiering::{Boundary, Tiering};
 
 /// What local retention would do now.
 struct LocalPlan {
-    /// The segments that are past the local limits, whether or not they are tiered.
+    /// The segments that are past the local retention limits, whether or not they are uploaded.
     plan: Plan,
-    /// The limits, as a policy.
+    /// The log's configuration, with the local retention limits in place of the total ones.
     config: LogConfig,
     /// The number of segments to delete.
     delete: usize,
-    /// Only the active segment remains, and it is past the limits.
+    /// Whether to roll the active segment, because it is past the local retention limits and all other segments are deleted.
     rolls: bool,
 }
 
@@ -46,7 +46,7 @@ impl Log {
         self.tiering.load().as_deref().copied()
     }
 
-    /// Adds a tiered log to those that [`crate::LogDir::upload_candidates`] checks.
+    /// Queues the log for [`crate::LogDir::upload_candidates`], if it is tiered.
     pub(super) fn queue_for_upload(&self) {
         if self.tiering.load().is_some()
             && let Some(shared) = self.shared.upgrade()
@@ -61,9 +61,10 @@ impl Log {
         if tiering.upload_age_ms < 0 {
             return Ok(self.segments.load().last().is_some_and(|active| active.base() > next));
         }
-        // An append that holds the lock may be about to add the first record.
+        // If the lock is busy, check again later: an append may be about to add the segment's first record.
         let Some(mut writer) = self.writer.try_lock() else { return Ok(true) };
-        // Even if another replica has uploaded its records, because a later append to it would not queue the log.
+        // Keep checking a non-empty active segment even if another replica has uploaded its records, because a later append to it
+        // would not queue the log again.
         if writer.end.size > 0 {
             self.check_writable()?;
             let since_ms = self.first_append_ms(&mut writer, now_ms)?;
@@ -97,11 +98,12 @@ impl Log {
         Ok(segment.newest_ms()?.min(segment.modified_ms()?))
     }
 
-    /// [`Log::retention_outlook`] of a tiered log. No record is near its end, because the deleted ones stay readable.
+    /// [`Log::retention_outlook`] of a tiered log. It reports no records as near deletion, because locally deleted records stay
+    /// readable in tiered storage.
     pub(super) fn local_outlook(&self, tiering: Tiering, now_ms: i64) -> Result<Outlook, StorageError> {
         let segments = self.segments.load_full();
         let local = self.local_plan(&segments, tiering, now_ms)?;
-        // Segments that are due and wait for their upload need no timer: `set_tiering` reports the upload.
+        // Segments that are due but not yet uploaded need no timer: `set_tiering` queues a retention check after the upload.
         let next = segments.get(local.plan.due).filter(|next| next.end().size > 0 && tiering.local_retention_ms >= 0);
         let look_at_ms = match next {
             Some(next) => self.local_age_from(next)?.saturating_add(tiering.local_retention_ms),
@@ -129,19 +131,19 @@ impl Log {
                 && unless_full(self.roll(&mut writer, &config))?
             {
                 drop(writer);
-                self.queue_for_retention(); // another leader may have uploaded it already
+                self.queue_for_retention(); // another leader may have uploaded the rolled segment already
                 unless_full(self.tend())?;
             }
         }
         Ok(Retained { dropped, held_bytes: 0 })
     }
 
-    /// Drops all local records, and continues at the end of what is tiered, with the epochs and producers there. The
-    /// records from `log_start` up to that end are the log's remote part.
+    /// Drops all local records, and restarts the log at the end of the tiered records, with the leader epochs and producer state
+    /// at that offset. The records from `log_start` up to there are then only in tiered storage.
     ///
     /// # Errors
-    /// A leader epoch above `leader_epoch` has begun ([`Log::fence`]) or the producers are corrupt: nothing changes then. Or
-    /// the disk failed or is full.
+    /// Fails without a change if a leader epoch above `leader_epoch` has begun ([`Log::fence`]), or if the tiered producer
+    /// snapshot is corrupt. Also fails if the disk fails or is full.
     pub fn restart_at_tiered(&self, leader_epoch: i32, log_start: i64, end: &Boundary) -> Result<(), AppendError> {
         let producers = decode_snapshot(&end.producers).map_err(|error| {
             let reason = format!("the producers in tiered storage are corrupt: {error}");
@@ -164,7 +166,7 @@ impl Log {
             return Ok(self.cut_end(&mut writer, log_start, Some(log_start), reason)?);
         }
         if writer.end.offset >= end.offset || self.log_start_offset() > log_start {
-            // Otherwise a crash could leave records of another history after the tiered ones.
+            // Empty the log first. Otherwise a crash could leave diverged local records after the tiered ones.
             self.cut_end(&mut writer, log_start, Some(log_start), reason)?;
         }
         Ok(self.restart_with(&mut writer, LocalStart { offset: end.offset, log_start, epochs, producers }, reason)?)
@@ -176,8 +178,9 @@ impl Log {
             && self.producers().iter().any(|producer| producer.txn_start_offset.is_some_and(|first| first < offset))
     }
 
-    /// Appends the markers of the transactions that began below `tiered_end` and are open here. Only decided transactions
-    /// are tiered, so their markers were lost. `aborted` are those of the last tiered object; the others were committed.
+    /// Appends markers for the transactions that began below `tiered_end` and are still open in this log. Only completed
+    /// transactions are tiered, so their markers must have been lost. `aborted` lists the aborted transactions of the last tiered
+    /// object; all others were committed.
     pub fn end_tiered_transactions(
         &self,
         tiered_end: i64,
@@ -207,7 +210,7 @@ impl Log {
     }
 }
 
-/// Whether two histories have the same leader epochs, and so the same records, at these offsets.
+/// Whether two leader epoch histories agree at all `offsets`, which implies that their logs have the same records there.
 fn has_same_epochs(one: &Epochs, other: &Epochs, offsets: &Range<i64>) -> bool {
     let starts = one.entries().iter().chain(other.entries()).map(|entry| entry.start_offset);
     starts

@@ -1,10 +1,10 @@
 //! Truncation at either end of a log: DeleteRecords advances the log start offset, and truncation lowers the log end offset.
 //!
-//! Truncation shortens the segment's file in place. It copies the part that stays only if a reader holds the removed bytes
-//! (`segment/readers.rs`), or if no batch ends at the new log end offset. If there is no space for a new file, a follower
-//! continues with `full_disk`.
+//! Truncation shortens the segment's file in place. It copies the retained part to a new file only if a reader holds the removed
+//! bytes (`segment/readers.rs`), or if no batch ends at the new log end offset. If there is no disk space for a new file, a
+//! follower falls back to the `full_disk` module.
 //!
-//! The order is: keep the removed records ([`crate::discard`]), lower the recovery point, remove later segments, sync the
+//! The order is: set aside the removed records ([`crate::discard`]), lower the recovery point, remove later segments, sync the
 //! directory, shorten the file, sync it. The append lock is held throughout. The indexes are shortened in memory, and the
 //! producer state is rolled back from the batches around the offset (`producers/rollback.rs`).
 
@@ -33,7 +33,7 @@ use crate::segment::{End, ExclusiveTail, Segment};
 use crate::swap::remove_leftovers;
 use crate::walk::{WalkError, Walker, Want};
 
-/// The bytes per step when a prefix is copied.
+/// The chunk size for copying the retained part of a truncated segment, in bytes.
 const COPY_CHUNK: usize = 1 << 20;
 
 /// The most offsets that a segment can span.
@@ -49,33 +49,34 @@ struct Prefix {
     tail: Option<Part>,
     end: End,
     method: Method,
-    /// The indexes of what stays of `old`.
+    /// The indexes of the retained part of the truncated segment.
     indexes: (OffsetIndex, TimeIndex, Vec<AbortedTxn>),
-    /// Whether that time index is known to lack no batch.
+    /// Whether the time index in `indexes` is known to be complete.
     knows_times: bool,
-    /// The producers at `end`, unless they must be replayed from a snapshot.
+    /// The producer state at the new log end; `None` if it must be replayed from a snapshot.
     producers: Option<Producers>,
 }
 
 /// How a segment is shortened.
 enum Method {
-    /// With `ftruncate` on this descriptor, which was open before and so reports earlier write-back errors.
+    /// With `ftruncate` on this file descriptor. It was open before the truncation, so its sync reports earlier writeback errors.
     InPlace(Arc<DataFile>, ExclusiveTail),
-    /// By renaming this synced copy of the part that stays.
+    /// By renaming this synced copy of the retained part over the segment's file.
     Copy(PathBuf),
 }
 
-/// What a truncation leaves. It is prepared before anything changes, so that a full disk or a corrupt batch changes nothing.
+/// The part of a log that remains after a truncation. It is prepared first, so that a full disk or a corrupt batch fails the
+/// truncation before the log changes.
 enum Remains {
     Prefix(Box<Prefix>),
-    /// One new segment, whose empty file this is.
+    /// No record remains. Holds the path of the empty file for the one new segment.
     Nothing(PathBuf),
 }
 
 impl Log {
     /// Raises the log start offset to `offset` (-1: the high watermark), removes the segments entirely below it, and returns the
-    /// new start. It survives a kill at once, and a power failure after the next checkpoint. Waits for the disk if it removes
-    /// segments.
+    /// new log start offset. The change survives a process kill immediately, and a power failure after the next checkpoint. Waits
+    /// for the disk if it removes segments.
     pub fn delete_records_before(&self, offset: i64) -> Result<i64, DeleteRecordsError> {
         let flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
@@ -105,18 +106,18 @@ impl Log {
         Ok(wanted)
     }
 
-    /// Discards all records at and above `offset`, which stay in the log directory for a while. Slices that readers hold stay
-    /// valid. Within the remote part the producers are unknown, so an offset there empties the log, which then ends at its log
-    /// start offset.
+    /// Discards all records at and above `offset`; they are set aside in the log directory for a while. Slices that readers hold
+    /// stay valid. If `offset` is among the records that are only in tiered storage, the producer state there is unknown, so the
+    /// log is emptied and ends at its log start offset.
     ///
     /// # Errors
-    /// A full disk changes nothing. It fails a truncation that needs a new file: one that leaves no record, that removes
-    /// records which a reader holds, or that ends within a batch or within the compacted part of the log.
+    /// On a full disk, a truncation that needs a new file fails and changes nothing. It needs a new file if it leaves no record,
+    /// removes records that a reader holds, or ends within a batch or within the compacted part of the log.
     pub fn truncate_to(&self, offset: i64) -> Result<(), StorageError> {
         self.truncate_for(offset, Reason::Diverged)
     }
 
-    /// [`Log::truncate_to`] for any reason. Internal.
+    /// [`Log::truncate_to`] with the reason to record for the discarded records. Internal.
     #[doc(hidden)]
     pub fn truncate_for(&self, offset: i64, reason: Reason) -> Result<(), StorageError> {
         if offset >= self.log_end_offset() {
@@ -147,7 +148,7 @@ impl Log {
         self.restart_for(offset, start, Reason::Diverged)
     }
 
-    /// [`Log::restart_at`] for any reason. Internal.
+    /// [`Log::restart_at`] with the reason to record for the discarded records. Internal.
     #[doc(hidden)]
     pub fn restart_for(&self, offset: i64, start: i64, reason: Reason) -> Result<(), StorageError> {
         let _not_cleaning = self.pause_cleaning();
@@ -158,8 +159,8 @@ impl Log {
         self.cut_end(&mut writer, offset, Some(start.max(offset)), reason)
     }
 
-    /// Lets the log, which has left the journal, end at `offset`; with `start_over`, nothing is kept, and the log starts there.
-    /// A start below `offset` needs the `local-start` file.
+    /// Truncates the log to `offset`. The caller has called `leave_journal`. With `start_over`, all records are removed and its
+    /// value becomes the log start offset; a value below `offset` needs the `local-start` file.
     pub(super) fn cut_end(
         &self,
         writer: &mut Writer,
@@ -168,7 +169,7 @@ impl Log {
         reason: Reason,
     ) -> Result<(), StorageError> {
         writer.active.release_buffer()?;
-        // The next startup would replace the new records with the leftovers of a failed compaction.
+        // Remove the temporary files of a failed compaction, or the next startup would replace newly appended records with them.
         remove_leftovers(&self.disk, &self.path)?;
         let (remains, (reason, from), parts) = if let Some(start) = start_over {
             let (reason, from) = self.kept_by_restart(reason, start);
@@ -186,7 +187,7 @@ impl Log {
         self.discard_from(reason, (from, start_over.unwrap_or(0)), Records::Files(parts), shorten)
     }
 
-    /// Reduces the log to `remains`.
+    /// Applies a prepared truncation, after which the log consists of `remains`.
     fn shorten(
         &self,
         permit: &Permit<'_>,
@@ -212,20 +213,20 @@ impl Log {
             }
             Remains::Prefix(prefix) => self.keep_prefix(permit, writer, *prefix),
         });
-        // Once a segment is removed, the log cannot return to its former state.
+        // Once a segment is removed, the truncation cannot be undone, so any error takes the log directory offline.
         let done = replaced.and_then(|producers| self.reset_writer(writer, producers, offset, start_over.is_some()));
         done.inspect_err(|error| self.disk.take_offline(error))?;
         self.extend_segment_list();
         Ok(())
     }
 
-    /// Publishes the segments that a truncation has left, and syncs their names.
+    /// Publishes the segments that remain after a truncation, and syncs the partition's directory.
     fn install(&self, segments: Vec<Arc<Segment>>) -> Result<(), StorageError> {
         self.segments.store(Arc::new(segments.into()));
         self.disk.sync_dir(&self.path)
     }
 
-    /// Resets the writer to `offset`, the end of the installed segments.
+    /// Resets the writer's state after a truncation to `offset`, the new log end offset.
     fn reset_writer(
         &self,
         writer: &mut Writer,
@@ -263,7 +264,7 @@ impl Log {
         Ok(())
     }
 
-    /// Replays the producers at `offset` from the newest snapshot.
+    /// Rebuilds the producer state at `offset` by replaying the batches after the newest snapshot.
     fn reload_producers(
         &self,
         writer: &Writer,
@@ -280,8 +281,9 @@ impl Log {
         }
     }
 
-    /// The stored recovery point and log start offset must never be above the log end: recovery would treat that as corruption.
-    /// If the disk is too full to store them, only the recovery point in memory stays lower than necessary.
+    /// Lowers the checkpointed offsets before a truncation. Recovery treats a stored recovery point or log start offset above the
+    /// log end as corruption. If the disk is too full for the checkpoint, the only effect is that the in-memory recovery point
+    /// stays lower than necessary.
     fn lower_checkpoints(&self, offset: i64, start_over: Option<i64>) -> Result<(), StorageError> {
         let (start, local_start) = (self.log_start_offset(), self.local_start_offset());
         if let Some(start) = start_over {
@@ -291,11 +293,13 @@ impl Log {
         self.journal.note_truncation(offset);
         let Some(shared) = self.shared.upgrade() else { return Ok(()) };
         let stored = if self.log_end_offset() == 0 && start_over == Some(offset) {
-            // A new replica has nothing that a crash could bring back, and the name of its segment will show its start. A
-            // checkpoint for each would make the replacement of a disk quadratic.
+            // A new replica needs no checkpoint of its start offset: it has no records that a crash could restore, and its
+            // segment's file name records the start. One checkpoint per replica would make refilling a replaced disk take
+            // quadratic time.
             self.disk.sync_dir(self.disk.root()).and_then(|()| shared.lower_checkpoint(self, offset, false))
         } else {
-            // A start below the end is in the `local-start` file, so a restore does not write a checkpoint for each partition.
+            // A log start offset below the new log end is stored in the `local-start` file, so a restore from tiered storage
+            // needs no checkpoint for each partition.
             shared.lower_checkpoint(self, offset, start_over.is_some_and(|start| start >= offset))
         };
         stored
@@ -314,7 +318,7 @@ impl Log {
         Ok(aside)
     }
 
-    /// Nothing is kept: one new segment at `offset`.
+    /// Removes all segments, and installs the file `empty` as the only segment, with base offset `offset`.
     fn start_over(&self, permit: &Permit<'_>, offset: i64, empty: PathBuf) -> Result<(), StorageError> {
         self.remove_pending_files()?;
         for segment in self.segments.load().iter().rev() {
@@ -336,8 +340,8 @@ impl Log {
         Segment::active(disk, path, offset, capacity, End { offset, size: 0 }, Default::default())
     }
 
-    /// Prepares a truncation to `offset`; the log stays as it is. In a gap wider than a segment reaches, the log will end
-    /// earlier: there is no record in between.
+    /// Prepares a truncation to `offset` without changing the log. If `offset` is in a gap beyond the offset range of the
+    /// preceding segment, the log will end at that range's limit instead, which loses no record.
     fn prepare_prefix(&self, writer: &Writer, offset: i64) -> Result<Prefix, StorageError> {
         let mut kept = Vec::clone(&self.segments.load());
         let removed = kept.split_off(kept.partition_point(|s| s.base() < offset).max(1));
@@ -348,22 +352,25 @@ impl Log {
         let below = below(&old, &source, offset)?;
         let mut end = End { offset, size: below.size };
         let is_boundary = below.end == offset;
-        // Compaction deletes batches that the producer state still reflects. It never touches the active segment.
+        // Rolling back the producer state needs all its batches, and compaction may have deleted some. Compaction never touches
+        // the active segment.
         let may_be_compacted =
             || self.config.load().compact || self.shared.upgrade().is_none_or(|dir| dir.cleaned_offset(self).is_some());
         let producers = if is_boundary && (removed.is_empty() || !may_be_compacted()) {
-            // The removed batches may be corrupt. The replay from a snapshot does not read them.
+            // Ignore errors, because the removed batches may be corrupt. The fallback, a replay from a snapshot, does not read
+            // them.
             producers_at(&writer.producers, &old, &removed, (offset, end.size)).ok().flatten()
         } else {
             None
         };
-        // A filler cannot be written in place: after a crash before it, the log would end below its recovery point.
+        // Truncate in place only at a batch boundary. Elsewhere an empty filler batch must be appended, and a crash before its
+        // write would leave the log ending below its recovery point.
         let tail = if is_boundary { old.claim_tail(end.size, offset < self.high_watermark()) } else { None };
         let knows_times = tail.is_none() || old.leaves_complete_times();
         let (method, (index, times)) = match tail {
             Some(tail) => {
                 let indexes = old.indexes_below(end, below.last_position, self.config.load().index_interval_bytes)?;
-                // A segment that was rolled but not synced has handed its descriptor to the writer.
+                // The open file descriptor of a segment that was rolled but not synced is in `writer.sealed`.
                 let unsynced = writer.sealed.iter().find(|sealed| Arc::ptr_eq(&sealed.segment, &old));
                 let file = unsynced.and_then(|sealed| sealed.file.clone()).map_or_else(|| old.data_file(), Ok)?;
                 (Method::InPlace(file, tail), indexes)
@@ -385,7 +392,8 @@ impl Log {
         Ok(Prefix { kept, old, removed, tail, end, method, indexes: (index, times, txns), knows_times, producers })
     }
 
-    /// Writes the batches of `below` to the new file `aside`, syncs it, and returns its indexes. A filler moves `end`.
+    /// Writes the batches of `below` to the new file `aside`, syncs it, and returns its indexes. If an empty filler batch is
+    /// needed to reach `end.offset`, its size is added to `end.size`.
     fn write_copy(
         &self,
         old: &Segment,
@@ -397,8 +405,8 @@ impl Log {
         let copy = self.disk.open_data(aside, true)?;
         self.copy_prefix(source, &copy, below.size)?;
         if below.end < end.offset {
-            // Compaction dropped the batch that ended here, or a batch extends beyond. The file must still show where the
-            // log ends, because recovery takes a log that ends below its recovery point for corrupt.
+            // No batch ends at the new log end offset: compaction removed it, or a batch spans that offset. Write an empty filler
+            // batch up to it, because recovery treats a log that ends below its recovery point as corrupt.
             let filler = filler(below.end, end.offset - 1, below.leader_epoch);
             copy.write_all_at(&self.disk, &mut [std::io::IoSlice::new(&filler)], u64::from(end.size))?;
             end.size += filler.len() as u32;
@@ -408,7 +416,7 @@ impl Log {
         Ok((scan.index, scan.times))
     }
 
-    /// Removes the later segments and shortens the last one that stays. Returns the producers, if they are known.
+    /// Removes the later segments and shortens the last retained one. Returns the producer state at the new end, if it is known.
     fn keep_prefix(
         &self,
         permit: &Permit<'_>,
@@ -433,7 +441,7 @@ impl Log {
             new.set_knows_times();
         }
         segments.push(Arc::new(new));
-        // The names are synced first, so that no crash leaves a later segment or an old index next to the shortened file.
+        // Sync the directory first, so that no crash leaves a later segment or an old index next to the shortened file.
         self.install(segments)?;
         if let Method::InPlace(file, _) = &method {
             old.wait_for_reads();
@@ -461,13 +469,13 @@ impl Log {
 /// The batches of a segment that are entirely below an offset.
 struct Below {
     size: u32,
-    /// Where the last of them begins.
+    /// The file position of the last batch below the offset.
     last_position: u32,
-    /// Offset after the last of them.
+    /// The offset after the last of these batches.
     end: i64,
-    /// Leader epoch of the last of them; -1 if there is none.
+    /// The leader epoch of the last batch below the offset; -1 if there is none.
     leader_epoch: i32,
-    /// Base offset of the batch after them.
+    /// The base offset of the first batch that the truncation removes, if it is known.
     next: Option<i64>,
 }
 
@@ -479,12 +487,13 @@ fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, Stora
         let step = match walker.next(|_| Want::Header) {
             Ok(Some(step)) => step,
             Ok(None) => break,
-            // The first removed batch may be corrupt.
+            // The batches to keep are complete, so corruption in the first removed batch does not matter.
             Err(WalkError::Bad { .. }) if below.end == offset => break,
             Err(error) => return Err(as_storage(segment, error)),
         };
         if step.header.last_offset() >= offset {
-            // A corrupt base offset must not hide the records that are removed.
+            // Ignore offsets beyond the segment's end: a corrupt base offset must not keep the removed records from being set
+            // aside.
             below.next = Some(step.header.base_offset()).filter(|_| step.header.last_offset() < segment.end().offset);
             break;
         }

@@ -11,8 +11,8 @@ use crate::segment::Segment;
 /// One batch to append.
 #[derive(Debug, Clone)]
 pub struct Append<'a> {
-    /// The batch as it came. Its base offset and leader epoch are replaced on the way to the disk; its bytes are not
-    /// touched.
+    /// The batch as received. Its base offset and leader epoch are replaced in a copy of the header; these bytes are not
+    /// modified.
     pub batch: &'a Batch,
     /// Epoch of the leader that appends.
     pub leader_epoch: i32,
@@ -24,42 +24,43 @@ pub struct Append<'a> {
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Buffering {
-    /// It is written at once.
+    /// The append is written to the file immediately.
     Off,
-    /// It is written at once, and a copy stays in memory for the sync that follows.
+    /// The append is written to the file immediately, and a copy stays in the log's buffer for the next journal sync.
     Copied,
-    /// It may be written later, with others. Until it is [durable](super::Log::durable_offset), it does not survive the process,
-    /// so it must be neither acknowledged nor committed before that.
+    /// The append may stay in the log's buffer, to be written later with others. Until it is
+    /// [durable](super::Log::durable_offset), a process crash can lose it, so it must be neither acknowledged nor committed
+    /// before then.
     Deferred,
 }
 
 /// The result of one appended batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Appended {
-    /// Offset of its first record.
+    /// The offset of the batch's first record.
     pub base_offset: i64,
-    /// Offset of its last record.
+    /// The offset of the batch's last record.
     pub last_offset: i64,
-    /// The time given to its records, in ms; -1 unless the topic's timestamps are LogAppendTime.
+    /// The timestamp assigned to the batch's records, in ms; -1 unless the topic uses LogAppendTime.
     pub log_append_time: i64,
-    /// The log start offset at that moment.
+    /// The log start offset at the time of the append.
     pub log_start_offset: i64,
-    /// The batch had been appended before; the offsets are those it got then, and nothing was written.
+    /// Whether the batch duplicates an earlier one. If so, nothing was written, and the offsets are those of the original.
     pub duplicate: bool,
 }
 
 /// A record found by its timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimestampOffset {
-    /// Its offset.
+    /// The record's offset.
     pub offset: i64,
-    /// Its timestamp, in ms.
+    /// The record's timestamp, in ms.
     pub timestamp: i64,
-    /// The leader epoch of its batch; -1 if the batch has none.
+    /// The leader epoch of the record's batch; -1 if the batch has none.
     pub leader_epoch: i32,
 }
 
-/// Whole batches of one segment. The bytes are those of its memory map or its tail buffer, and keep that alive.
+/// Whole batches of one segment. The bytes point into the segment's memory map or tail buffer, and keep it alive.
 ///
 /// If a page of the map cannot be read, the log directory goes offline and the bytes become zeros. So they are valid only if
 /// [`LogDir::is_online`](crate::LogDir::is_online) still holds after they were used. An offline directory returns copies.
@@ -74,9 +75,8 @@ pub struct Slice {
 }
 
 impl Slice {
-    /// Reads the pages in, blocking, so that sending the bytes does not wait for the disk. That includes all pages which
-    /// [`Log::probably_cold`](super::Log::probably_cold) checks for the same read. A read error takes the
-    /// log directory offline.
+    /// Loads the slice's pages into memory, so that sending the bytes does not wait for the disk. Blocks. It loads all pages that
+    /// [`Log::probably_cold`](super::Log::probably_cold) checks for the same read. A read error takes the log directory offline.
     pub fn populate(&self) {
         if let Some((segment, offset, max_bytes)) = &self.source {
             segment.populate(*offset, self.bytes.len().max(*max_bytes));

@@ -8,7 +8,7 @@ use crate::epochs::Epochs;
 use crate::error::StorageError;
 use crate::producers::Before;
 
-/// The state before the batches that are staged now.
+/// The producer state and leader epochs from before the currently staged batches.
 #[derive(Default)]
 pub(crate) struct Undo {
     /// The earlier state of each staged batch's producer, oldest first.
@@ -18,7 +18,7 @@ pub(crate) struct Undo {
 }
 
 impl Undo {
-    /// To be called when the staged changes are written, or there are none.
+    /// Discards the saved state. Call it once the staged batches are written, or when none are staged.
     pub(super) fn clear(&mut self) {
         self.producers.clear();
         self.epochs = None;
@@ -31,15 +31,15 @@ impl Undo {
         self.producers.push(before);
     }
 
-    /// Keeps the first state only: it is what all staged batches started from.
+    /// Saves the leader epochs on the first call only, because a rollback restores the state before all staged batches.
     pub(super) fn keep_epochs(&mut self, epochs: &Epochs, is_dirty: bool) {
         self.epochs.get_or_insert_with(|| (epochs.clone(), is_dirty));
     }
 }
 
 impl Log {
-    /// Rolls back the staged batches: restores the writer, and truncates the file to the published end, beyond which no reader
-    /// goes. If that fails, the directory goes offline.
+    /// Rolls back the staged batches: restores the writer's state, and truncates the file to the published end, beyond which no
+    /// reader reads. If the truncation fails, the log directory goes offline.
     pub(super) fn undo_staged(&self, writer: &mut Writer) {
         let end = writer.active.end();
         writer.end = end;
@@ -67,7 +67,8 @@ impl Log {
     }
 
     fn cut_to_published(&self, writer: &Writer) -> Result<(), StorageError> {
-        // Staged bytes reach the file only after the buffered ones, which still need their preallocated blocks.
+        // While the buffer has unwritten bytes, no staged byte has reached the file. Truncating it then would free the
+        // preallocated blocks that the buffered bytes need.
         let file = writer.active.dirty_file().filter(|_| writer.active.unwritten().is_none());
         file.map_or(Ok(()), |file| file.set_len(&self.disk, u64::from(writer.end.size)))
     }

@@ -1,4 +1,4 @@
-//! What may be uploaded to tiered storage: rolled segments below the last stable offset, from any batch on.
+//! Selects the data to upload to tiered storage: rolled segments below the last stable offset. An upload can start at any batch.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -22,8 +22,9 @@ impl Log {
         uploadable(&segments, self.last_stable_offset()).last().map_or(0, |segment| segment.end().offset)
     }
 
-    /// The batches from the one with offset `from` to the end of their segment; `None` if that segment is active, or has
-    /// records at or above the last stable offset. A missing producer snapshot is rebuilt from the batches. Blocks.
+    /// The next upload: the batches from the one that contains `from` to the end of their segment. `None` if that segment is
+    /// active, or has records at or above the last stable offset. A missing producer snapshot is rebuilt from the batches.
+    /// Blocks.
     ///
     /// # Errors
     /// `from` is below the local start offset, the log is corrupt or was truncated meanwhile, or the disk failed.
@@ -40,7 +41,7 @@ impl Log {
             }
             Ok(None)
         })?;
-        // Last, because the local start offset rises before segments leave the list.
+        // Check the local start offset after the read, because it rises before segments are removed from the list.
         let local_start = self.local_start_offset();
         if from < local_start {
             return Err(self.not_readable(from, local_start, self.log_end_offset()));
@@ -104,8 +105,8 @@ impl Log {
         verified
     }
 
-    /// When the segment with the next record from `offset` on got its first append, in ms; where that is unknown, as for a
-    /// rolled segment, its last one. Blocks. Internal.
+    /// The time of the first append to the segment that has the next record at or after `offset`, in ms. If that is unknown, as
+    /// for a rolled segment, the file's modification time. Blocks. Internal.
     #[doc(hidden)]
     pub fn segment_written_ms(&self, offset: i64) -> Result<Option<i64>, StorageError> {
         self.with_segments(|segments| {
@@ -116,15 +117,15 @@ impl Log {
         })
     }
 
-    /// The leader epoch just below `end`, if every replica with these records has the same one there; otherwise -1. Where
-    /// compaction has removed the last batch, replicas that copied the log before and after that differ. Blocks.
+    /// The leader epoch at offset `end - 1`, if every replica with these records must agree on it; otherwise -1. If compaction
+    /// has removed the batch there, replicas that fetched the log before and after that compaction can disagree. Blocks.
     pub fn certain_epoch_before(&self, end: i64) -> i32 {
         let stored = self.read_copy(end - 1, 1, end).ok();
         let stored = stored.and_then(|batch| Some(Header::parse(batch.get(..HEADER_LEN)?).ok()?.leader_epoch()));
         self.epoch_at(end - 1).filter(|epoch| stored == Some(*epoch)).unwrap_or(-1)
     }
 
-    /// The bytes of the local batches from offset `tiered_end` on. Reads the disk only if that is within a segment.
+    /// The size of the local batches from offset `tiered_end` on. Reads the disk only if that offset is within a segment.
     pub fn untiered_bytes(&self, tiered_end: i64) -> Result<u64, StorageError> {
         self.with_segments(|segments| {
             let untiered = &segments[segments.partition_point(|segment| segment.end().offset <= tiered_end)..];

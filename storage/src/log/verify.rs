@@ -22,7 +22,7 @@ impl Log {
         let segments = self.segments.load_full();
         let segment = segments.iter().find(|segment| segment.end().offset > from && segment.end().size > 0);
         let Some(segment) = segment.filter(|_| from >= self.local_start_offset()) else { return Ok(None) };
-        // The leader epoch may have risen since the caller read it.
+        // Use the latest leader epoch as the limit, because it may have risen since the caller read `leader_epoch`.
         let end = segment.end();
         let max_epoch = leader_epoch.max(self.latest_epoch().unwrap_or(-1));
         let mut intact_until = from.max(segment.base());
@@ -43,24 +43,25 @@ impl Log {
 /// Advances `offset` over the intact batches below `end`.
 fn verify(segment: &Segment, end: End, max_bytes: usize, max_epoch: i32, offset: &mut i64) -> Result<(), StorageError> {
     let (file, from) = (segment.open_read()?, *offset);
-    // The batch before has the epoch that the first one must not fall below.
+    // Start one batch early, to check that the leader epoch of the first fetched batch does not decrease.
     let start = segment.walk_start((from - 1).max(segment.base()))?;
     let mut walker = Walker::new(&file, start.into(), end.size.into(), segment.base());
     let (mut bytes, mut previous_epoch) = (0, -1);
-    // Only its successor confirms the base offset of a batch after a gap, so `offset` stays before the gap until then.
+    // The base offset of a batch after an offset gap is confirmed only by the next batch, so `offset` stays before the gap until
+    // then.
     let mut next = from;
     loop {
         let step = walker.next(|header| if header.last_offset() < from { Want::Header } else { Want::Checked });
         let Some(step) = step.map_err(|error| as_storage(segment, error))? else { break };
         *offset = next;
-        // The read also depends on the batch at its limit.
+        // Stop only after reading the first batch past `max_bytes`, because a fetch also depends on that batch.
         if bytes > max_bytes {
             break;
         }
         segment.check_order(&step.header, step.position as u32, segment.base(), end)?;
         let epoch = step.header.leader_epoch();
         if step.header.last_offset() >= from {
-            // The checksum does not cover this field.
+            // Check the leader epoch explicitly, because the CRC does not cover it.
             if epoch > max_epoch || (0..previous_epoch).contains(&epoch) {
                 return Err(segment.corrupt(step.position, &format!("leader epoch {epoch} of a batch is out of order")));
             }

@@ -1,4 +1,4 @@
-//! A log's part in the work of the checkpointer: it reports its changes and its appended bytes, and takes recovery snapshots.
+//! A log's side of the background checkpointer: the log reports its changes and appended bytes, and takes recovery snapshots.
 
 use std::sync::{Arc, Weak};
 
@@ -7,13 +7,13 @@ use crate::error::StorageError;
 use crate::segment::Segment;
 use crate::segment::recovery_snapshot::{Captured, RECOVERY_SNAPSHOT};
 
-/// A log reports to its directory once in so many bytes. Fewer are not worth a sync.
+/// A log reports its appended bytes to the checkpointer in steps of this size. Fewer bytes are not worth a sync.
 const REPORTED_BYTES: u32 = 64 << 10;
 /// The least number of appended bytes between two recovery snapshots.
 const SNAPSHOT_INTERVAL: u64 = 4 << 20;
-/// A snapshot is at most this fraction of the bytes since the last one.
+/// A recovery snapshot is taken only after this many times its own size has been appended since the last one.
 const SNAPSHOT_SHARE: u64 = 32;
-/// About the size of a producer in a snapshot.
+/// The approximate size of one producer's entry in a snapshot, in bytes.
 const PRODUCER_BYTES: usize = 64;
 
 /// A recovery snapshot that is not written yet.
@@ -22,8 +22,8 @@ struct Snapshot {
     captured: Captured,
 }
 
-/// The unwritten snapshots of a log. Recovery ignores one above the checkpointed high watermark or recovery point, so each waits
-/// for both before it replaces the stored one.
+/// The unwritten recovery snapshots of a log. Recovery ignores a snapshot above the checkpointed high watermark or recovery
+/// point, so a snapshot replaces the stored one only after both have reached it.
 #[derive(Default)]
 pub(crate) struct PendingSnapshots {
     uncommitted: Option<Snapshot>,
@@ -35,15 +35,15 @@ impl PendingSnapshots {
         self.uncommitted.is_none() && self.committed.is_none()
     }
 
-    /// Precedes the write of the log's buffer for a flush.
+    /// Captures a recovery snapshot if one is due. Call it before the log's buffer is written for a flush.
     pub(crate) fn capture(&mut self, log: &Log) {
         self.uncommitted = self.uncommitted.take().or_else(|| log.capture_snapshot());
     }
 
-    /// Follows the flush, and precedes a checkpoint.
+    /// Marks a snapshot as committed once the high watermark has reached it. Call it after the flush and before a checkpoint.
     pub(crate) fn note_commits(&mut self, log: &Log) {
         for snapshot in [&mut self.uncommitted, &mut self.committed] {
-            // The log was truncated.
+            // Drop the snapshot if the log was truncated below it, or is no longer writable.
             snapshot.take_if(|it| it.captured.end.offset > log.flushed_offset() || log.check_writable().is_err());
         }
         if let Some(snapshot) = self.uncommitted.take_if(|it| it.captured.end.offset <= log.high_watermark()) {
@@ -51,11 +51,11 @@ impl PendingSnapshots {
         }
     }
 
-    /// Writes the snapshot that a checkpoint has covered, if there is one.
+    /// Writes the committed snapshot, if the checkpointed high watermark and recovery point have reached it.
     pub(crate) fn store(&mut self, log: &Log) {
         let checkpointed = log.stored.snapshot_limit();
         let Some(snapshot) = self.committed.take_if(|it| it.captured.end.offset <= checkpointed) else { return };
-        // Without it recovery only takes longer, and a failed disk reports itself.
+        // A missing snapshot only slows down recovery, and a disk failure is reported elsewhere.
         if let Err(error) = log.store_snapshot(&snapshot) {
             tracing::debug!(path = %log.path.display(), %error, "cannot write the recovery snapshot");
         }
@@ -63,7 +63,7 @@ impl PendingSnapshots {
 }
 
 impl Log {
-    /// Has the checkpointer flush the log, even if nothing is appended. Internal to Jackdaw.
+    /// Queues the log for a flush by the checkpointer, even if nothing was appended. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn flush_in_background(&self) {
         self.queue_for_flush(&mut self.writer.lock());
@@ -83,7 +83,8 @@ impl Log {
         self.writer.lock().is_queued = false;
     }
 
-    /// The bytes of an append that `is_buffered` go to the journal, so they count only to keep the recovery snapshot current.
+    /// Counts appended bytes for the checkpointer. Buffered appends are synced through the journal, so they are reported only
+    /// often enough to keep the recovery snapshot current.
     #[inline]
     pub(super) fn count_for_writeback(&self, writer: &mut Writer, bytes: u32, is_buffered: bool) {
         self.queue_for_flush(writer);
@@ -102,7 +103,7 @@ impl Log {
         }
     }
 
-    /// A snapshot at the log end, if enough was appended since the last one.
+    /// Captures a recovery snapshot at the log end, if enough bytes were appended since the last one.
     fn capture_snapshot(&self) -> Option<Snapshot> {
         let mut writer = self.writer.lock();
         let size = (writer.active.index_bytes() + PRODUCER_BYTES * writer.producers.len()) as u64;
@@ -115,9 +116,9 @@ impl Log {
         Some(Snapshot { segment: Arc::downgrade(&writer.active), captured })
     }
 
-    /// Replaces the stored snapshot, unless the segment of this one is no longer the active one.
+    /// Replaces the stored recovery snapshot, unless the new snapshot's segment is no longer the active segment.
     fn store_snapshot(&self, snapshot: &Snapshot) -> Result<(), StorageError> {
-        // Truncations and removals hold this lock.
+        // The flush lock excludes concurrent truncations and segment removals.
         let _flushing = self.flush_lock.lock();
         let (active, end) = (Arc::clone(&self.writer.lock().active), snapshot.captured.end.offset);
         if Arc::as_ptr(&active) != snapshot.segment.as_ptr() || end > self.flushed_offset() {
@@ -125,7 +126,7 @@ impl Log {
         }
         self.check_writable()?;
         let Some(bytes) = snapshot.captured.encode(&active)? else { return Ok(()) };
-        // Its name becomes durable with a later sync. Until then, a power failure leaves the last snapshot.
+        // A later directory sync makes the rename durable. Until then, a power failure leaves the previous snapshot.
         self.disk.replace_file(&self.path.join(RECOVERY_SNAPSHOT), &bytes)
     }
 }

@@ -19,7 +19,7 @@ fn what_a_new_leader_has_appended_is_not_cut_for_a_batch_of_the_last_one() {
     let flushing = log.hold_flushes();
     let late = std::thread::scope(|scope| {
         let late = scope.spawn(|| log.append_as_follower(4, std::slice::from_ref(&batch), 1));
-        // It is about to truncate, and waits for the flush.
+        // Wait until the follower's append is about to truncate the log. It then blocks on the locks that this test holds.
         while !log.compaction.must_abort() {
             std::thread::yield_now();
         }

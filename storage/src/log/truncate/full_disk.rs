@@ -1,6 +1,8 @@
-//! What a follower does when its truncation needs a new file that does not fit: it truncates to a nearby offset that needs none.
+//! The fallback for a follower whose truncation needs a new file on a full disk: it truncates to a nearby offset that needs no
+//! new file.
 //!
-//! That removes no record which the exact truncation keeps, and the follower's next fetch shows whether more must go.
+//! The fallback removes no record that the exact truncation would keep, and the follower's next fetch shows whether it must
+//! truncate further.
 
 use std::sync::Arc;
 
@@ -14,21 +16,22 @@ use crate::swap::remove_leftovers;
 use crate::walk::{Walker, Want};
 
 impl Log {
-    /// Does the part of [`Log::truncate_for`], or with `restarts` of [`Log::restart_for`], that needs no free space. Returns
+    /// Does as much of [`Log::truncate_for`] (with `restarts`, of [`Log::restart_for`]) as needs no free disk space. Returns
     /// whether the log became shorter. Internal.
     ///
-    /// The log ends after its last batch below `offset`. If none is to stay, the first one does, and the others free the space
-    /// for a new segment. A segment whose truncated bytes a reader holds stays whole.
+    /// The log is truncated after its last batch below `offset`. If all batches should be removed, the first one is kept, and
+    /// removing the others frees the space for a new segment. A segment is kept whole if a reader holds the bytes to be
+    /// truncated.
     #[doc(hidden)]
     pub fn truncate_in_place(&self, offset: i64, restarts: bool, reason: Reason) -> Result<bool, StorageError> {
-        // A copy that did not fit has marked the disk as full, although the discarded records may fit.
+        // Check the free space again: the failed segment copy marked the disk as full, but the discarded records may still fit.
         self.disk.probe_space();
         let _not_cleaning = self.pause_cleaning();
         let _not_journaled = self.leave_journal()?;
         let _flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         self.check_writable()?;
-        // Such a replica may be electable. As a leader with a shorter log, it would assign committed offsets again.
+        // Do not shorten this log: the replica may be eligible to lead, and as leader it would then reuse committed offsets.
         if restarts && reason == Reason::Diverged && offset <= writer.end.offset {
             return Ok(false);
         }
@@ -49,7 +52,8 @@ impl Log {
         Ok(false)
     }
 
-    /// Truncates to `end`. Before a `restart`, the records below that offset count as deleted by the leader.
+    /// Truncates to `end`. If this prepares a restart of the log at offset `restart`, the records below that offset count as
+    /// deleted by the leader.
     fn keep_below(
         &self,
         writer: &mut Writer,
@@ -83,7 +87,7 @@ fn first_batch_end(segments: &[Arc<Segment>], start: i64) -> Result<Option<i64>,
     Ok(None)
 }
 
-/// The offset after the last batch that lies wholly below `offset`; 0 if there is none.
+/// The offset after the last batch that is entirely below `offset`; 0 if there is none.
 fn last_batch_end(segments: &[Arc<Segment>], offset: i64) -> Result<i64, StorageError> {
     for segment in segments.iter().rev().filter(|segment| segment.base() < offset && segment.end().size > 0) {
         let reach = offset.min(segment.end().offset).min(segment.base() + REACH);
