@@ -90,12 +90,12 @@ pub struct Authentication {
 
 /// What one listener accepts.
 pub struct Door {
-    ways: Vec<Way>,
+    ways: Vec<EnabledMechanism>,
     kerberos: Option<Arc<Service>>,
 }
 
 /// One mechanism of a listener.
-struct Way {
+struct EnabledMechanism {
     accepted: Accepted,
     passwords: Passwords,
     keys: Option<Arc<KeySet>>,
@@ -121,7 +121,7 @@ impl Authentication {
                 }
                 Some(TokenRules::Unsecured(_)) | None => None,
             };
-            Way { passwords: Passwords::new(&accepted.users), accepted: accepted.clone(), keys }
+            EnabledMechanism { passwords: Passwords::new(&accepted.users), accepted: accepted.clone(), keys }
         };
         let doors = config.sasl.listeners.iter().map(|(name, ways)| {
             // Loading the configuration has reported any error.

@@ -92,7 +92,7 @@ impl Authorizer {
         let (registry, is_loaded) = self.acls(topics);
         let rules = registry.rules();
         let result = self.judge(rules, is_loaded, asker, action);
-        Said { asker, action, result, rules }.note();
+        AuditEntry { asker, action, result, rules }.note();
         result.0
     }
 
@@ -105,7 +105,7 @@ impl Authorizer {
         if !result.0 {
             result = self.judge(rules, is_loaded, asker, action);
         }
-        Said { asker, action, result, rules }.note();
+        AuditEntry { asker, action, result, rules }.note();
         result.0
     }
 
@@ -164,14 +164,14 @@ pub(crate) fn log_authenticated(principal: &Principal, host: IpAddr, listener: &
 }
 
 /// A line of the audit log, in the form of Kafka's `kafka.authorizer.logger`.
-struct Said<'a> {
+struct AuditEntry<'a> {
     asker: Asker<'a>,
     action: Action<'a>,
     result: AuthorizationResult,
     rules: &'a Index,
 }
 
-impl Said<'_> {
+impl AuditEntry<'_> {
     /// Denials and what administrators do are at INFO, all else at DEBUG.
     fn note(&self) {
         use Operation::{Alter, AlterConfigs, Create, CreateTokens, Delete};
@@ -183,7 +183,7 @@ impl Said<'_> {
     }
 }
 
-impl fmt::Display for Said<'_> {
+impl fmt::Display for AuditEntry<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Asker { principal, host, api_key } = self.asker;
         let api = match api_key {
@@ -215,7 +215,7 @@ impl fmt::Display for Said<'_> {
     }
 }
 
-impl Said<'_> {
+impl AuditEntry<'_> {
     /// An ACL that explains the result.
     fn rule(&self) -> Option<&Acl> {
         let Asker { principal, host, .. } = self.asker;

@@ -137,7 +137,7 @@ pub struct Partition {
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
     replicated_offset: AtomicI64,
     /// On a follower that has copied a compacted log: the state that lets it resume the copy under another leader.
-    copied: Mutex<Option<Box<resume::Copied>>>,
+    copied: Mutex<Option<Box<resume::CopyState>>>,
     /// On a leader: the next check for lagging followers includes this partition.
     is_lag_watched: AtomicBool,
     /// The leader epoch of the last handover; -1 if there was none.

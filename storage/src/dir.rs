@@ -64,7 +64,7 @@ use known_times::read_known_times;
 pub(crate) use lost_logs::LOST_LOGS;
 pub use lost_logs::LogOrigin;
 use lost_logs::LostLogs;
-use retention_schedule::Agenda;
+use retention_schedule::RetentionSchedule;
 pub(crate) use shared::Shared;
 pub use startup::{LoadedLog, RecoveryProgress};
 use startup::{load_all, read_meta};
@@ -136,7 +136,7 @@ impl LogDir {
             to_roll: Mutex::default(),
             to_upload: Mutex::default(),
             to_compact: Mutex::default(),
-            agenda: Agenda::default(),
+            agenda: RetentionSchedule::default(),
             cleaned: Default::default(),
             found_damage: Default::default(),
             suspects,

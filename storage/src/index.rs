@@ -5,7 +5,7 @@ mod time;
 mod txn;
 
 pub(crate) use offset::{
-    OffsetIndex, Place, ceiling_by_offset_in, entries_of, floor_by_offset_in, floor_by_position_in,
+    IndexEntry, OffsetIndex, ceiling_by_offset_in, entries_of, floor_by_offset_in, floor_by_position_in,
 };
 pub(crate) use time::{TimeEntry, TimeIndex};
 pub use txn::AbortedTxn;

@@ -50,7 +50,7 @@ pub(crate) use policy::{TailSize, Urgency, is_worth_journaling};
 pub(crate) use replay::replay;
 pub(crate) use rule::ReplayRule;
 pub use scan::JournalFlaw;
-pub(crate) use scan::{FrameId, Scanned, scan};
+pub(crate) use scan::{FrameId, ScanOutcome, scan};
 
 /// The names of the two journal files.
 #[doc(hidden)]
@@ -78,7 +78,7 @@ pub(crate) type Key = (Arc<str>, i32);
 pub(crate) type FlushLogs<'a> = &'a dyn Fn(&[(Key, i64)]) -> Result<(), StorageError>;
 
 /// The range of one log that a journal file holds, and the number of the log's last frame.
-struct Held {
+struct JournaledRange {
     /// From the base offset of the first journaled segment to the offset after the last journaled record.
     offsets: Range<i64>,
     last_frame: u64,
@@ -86,7 +86,7 @@ struct Held {
 
 /// The state of one of the two journal files.
 #[derive(Default)]
-struct Half {
+struct FileState {
     /// `None` until the file is created, and if the disk had no space for it.
     file: Option<Arc<JournalFile>>,
     len: u64,
@@ -97,14 +97,14 @@ struct Half {
     /// Where the next frame begins.
     position: u64,
     /// The logs that may have valid entries in this file.
-    logs: HashMap<Key, Held>,
+    logs: HashMap<Key, JournaledRange>,
     /// The clock period in which the file got its first frame; `None` if it has no frames.
     first_period: Option<u32>,
     /// The file accepts no more frames until it is reused.
     is_closed: bool,
 }
 
-impl Half {
+impl FileState {
     fn is_open(&self) -> bool {
         self.file.is_some() && !self.is_closed
     }
@@ -139,7 +139,7 @@ impl Half {
 
 #[derive(Default)]
 struct State {
-    halves: [Half; 2],
+    halves: [FileState; 2],
     /// The highest sequence number so far.
     sequence: u64,
     /// A frame was written since the last [`Journal::is_idle`].
@@ -148,11 +148,11 @@ struct State {
 
 impl State {
     /// The index of the matching file with the lowest sequence number.
-    fn earliest(&self, matches: impl Fn(&Half) -> bool) -> Option<usize> {
+    fn earliest(&self, matches: impl Fn(&FileState) -> bool) -> Option<usize> {
         (0..2).filter(|at| matches(&self.halves[*at])).min_by_key(|at| self.halves[*at].sequence)
     }
 
-    fn held<'a>(&'a self, log: &'a Key) -> impl Iterator<Item = &'a Held> {
+    fn held<'a>(&'a self, log: &'a Key) -> impl Iterator<Item = &'a JournaledRange> {
         self.halves.iter().filter_map(|half| half.logs.get(log))
     }
 }
@@ -190,7 +190,7 @@ impl Journal {
     /// open.
     pub(crate) fn frame_capacity(&self) -> usize {
         let state = self.state.lock();
-        if self.max_len > BLOCK as u64 && !state.halves.iter().all(Half::is_open) {
+        if self.max_len > BLOCK as u64 && !state.halves.iter().all(FileState::is_open) {
             self.untended.store(true, Ordering::Release);
         }
         let len = state.halves.iter().filter(|half| half.is_open()).map(|half| half.limit).min();
@@ -222,7 +222,7 @@ impl Journal {
         let last_frame = self.frames.fetch_add(1, Ordering::Relaxed) + 1;
         // Record the logs before the write, because even a failed write may leave the whole frame in the file.
         for (key, offsets) in logs {
-            let held = half.logs.entry(key).or_insert(Held { offsets: offsets.clone(), last_frame });
+            let held = half.logs.entry(key).or_insert(JournaledRange { offsets: offsets.clone(), last_frame });
             (held.offsets.end, held.last_frame) = (offsets.end, last_frame);
         }
         let written = half.append(disk, &file, frame.salted(half.salt));
@@ -238,9 +238,9 @@ impl Journal {
     }
 
     /// Selects the file for a frame of `len` bytes, and closes each file that has no space for it.
-    fn half_for<'a>(&self, state: &'a mut State, len: u64) -> Option<&'a mut Half> {
+    fn half_for<'a>(&self, state: &'a mut State, len: u64) -> Option<&'a mut FileState> {
         loop {
-            let at = state.earliest(Half::is_open)?;
+            let at = state.earliest(FileState::is_open)?;
             if state.halves[at].position + len <= state.halves[at].limit {
                 return Some(&mut state.halves[at]);
             }
@@ -307,7 +307,7 @@ impl Journal {
     /// Whether the journal has frames, but has received none since the last call.
     pub(crate) fn is_idle(&self) -> bool {
         let mut state = self.state.lock();
-        !std::mem::take(&mut state.is_used) && state.halves.iter().any(Half::has_frames)
+        !std::mem::take(&mut state.is_used) && state.halves.iter().any(FileState::has_frames)
     }
 
     /// The number of frames so far.
@@ -351,17 +351,22 @@ impl Journal {
 
     /// Flushes the logs of every file that has frames, and resets those files for reuse.
     pub(crate) fn empty(&self, disk: &Disk, flush: FlushLogs<'_>) -> Result<(), StorageError> {
-        self.renew_where(disk, flush, Half::has_frames)
+        self.renew_where(disk, flush, FileState::has_frames)
     }
 
     /// Flushes the journaled logs and removes the files. No file is created while the directory is closing.
     pub(crate) fn close(&self, disk: &Disk, flush: FlushLogs<'_>) -> Result<(), StorageError> {
-        self.renew_where(disk, flush, Half::has_traces)
+        self.renew_where(disk, flush, FileState::has_traces)
     }
 
     /// Renews the files that `matches` accepts, the earlier one first. If `matches` accepts the later of two files with frames,
     /// it must accept the earlier one too.
-    fn renew_where(&self, disk: &Disk, flush: FlushLogs<'_>, matches: fn(&Half) -> bool) -> Result<(), StorageError> {
+    fn renew_where(
+        &self,
+        disk: &Disk,
+        flush: FlushLogs<'_>,
+        matches: fn(&FileState) -> bool,
+    ) -> Result<(), StorageError> {
         let (_tending, state) = (self.tending.lock(), self.state.lock());
         let Some(at) = state.earliest(matches) else { return Ok(()) };
         self.renew(disk, flush, state, at)?;
@@ -405,8 +410,15 @@ impl Journal {
             disk.write_file(&disk.root().join(JOURNAL_MARKS[at]), &[])?;
             disk.sync_dir(disk.root())?;
         }
-        self.state.lock().halves[at] =
-            Half { file: Some(file), len: new_len, limit, salt, sequence, position: BLOCK as u64, ..Half::default() };
+        self.state.lock().halves[at] = FileState {
+            file: Some(file),
+            len: new_len,
+            limit,
+            salt,
+            sequence,
+            position: BLOCK as u64,
+            ..FileState::default()
+        };
         Ok(())
     }
 
@@ -421,7 +433,7 @@ impl Journal {
             drop(state);
             disk.sync_dir(disk.root())?;
         }
-        self.state.lock().halves[at] = Half::default();
+        self.state.lock().halves[at] = FileState::default();
         Ok(())
     }
 }

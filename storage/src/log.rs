@@ -81,7 +81,7 @@ pub(crate) use recent::period_at;
 use removal::Removal;
 use reservation::Reservation;
 pub use retain::{Dropped, Outlook, Retained};
-use roll::Prepared;
+use roll::PreparedSegmentFile;
 pub(crate) use roll::SealedFiles;
 use segments::Segments;
 use stored_offsets::StoredOffsets;
@@ -156,7 +156,7 @@ pub(crate) struct Writer {
     /// The segments that have rolled since the last flush, with the files to write and to sync.
     pub(crate) sealed: Vec<Arc<SealedFiles>>,
     /// The next segment's file, created in advance.
-    prepared: Option<Box<Prepared>>,
+    prepared: Option<Box<PreparedSegmentFile>>,
     /// Whether the creation of the next segment's file was already requested.
     is_next_requested: bool,
     /// The log's fence (the lowest accepted leader epoch), read once per append so that all its batches see the same value.

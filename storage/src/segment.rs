@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use crate::disk::{DataFile, Disk, Map, Slot, What};
 use crate::error::StorageError;
 use crate::index::{
-    AbortedTxn, OffsetIndex, Place, TimeIndex, floor_by_offset_in, floor_by_position_in, is_time_entry_due,
+    AbortedTxn, IndexEntry, OffsetIndex, TimeIndex, floor_by_offset_in, floor_by_position_in, is_time_entry_due,
 };
 use crate::names::{ABORT_FLAG, SEGMENT_FILES, deleted_path, file_name};
 
@@ -40,10 +40,10 @@ pub(crate) mod tail_buffer;
 mod txns;
 mod unmapped;
 
-use age::Age;
+use age::TimestampCache;
 use cache::Usage;
 pub(crate) use end::End;
-use end::{Published, relative};
+use end::{AtomicEnd, relative};
 use headers::Headers;
 pub(crate) use readers::ExclusiveTail;
 use readers::Readers;
@@ -69,7 +69,7 @@ enum MappedIndex {
 }
 
 /// Whole batches found in a segment.
-pub(crate) struct Found {
+pub(crate) struct FoundBatches {
     pub(crate) bytes: Bytes,
     pub(crate) first_offset: i64,
     /// The position of `bytes` in the segment file.
@@ -84,7 +84,7 @@ pub(crate) struct Segment {
     disk: Arc<Disk>,
     /// The length of the memory map while the segment is active. Appends never exceed it.
     capacity: AtomicU32,
-    end: Published,
+    end: AtomicEnd,
     readers: Readers,
     /// `mapped`, `file` and `buffer` are allocated at first use, because most partitions are idle.
     mapped: OnceLock<Arc<Slot<Mapped>>>,
@@ -105,7 +105,7 @@ pub(crate) struct Segment {
     sealed: AtomicBool,
     /// The index files were written or checked since startup.
     indexes_checked: AtomicBool,
-    age: Mutex<Age>,
+    age: Mutex<TimestampCache>,
     /// The segment's files were replaced or removed, so it must not open any file by name.
     gone: AtomicBool,
     /// Held while `gone` is set, and while the index files are rebuilt.
@@ -135,7 +135,7 @@ impl Segment {
             dir,
             disk,
             capacity: AtomicU32::new(capacity.max(end.size).max(1)),
-            end: Published::new(base, end),
+            end: AtomicEnd::new(base, end),
             readers: Readers::default(),
             mapped: OnceLock::new(),
             file: OnceLock::new(),
@@ -335,7 +335,7 @@ impl Segment {
         at_least_one: bool,
         upper_bound: i64,
         end: End,
-    ) -> Result<Option<Found>, StorageError> {
+    ) -> Result<Option<FoundBatches>, StorageError> {
         if offset >= end.offset || end.size == 0 {
             return Ok(None);
         }
@@ -373,7 +373,12 @@ impl Segment {
         }
         if first_last >= upper_bound || (first_size > max_bytes && !at_least_one) {
             self.note_read(&mapped, start, start);
-            return Ok(Some(Found { bytes: Bytes::new(), first_offset: offset, position: start, is_mapped: true }));
+            return Ok(Some(FoundBatches {
+                bytes: Bytes::new(),
+                first_offset: offset,
+                position: start,
+                is_mapped: true,
+            }));
         }
         let limit = u64::from(start) + max_bytes.max(first_size) as u64;
         let stop = if upper_bound >= end.offset && limit >= u64::from(end.size) {
@@ -383,7 +388,7 @@ impl Segment {
         };
         let bytes = mapped.data.slice(start as usize..stop as usize);
         self.note_read(&mapped, start, stop);
-        Ok(Some(Found { bytes, first_offset, position: start, is_mapped: true }))
+        Ok(Some(FoundBatches { bytes, first_offset, position: start, is_mapped: true }))
     }
 
     /// End of the last whole batch that ends at or below `limit` and is below `upper_bound`.
@@ -439,7 +444,7 @@ impl Segment {
     }
 
     /// Records an appended batch in the indexes. The caller decides whether an index entry is due.
-    pub(crate) fn note(&self, times: &mut TimeIndex, place: Place, max_timestamp: i64, add_entry: bool) {
+    pub(crate) fn note(&self, times: &mut TimeIndex, place: IndexEntry, max_timestamp: i64, add_entry: bool) {
         times.observe(max_timestamp, place.relative_offset);
         if add_entry {
             let index = self.index.load();

@@ -157,7 +157,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
     async fn new_client(&mut self, target: u64, node: &Peer) -> Line {
         let target = Target { id: target, address: self.address(target, node) };
-        let way = Way { target, directory: node.directory, network: self.clone() };
+        let way = MemberLink { target, directory: node.directory, network: self.clone() };
         Line { way: Arc::new(way), appends: JoinSet::new(), heartbeats: JoinSet::new() }
     }
 }
@@ -167,7 +167,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 /// openraft waits for the answer to an append no longer than for a heartbeat, and then sends it again. Members may be further
 /// apart: so what it gave up goes on here, and its answer is taken for that of the next one.
 pub(crate) struct Line {
-    way: Arc<Way>,
+    way: Arc<MemberLink>,
     appends: JoinSet<Appended>,
     /// Sent in place of a heavy append that is in flight.
     heartbeats: JoinSet<()>,
@@ -186,7 +186,7 @@ struct Appended {
 const HEAVY: usize = 64 << 10;
 
 /// The way to one member.
-struct Way {
+struct MemberLink {
     target: Target,
     /// As the log names it.
     directory: Option<DirectoryId>,
@@ -227,7 +227,7 @@ fn misfit() -> AskError {
     AskError::Unreachable(AnyError::error("unexpected response type"))
 }
 
-impl Way {
+impl MemberLink {
     fn route(&self) -> Route {
         let identities = &self.network.identities;
         let expects = identities.directory_of(self.target.id, self.directory);
@@ -395,7 +395,7 @@ impl Line {
     }
 }
 
-impl Way {
+impl MemberLink {
     /// Records that the member still followed when an append was `sent`, unless its response says otherwise.
     fn renew_lease(&self, response: &AppendEntriesResponse<u64>, sent: Instant) {
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {

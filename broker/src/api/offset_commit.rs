@@ -64,13 +64,13 @@ impl Handler for OffsetCommitRequest {
 fn relay(
     mut request: OffsetCommitRequest,
     mut response: OffsetCommitResponse,
-    places: Vec<Place>,
+    places: Vec<ResponseIndex>,
     ctx: &Context<'_>,
 ) -> Reply<OffsetCommitResponse> {
     fn codes(response: &OffsetCommitResponse) -> impl Iterator<Item = i16> {
         response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code)
     }
-    let allowed = |places: &[Place]| {
+    let allowed = |places: &[ResponseIndex]| {
         let topic = &request.topics[places[0].0];
         let partitions = places.iter().map(|(_, partition)| topic.partitions[*partition].clone()).collect();
         OffsetCommitRequestTopic::default().with_name(topic.name.clone()).with_partitions(partitions)
@@ -89,10 +89,13 @@ fn relay(
 }
 
 /// Where in the answer the verdict on an offset goes: topic and partition by position.
-type Place = (usize, usize);
+type ResponseIndex = (usize, usize);
 
 /// The answer with the verdict on partitions that do not exist, or that the client may not read, and what is left to commit.
-fn sort_out(request: &OffsetCommitRequest, ctx: &Context<'_>) -> (OffsetCommitResponse, Vec<CommitOffset>, Vec<Place>) {
+fn sort_out(
+    request: &OffsetCommitRequest,
+    ctx: &Context<'_>,
+) -> (OffsetCommitResponse, Vec<CommitOffset>, Vec<ResponseIndex>) {
     let (mut offsets, mut places) = (Vec::new(), Vec::new());
     let mut response = OffsetCommitResponse::default();
     let of_group = ctx.check(Operation::Read, ResourceType::Group, &request.group_id).map_err(|denied| denied.error);
@@ -128,7 +131,7 @@ fn sort_out(request: &OffsetCommitRequest, ctx: &Context<'_>) -> (OffsetCommitRe
 
 fn with_verdicts(
     mut response: OffsetCommitResponse,
-    places: &[Place],
+    places: &[ResponseIndex],
     verdicts: &[Result<(), GroupError>],
     version: i16,
 ) -> OffsetCommitResponse {

@@ -45,7 +45,7 @@ const PARTITION_BYTES: usize = 20;
 type Asked = Vec<TopicPartition>;
 type Fetched = Vec<(Arc<str>, i32, FetchedOffset)>;
 /// The same, with what the client may not know.
-type Told = Vec<(Arc<str>, i32, Result<FetchedOffset, ResponseError>)>;
+type FetchedPartitions = Vec<(Arc<str>, i32, Result<FetchedOffset, ResponseError>)>;
 
 impl Handler for OffsetFetchRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<OffsetFetchResponse> {
@@ -106,7 +106,7 @@ fn check_member(ctx: &Context<'_>, group: &OffsetFetchRequestGroup) -> Result<()
     admitted.map_err(|error| errors::group(&error).error)
 }
 
-fn topics_of_group(fetched: Told) -> Vec<OffsetFetchResponseTopics> {
+fn topics_of_group(fetched: FetchedPartitions) -> Vec<OffsetFetchResponseTopics> {
     let partition = |index, answer: PartitionAnswer| {
         OffsetFetchResponsePartitions::default()
             .with_partition_index(index)
@@ -144,7 +144,7 @@ fn one_group(request: &OffsetFetchRequest, ctx: &Context<'_>) -> Reply<OffsetFet
 }
 
 /// `error_code` is that of the whole group, for the version that has no other place for it.
-fn topics(fetched: Told, version: i16, error_code: i16) -> Vec<OffsetFetchResponseTopic> {
+fn topics(fetched: FetchedPartitions, version: i16, error_code: i16) -> Vec<OffsetFetchResponseTopic> {
     let partition = |index, answer: PartitionAnswer| {
         let code = if error_code == 0 { answer.error_code } else { error_code };
         let code = match version {
@@ -177,7 +177,7 @@ fn fetch(
     wanted: Option<Asked>,
     require_stable: bool,
     limit: Arc<Mutex<ResponseLimit>>,
-) -> Outcome<Result<Told, ResponseError>> {
+) -> Outcome<Result<FetchedPartitions, ResponseError>> {
     if let Err(denied) = ctx.check(Operation::Describe, ResourceType::Group, group) {
         return Outcome::Now(Err(denied.error));
     }
@@ -190,14 +190,14 @@ fn fetch(
         let told = seen.map(|(topic, index, offset)| (topic, index, Ok(offset)));
         let denied = denied.unwrap_or_default().into_iter();
         let denied = denied.map(|it| (it.topic, it.partition, Err(ResponseError::TopicAuthorizationFailed)));
-        let all: Told = told.chain(denied).collect();
+        let all: FetchedPartitions = told.chain(denied).collect();
         limit.lock().take(response_bytes(&all)).map_err(|too_large| too_large.consumer_error())?;
         Ok(all)
     })
 }
 
 /// The size of the offsets in a response, before their metadata is copied into it.
-fn response_bytes(offsets: &Told) -> usize {
+fn response_bytes(offsets: &FetchedPartitions) -> usize {
     let names: usize = offsets.chunk_by(|a, b| a.0 == b.0).map(|topic| topic[0].0.len()).sum();
     let partitions = offsets.iter().map(|(.., offset)| match offset {
         Ok(FetchedOffset::Committed(value)) => PARTITION_BYTES + value.metadata.len(),
@@ -339,7 +339,7 @@ impl From<Result<FetchedOffset, ResponseError>> for PartitionAnswer {
 
 /// Neighbours of one topic share its entry.
 fn by_topic<P, T>(
-    fetched: Told,
+    fetched: FetchedPartitions,
     partition: impl Fn(i32, PartitionAnswer) -> P,
     topic: impl Fn(&str, Vec<P>) -> T,
 ) -> Vec<T> {

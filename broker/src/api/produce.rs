@@ -91,9 +91,9 @@ struct Item {
 }
 
 /// The memory address of a partition, and the index of an item for it. Sorting these pairs gives the order of the appends.
-type Turn = (usize, usize);
+type AppendKey = (usize, usize);
 
-fn same_partition(a: &Turn, b: &Turn) -> bool {
+fn same_partition(a: &AppendKey, b: &AppendKey) -> bool {
     a.0 == b.0
 }
 
@@ -109,7 +109,7 @@ pub struct ProduceRun {
     items: Vec<Item>,
     batches: Vec<Batch>,
     /// `order` and `results` are scratch space for the current append. They are fields so that their allocations are reused.
-    order: Vec<Turn>,
+    order: Vec<AppendKey>,
     results: Vec<Result<Appended, AppendError>>,
     /// The last offset of each item's batch, or -1 if the batch was rejected.
     last_offsets: Vec<i64>,
@@ -123,7 +123,7 @@ pub struct ProduceRun {
     /// The indexes of the entries in `transactions` whose transaction is not yet open in their partition.
     unopened: Vec<usize>,
     /// The items that could not be appended without waiting for the disk, sorted by partition like `order`.
-    queued: Vec<Turn>,
+    queued: Vec<AppendKey>,
     /// The items that still need validation against their topic's schema policy.
     unvalidated: Vec<usize>,
     /// The previous run, while it waits for a disk, a transaction coordinator or schema validation.
@@ -294,7 +294,7 @@ impl ProduceRun {
             return Ok(());
         }
         self.rejections.end_run();
-        let answered = self.answer(&Asker { broker, connection }, answers);
+        let answered = self.answer(&ResponseEncoder { broker, connection }, answers);
         if self.outcomes.capacity() > KEPT_OUTCOMES {
             *self = ProduceRun { rejections: std::mem::take(&mut self.rejections), ..ProduceRun::default() };
             return answered;
@@ -311,7 +311,7 @@ impl ProduceRun {
         answered
     }
 
-    fn answer(&self, asker: &Asker<'_>, answers: &mut Answers) -> Result<(), String> {
+    fn answer(&self, asker: &ResponseEncoder<'_>, answers: &mut Answers) -> Result<(), String> {
         let _wakeups = Wakeups::delay();
         let (mut topics, mut outcomes) = (&self.topics[..], &self.outcomes[..]);
         let appended = self.last_offsets.iter().zip(&self.epochs);
@@ -364,7 +364,7 @@ impl ProduceRun {
                             fail(&mut own_outcomes[at], errors::not_durable(&error));
                         }
                         let mut out = Outgoing::default();
-                        let asker = Asker { broker: &broker, connection: &connection };
+                        let asker = ResponseEncoder { broker: &broker, connection: &connection };
                         match asker.write(correlation_id, version, &own_topics, &own_outcomes, throttle_ms, &mut out) {
                             Ok(()) => out,
                             Err(reason) => Outgoing::broken(reason),
@@ -401,7 +401,7 @@ impl ProduceRun {
         if broker.flushers().len() == 1 {
             order.chunk_by(same_partition).for_each(|group| self.append_together(broker, group, check, now_ms));
         } else {
-            let with_directory = |group: &'_ [Turn]| self.items[group[0].1].partition.directory_address();
+            let with_directory = |group: &'_ [AppendKey]| self.items[group[0].1].partition.directory_address();
             let mut groups: Vec<_> = order.chunk_by(same_partition).map(|it| (with_directory(it), it)).collect();
             groups.sort_by_key(|(directory, _)| *directory);
             for of_directory in groups.chunk_by(|a, b| a.0 == b.0) {
@@ -414,7 +414,7 @@ impl ProduceRun {
     }
 
     /// Appends the items of one partition.
-    fn append_together(&mut self, broker: &Broker, group: &[Turn], check: TxnCheck, now_ms: i64) {
+    fn append_together(&mut self, broker: &Broker, group: &[AppendKey], check: TxnCheck, now_ms: i64) {
         let Some(&(_, first)) = group.first() else { return };
         let mut results = std::mem::take(&mut self.results);
         let batches = self.batches_of(group);
@@ -429,13 +429,13 @@ impl ProduceRun {
         self.results = results;
     }
 
-    fn records<'a>(&self, group: &[Turn], batches: &'a [Batch], check: TxnCheck) -> Records<'a> {
+    fn records<'a>(&self, group: &[AppendKey], batches: &'a [Batch], check: TxnCheck) -> Records<'a> {
         let awaits_sync = group.iter().all(|&(_, item)| self.items[item].awaits_sync);
         Records { batches, origin: Origin::Client, check, awaits_sync }
     }
 
     /// The batches of one partition's items.
-    fn batches_of(&self, group: &[Turn]) -> Cow<'_, [Batch]> {
+    fn batches_of(&self, group: &[AppendKey]) -> Cow<'_, [Batch]> {
         let (&[(_, first), ..], &[.., (_, last)]) = (group, group) else { return Cow::Borrowed(&[]) };
         match &self.batches[first..=last] {
             in_a_row if in_a_row.len() == group.len() => Cow::Borrowed(in_a_row),
@@ -447,7 +447,7 @@ impl ProduceRun {
     fn settle_together(
         &mut self,
         broker: &Broker,
-        group: &[Turn],
+        group: &[AppendKey],
         epoch: i32,
         results: &mut Vec<Result<Appended, AppendError>>,
     ) {
@@ -653,12 +653,12 @@ fn known(version: i16, outcomes: &[PartitionResponse]) -> Cow<'_, [PartitionResp
 }
 
 /// The broker and connection that are needed to encode a response.
-struct Asker<'a> {
+struct ResponseEncoder<'a> {
     broker: &'a Arc<Broker>,
     connection: &'a Arc<ConnectionInfo>,
 }
 
-impl Asker<'_> {
+impl ResponseEncoder<'_> {
     fn write(
         &self,
         correlation_id: i32,

@@ -8,7 +8,7 @@ use jackdaw_security::sasl::scram::Credential;
 use jackdaw_security::sasl::{Mechanism, plain};
 use subtle::ConstantTimeEq;
 
-use super::{Authentication, Way};
+use super::{Authentication, EnabledMechanism};
 use crate::authorizer::shown;
 
 impl Authentication {
@@ -37,7 +37,7 @@ impl Authentication {
         Err(format!("listener {listener} has no PLAIN or SCRAM user \"{}\" with this password", shown(user)))
     }
 
-    fn is_password(&self, enabled: &Way, access: &Access, user: &str, password: &str) -> bool {
+    fn is_password(&self, enabled: &EnabledMechanism, access: &Access, user: &str, password: &str) -> bool {
         let mechanism = enabled.accepted.mechanism;
         let Some(hash) = mechanism.hash() else {
             let message = plain::message(user, &password.to_owned().into());

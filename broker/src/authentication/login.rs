@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 
 use super::confirm::NO_METADATA;
 use super::scram_credentials::Claim;
-use super::{Authentication, Door, Way};
+use super::{Authentication, Door, EnabledMechanism};
 use crate::authorizer::shown;
 
 /// A re-authentication that follows another one sooner is rejected: it could only keep the broker busy.
@@ -370,7 +370,7 @@ fn admit(claim: &Claim, who: &OnceLock<Authenticated>) -> Result<(), Refusal> {
     Err(Refusal::told(format!("Cannot change principals during re-authentication from {before}: {now}")))
 }
 
-impl Way {
+impl EnabledMechanism {
     /// Takes the first token of a login.
     fn first(&self, token: &[u8], authentication: &Authentication, access: &Access) -> Result<Step, Refusal> {
         match (self.accepted.mechanism.hash(), &self.accepted.tokens) {

@@ -17,7 +17,7 @@ fn a_denial_reads_as_in_kafkas_audit_log_and_forges_no_line() {
         permission: Permission::Deny,
     };
     let rules = &Index::new([&acl]);
-    let line = |basis| Said { asker, action, result: (false, basis), rules }.to_string();
+    let line = |basis| AuditEntry { asker, action, result: (false, basis), rules }.to_string();
     let begin = "Principal = User:eve\\nPrincipal = User:bob is Denied operation = WRITE from host = 10.0.0.1 on resource = \
                  TransactionalId:LITERAL:orders for request = Produce with resourceRefCount = 1 based on rule ";
     assert_eq!(line(Basis::Default), format!("{begin}DefaultDeny"));

@@ -72,7 +72,7 @@ pub(crate) trait Machine: Default + Send + 'static {
     /// The timers to set, or, without a time, to cancel: from now, in milliseconds.
     fn timers(effects: &mut Self::Effects) -> impl Iterator<Item = (Self::Timer, Option<u64>)>;
     /// Does what is left of the effects.
-    fn release(&self, effects: Self::Effects, place: Place<'_, Self>);
+    fn release(&self, effects: Self::Effects, place: ReleaseContext<'_, Self>);
     /// Whose timer it is.
     fn owner(timer: &Self::Timer) -> &str;
     /// A timer fired.
@@ -80,7 +80,7 @@ pub(crate) trait Machine: Default + Send + 'static {
 }
 
 /// Where the effects of a step are carried out.
-pub(crate) struct Place<'a, M: Machine> {
+pub(crate) struct ReleaseContext<'a, M: Machine> {
     /// Whose step it was.
     pub(crate) key: &'a str,
     pub(crate) cell: &'a Arc<Cell<M>>,

@@ -29,7 +29,7 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::batches;
-use super::machine::{Machine, Place, Unserved};
+use super::machine::{Machine, ReleaseContext, Unserved};
 use super::outcome::Outcome;
 use super::placement::partition_for;
 use super::timers::Timers;
@@ -307,7 +307,7 @@ impl<M: Machine> Shards<M> {
                 None => inner.timers.cancel(&timer),
             }
         }
-        let place = Place { key, cell, beside: &mut inner.beside, outside: &self.outside };
+        let place = ReleaseContext { key, cell, beside: &mut inner.beside, outside: &self.outside };
         inner.machine.release(effects, place);
         Ok(result)
     }

@@ -95,13 +95,13 @@ pub(super) enum Update {
 }
 
 /// A broker of the source by host and port, and one of its `num.replica.fetchers` fetchers.
-type Place = (Arc<str>, u16, usize);
+type FetcherId = (Arc<str>, u16, usize);
 
 /// A task that has ended.
 enum Done {
     Metadata(BTreeSet<Key>, Result<SourceMetadata, SourceError>),
-    Fetch(Place, Result<Response, SourceError>),
-    Job(Place, Finished),
+    Fetch(FetcherId, Result<Response, SourceError>),
+    Job(FetcherId, Finished),
     Audit(Arc<Led>, Next),
     Recheck(Arc<Led>, Result<i64, Next>),
     Deletions,
@@ -129,9 +129,9 @@ enum Resume {
 struct Entry {
     led: Arc<Led>,
     /// Its fetcher, and the leader epoch at the source.
-    route: Option<(Place, i32)>,
+    route: Option<(FetcherId, i32)>,
     /// The route with the highest leader epoch so far. A broker that has lost its controller keeps reporting an older one.
-    newest_route: Option<(Place, i32)>,
+    newest_route: Option<(FetcherId, i32)>,
     pause: Option<(Duration, Resume)>,
     failures: u32,
     corrupt_batches: u32,
@@ -156,7 +156,7 @@ pub(super) struct Copier {
     rate: u64,
     throttle: Throttle,
     entries: BTreeMap<Key, Entry>,
-    fetchers: HashMap<Place, Fetcher>,
+    fetchers: HashMap<FetcherId, Fetcher>,
     /// When each pause ends. An item is obsolete if its entry has another pause by then.
     pause_ends: BTreeSet<(Duration, Key)>,
     /// The random number of all backoffs, so that partitions that have failed together are retried together.
@@ -475,7 +475,7 @@ impl Copier {
         self.pause(key, pause, resume);
     }
 
-    fn receive(&mut self, place: &Place, result: Result<Response, SourceError>) {
+    fn receive(&mut self, place: &FetcherId, result: Result<Response, SourceError>) {
         let now = (self.now(), self.broker.clock.now_ms());
         let Some(fetcher) = self.fetchers.get_mut(place) else { return };
         let (bytes, failed) = fetcher.receive(result, &self.budget, &mut self.deletions, now);
@@ -487,7 +487,7 @@ impl Copier {
         }
     }
 
-    fn finish(&mut self, place: &Place, Finished { mut outcomes, received_ms, probe_bytes }: Finished) {
+    fn finish(&mut self, place: &FetcherId, Finished { mut outcomes, received_ms, probe_bytes }: Finished) {
         if self.rate > 0 {
             self.throttle.spend(probe_bytes);
         }
@@ -624,7 +624,7 @@ async fn read_delete_retention(broker: &Broker, source: &Source, partitions: &[A
 }
 
 /// The fetcher for a partition, and its leader epoch at the source.
-fn route(metadata: &SourceMetadata, led: &Led, fetchers: usize) -> Result<(Place, i32), String> {
+fn route(metadata: &SourceMetadata, led: &Led, fetchers: usize) -> Result<(FetcherId, i32), String> {
     let (name, (id, index)) = (led.partition.topic(), led.key());
     let topic = match metadata.topics.get(name) {
         Some(Ok(topic)) => topic,

@@ -204,14 +204,14 @@ pub(crate) struct Origin {
     pub(crate) most: Most,
 }
 
-struct Known {
+struct RegisteredConnection {
     vitals: Arc<Vitals>,
     origin: Origin,
 }
 
 #[derive(Default)]
 struct Connections {
-    by_id: BTreeMap<u64, Known>,
+    by_id: BTreeMap<u64, RegisteredConnection>,
     /// Connections that arrived above a limit and may come from a node. They do not count toward the limits until their first
     /// request identifies them.
     on_trial: BTreeSet<u64>,
@@ -339,7 +339,7 @@ impl Registry {
         } else {
             connections.try_out(id);
         }
-        connections.by_id.insert(id, Known { vitals: vitals.clone(), origin });
+        connections.by_id.insert(id, RegisteredConnection { vitals: vitals.clone(), origin });
         Ok((id, vitals))
     }
 
@@ -398,7 +398,7 @@ impl Registry {
     /// Removes a closed connection from the registry.
     pub(crate) fn leave(&self, id: u64) {
         let mut connections = self.connections.lock();
-        let Some(Known { origin, .. }) = connections.by_id.remove(&id) else { return };
+        let Some(RegisteredConnection { origin, .. }) = connections.by_id.remove(&id) else { return };
         connections.backlogs.remove(id);
         if !connections.on_trial.remove(&id) {
             give_back(&mut connections.per_listener, &origin.listener);

@@ -38,13 +38,13 @@ struct Reserve {
 impl Reserve {
     /// Reserves memory for a whole frame, so that it can complete without more. `None` if the frame exceeds a client's part of
     /// the reserve.
-    async fn take(&self, client: Client, permits: u32) -> Option<Taken> {
+    async fn take(&self, client: Client, permits: u32) -> Option<Grant> {
         if permits as usize > self.permits_per_client {
             return None;
         }
         let of_client = self.part_of(client).acquire_many_owned(permits).await.ok()?;
         let total = self.total.clone().acquire_many_owned(permits).await.ok()?;
-        Some(Taken::Beyond([Some(total), Some(of_client)]))
+        Some(Grant::Beyond([Some(total), Some(of_client)]))
     }
 
     fn part_of(&self, client: Client) -> Arc<Semaphore> {
@@ -81,18 +81,18 @@ impl RequestBudget {
         RequestBudget { within: Arc::new(Semaphore::new(permits)), beyond: Arc::new(Semaphore::new(1)), reserve }
     }
 
-    async fn take(self, permits: u32, client: Client, frame_bytes: usize) -> Option<Taken> {
+    async fn take(self, permits: u32, client: Client, frame_bytes: usize) -> Option<Grant> {
         // The semaphores are never closed, so acquiring cannot fail.
         tokio::select! {
             biased;
-            permit = self.within.acquire_many_owned(permits) => permit.ok().map(Taken::Within),
-            permit = self.beyond.acquire_owned() => permit.ok().map(|permit| Taken::Beyond([Some(permit), None])),
+            permit = self.within.acquire_many_owned(permits) => permit.ok().map(Grant::Within),
+            permit = self.beyond.acquire_owned() => permit.ok().map(|permit| Grant::Beyond([Some(permit), None])),
             Some(taken) = self.reserve.take(client, permits_for(frame_bytes)) => Some(taken),
         }
     }
 }
 
-enum Taken {
+enum Grant {
     Within(OwnedSemaphorePermit),
     /// Permits outside the budget, which cover the whole rest of the frame.
     Beyond(Excess),
@@ -101,7 +101,7 @@ enum Taken {
 /// Either the single permit to exceed the budget, or the permits of the reserve and of the client's part of the reserve.
 type Excess = [Option<OwnedSemaphorePermit>; 2];
 
-type Waiting = Pin<Box<dyn Future<Output = Option<Taken>> + Send>>;
+type Waiting = Pin<Box<dyn Future<Output = Option<Grant>> + Send>>;
 
 /// The part of the request budget that one connection holds. Dropping it releases the permits.
 #[derive(Default)]
@@ -141,8 +141,8 @@ impl Share {
         }
         if let Some(waiting) = &mut self.waiting {
             match ready!(waiting.as_mut().poll(cx)) {
-                Some(Taken::Within(permit)) => self.add(permit),
-                Some(Taken::Beyond(permit)) => self.beyond = Some(permit),
+                Some(Grant::Within(permit)) => self.add(permit),
+                Some(Grant::Beyond(permit)) => self.beyond = Some(permit),
                 None => {}
             }
             self.waiting = None;

@@ -11,12 +11,12 @@ use parking_lot::Mutex;
 pub(crate) struct SocketHandle(Mutex<Option<RawFd>>);
 
 /// A guard that keeps the descriptor in its handle. It must be dropped before the socket, whose number may be reused afterwards.
-pub(crate) struct Lent<'a>(&'a SocketHandle);
+pub(crate) struct DescriptorGuard<'a>(&'a SocketHandle);
 
 impl SocketHandle {
-    pub(crate) fn lend(&self, socket: RawFd) -> Lent<'_> {
+    pub(crate) fn lend(&self, socket: RawFd) -> DescriptorGuard<'_> {
         *self.0.lock() = Some(socket);
-        Lent(self)
+        DescriptorGuard(self)
     }
 
     pub(crate) fn shut_down(&self) {
@@ -27,7 +27,7 @@ impl SocketHandle {
     }
 }
 
-impl Drop for Lent<'_> {
+impl Drop for DescriptorGuard<'_> {
     fn drop(&mut self) {
         *self.0.0.lock() = None;
     }

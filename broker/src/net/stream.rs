@@ -17,7 +17,7 @@ use tokio_rustls::{TlsStream, server};
 
 use super::buffers;
 use super::outgoing::Outgoing;
-use super::tls::handshake_limit::{Next, Stranger};
+use super::tls::handshake_limit::{Next, PreAuthLimit};
 
 /// The size of a socket read once the peer is authenticated: several TLS records.
 const AHEAD_BYTES: usize = 64 * 1024;
@@ -44,7 +44,7 @@ impl Stream {
             let (socket, session) = stream.get_mut();
             // The peer may have sent application data directly after the handshake.
             let waiting = session.process_new_packets().map_or(0, |state| state.plaintext_bytes_to_read());
-            socket.stranger = Some(Stranger::at_login(longest, waiting));
+            socket.stranger = Some(PreAuthLimit::at_login(longest, waiting));
         }
         let mut stream = Stream::Tls(Box::new(TlsStream::Server(stream)));
         if longest.is_none() {
@@ -215,15 +215,15 @@ fn watch(stream: &mut server::TlsStream<ReadAhead>, said: usize, is_all: bool) -
     let Some(stranger) = &mut socket.stranger else { return Ok(()) };
     if !is_all {
         // An empty read makes rustls release the buffer of the last record. The next real read may come much later.
-        let _ = session.read_tls(&mut Nothing);
+        let _ = session.read_tls(&mut WouldBlockReader);
     }
     stranger.said(said, is_all).map_err(io::Error::other)
 }
 
 /// A reader that always returns `WouldBlock`.
-struct Nothing;
+struct WouldBlockReader;
 
-impl io::Read for Nothing {
+impl io::Read for WouldBlockReader {
     fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
         Err(io::ErrorKind::WouldBlock.into())
     }
@@ -270,7 +270,7 @@ pub(crate) struct ReadAhead {
     stream: TcpStream,
     ahead: BytesMut,
     /// The limits on the peer, until it is authenticated.
-    stranger: Option<Stranger>,
+    stranger: Option<PreAuthLimit>,
     /// Set while rustls may have copied slices of memory maps that were not checked for faults yet.
     faults: Option<MapFaults>,
 }
@@ -283,7 +283,7 @@ impl ReadAhead {
 
     /// Wraps an accepted connection, whose peer is not authenticated yet.
     pub(crate) fn taken(stream: TcpStream) -> ReadAhead {
-        ReadAhead { stranger: Some(Stranger::new()), ..ReadAhead::called(stream) }
+        ReadAhead { stranger: Some(PreAuthLimit::new()), ..ReadAhead::called(stream) }
     }
 
     fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {

@@ -31,7 +31,7 @@ use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream, rustls, server};
 use super::stream::{ReadAhead, Stream};
 use crate::spawn;
 use endpoint::Endpoint;
-use handshake_limit::TooMuch;
+use handshake_limit::LimitExceeded;
 
 /// A certificate that ends within this time is warned of, once an hour.
 const ENDS_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
@@ -66,9 +66,9 @@ pub struct Tls {
     /// None where their listeners have no TLS.
     brokers: Option<Arc<Dial>>,
     controllers: Option<Arc<Dial>>,
-    complaints: Arc<Complaints>,
+    complaints: Arc<LoggedFailures>,
     /// None where no listener has TLS.
-    greeters: Option<Greeters>,
+    greeters: Option<HandshakeThreads>,
     /// Empty during startup, when [`Tls::restore`] applies the settings.
     watched: OnceLock<Watched>,
 }
@@ -93,7 +93,7 @@ pub struct Dial(Target);
 
 enum Target {
     /// A node of this cluster, with the current settings of a listener name.
-    Node { endpoint: Arc<Endpoint>, complaints: Arc<Complaints> },
+    Node { endpoint: Arc<Endpoint>, complaints: Arc<LoggedFailures> },
     /// Another cluster, with a client's settings.
     OtherCluster(Dialer),
 }
@@ -117,7 +117,7 @@ pub(crate) enum Failure {
 
 impl Failure {
     pub(crate) fn of(error: &io::Error) -> Failure {
-        if let Some(too_much) = error.get_ref().and_then(|inner| inner.downcast_ref::<TooMuch>()) {
+        if let Some(too_much) = error.get_ref().and_then(|inner| inner.downcast_ref::<LimitExceeded>()) {
             return Failure::Refused(too_much.to_string());
         }
         let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
@@ -127,9 +127,9 @@ impl Failure {
 
 /// What was said of whom: the log has each thing once for each peer, however often it tries.
 #[derive(Default)]
-struct Complaints(Mutex<HashSet<(String, String)>>);
+struct LoggedFailures(Mutex<HashSet<(String, String)>>);
 
-impl Complaints {
+impl LoggedFailures {
     fn is_new(&self, peer: &str, reason: &str) -> bool {
         let mut known = self.0.lock();
         known.len() < limits::TLS_COMPLAINTS && known.insert((peer.to_owned(), reason.to_owned()))
@@ -147,7 +147,7 @@ impl Tls {
 
     /// The same, but a listener that is not `required` may be unusable for now: see [`Tls::restore`].
     pub(crate) fn load_with(config: &Config, required: impl Fn(&str) -> bool) -> Result<Tls, NoTls> {
-        let complaints = Arc::new(Complaints::default());
+        let complaints = Arc::new(LoggedFailures::default());
         let dialled = [config.inter_broker_listener_name.clone(), config.controller_listener_name()];
         let mut endpoints: HashMap<Arc<str>, Arc<Endpoint>> = HashMap::new();
         for listener in config.listeners_with_tls() {
@@ -158,7 +158,7 @@ impl Tls {
         let greeters = endpoints.keys().next().map(|listener| {
             let no_thread =
                 |error: io::Error| NoTls { listener: listener.to_string(), error: TlsError::Rustls(error.to_string()) };
-            Greeters::start().map_err(no_thread)
+            HandshakeThreads::start().map_err(no_thread)
         });
         let [brokers, controllers] = dialled.map(|name| {
             config.tls_of(&name)?;
@@ -394,13 +394,13 @@ impl Dial {
 
 /// Threads of their own for handshakes. The arithmetic of each takes as long as many requests, and a worker looks for what has arrived on
 /// other connections only after dozens of tasks: a crowd at the door would hold up everybody inside.
-struct Greeters(Option<Runtime>);
+struct HandshakeThreads(Option<Runtime>);
 
-impl Greeters {
-    fn start() -> io::Result<Greeters> {
+impl HandshakeThreads {
+    fn start() -> io::Result<HandshakeThreads> {
         let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2));
         let mut runtime = tokio::runtime::Builder::new_multi_thread();
-        runtime.worker_threads(threads).thread_name("greeter").build().map(|runtime| Greeters(Some(runtime)))
+        runtime.worker_threads(threads).thread_name("greeter").build().map(|runtime| HandshakeThreads(Some(runtime)))
     }
 
     async fn shake_hands(&self, stream: TcpStream, server: Arc<Server>) -> io::Result<server::TlsStream<ReadAhead>> {
@@ -417,7 +417,7 @@ impl Greeters {
     }
 }
 
-impl Drop for Greeters {
+impl Drop for HandshakeThreads {
     fn drop(&mut self) {
         // Where tasks run, nobody may wait for threads to end.
         if let Some(runtime) = self.0.take() {

@@ -115,16 +115,16 @@ impl Registration {
 /// Notifying and arming take the same lock, so either the read that follows the arming sees a change, or the
 /// notification sees the fetch.
 #[derive(Default)]
-pub(super) struct FetchWaiters(Mutex<Listed>);
+pub(super) struct FetchWaiters(Mutex<WaiterList>);
 
 #[derive(Default)]
-struct Listed {
+struct WaiterList {
     armed: Vec<Arc<Registration>>,
     /// The end offset and size of each append above the high watermark, in ascending order.
     uncommitted: VecDeque<(i64, usize)>,
 }
 
-impl Listed {
+impl WaiterList {
     fn notify(&mut self, bytes: usize) {
         self.notify_each(|_| bytes);
     }

@@ -9,7 +9,7 @@ const FLUSH_LOGS_MAX: usize = 64;
 
 /// The kind of job that a sync thread runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Turn {
+pub(super) enum SyncJob {
     /// Syncs all waiting logs through the journal. Only one such job runs at a time, so logs that are queued meanwhile share the
     /// next sync.
     Journal,
@@ -18,30 +18,30 @@ pub(super) enum Turn {
 }
 
 /// The logs that wait for a sync, and the number of jobs in flight.
-pub(super) struct Turns<T> {
+pub(super) struct FlushScheduler<T> {
     asked: Vec<T>,
     left: VecDeque<T>,
-    /// The number of jobs in flight, indexed by [`Turn`].
+    /// The number of jobs in flight, indexed by [`SyncJob`].
     under_way: [usize; 2],
 }
 
-impl<T> Default for Turns<T> {
-    fn default() -> Turns<T> {
-        Turns { asked: Vec::new(), left: VecDeque::new(), under_way: [0; 2] }
+impl<T> Default for FlushScheduler<T> {
+    fn default() -> FlushScheduler<T> {
+        FlushScheduler { asked: Vec::new(), left: VecDeque::new(), under_way: [0; 2] }
     }
 }
 
-impl<T> Turns<T> {
+impl<T> FlushScheduler<T> {
     pub(super) fn ask(&mut self, log: T) {
         self.asked.push(log);
     }
 
     /// The kinds of job that can start. The journal comes first, because requests wait for it.
-    fn possible(&self) -> impl Iterator<Item = Turn> {
-        let count = |turn: Turn| self.under_way[turn as usize];
+    fn possible(&self) -> impl Iterator<Item = SyncJob> {
+        let count = |turn: SyncJob| self.under_way[turn as usize];
         let turns = [
-            (Turn::Journal, !self.asked.is_empty() && count(Turn::Journal) == 0),
-            (Turn::Flush, !self.left.is_empty() && count(Turn::Flush) < SYNC_THREADS),
+            (SyncJob::Journal, !self.asked.is_empty() && count(SyncJob::Journal) == 0),
+            (SyncJob::Flush, !self.left.is_empty() && count(SyncJob::Flush) < SYNC_THREADS),
         ];
         turns.into_iter().filter_map(|(turn, may)| may.then_some(turn))
     }
@@ -57,11 +57,11 @@ impl<T> Turns<T> {
     }
 
     /// Starts the next job, and returns its kind and its logs.
-    pub(super) fn take(&mut self) -> Option<(Turn, Vec<T>)> {
+    pub(super) fn take(&mut self) -> Option<(SyncJob, Vec<T>)> {
         let turn = self.possible().next()?;
         let logs = match turn {
-            Turn::Journal => std::mem::take(&mut self.asked),
-            Turn::Flush => {
+            SyncJob::Journal => std::mem::take(&mut self.asked),
+            SyncJob::Flush => {
                 let share = self.left.len().div_ceil(SYNC_THREADS - self.under_way[turn as usize]);
                 self.left.drain(..share.min(FLUSH_LOGS_MAX)).collect()
             }
@@ -71,7 +71,7 @@ impl<T> Turns<T> {
     }
 
     /// Ends a job, and queues the logs in `left` for a flush.
-    pub(super) fn end(&mut self, turn: Turn, left: impl IntoIterator<Item = T>) {
+    pub(super) fn end(&mut self, turn: SyncJob, left: impl IntoIterator<Item = T>) {
         self.under_way[turn as usize] -= 1;
         self.left.extend(left);
     }

@@ -22,7 +22,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::commit_delay::CommitSyncs;
 use super::disk_queue::DiskQueue;
-use super::flush_scheduler::{Turn, Turns};
+use super::flush_scheduler::{FlushScheduler, SyncJob};
 use super::location::LogLocation;
 use super::workers::Workers;
 use super::{NotDurable, Partition, Wakeups, wakeups};
@@ -40,11 +40,11 @@ pub(super) struct SyncState {
 }
 
 /// A partition to sync, and the location of its log at the time of the request.
-type Wanted = (Arc<Partition>, Arc<LogLocation>);
+type SyncTarget = (Arc<Partition>, Arc<LogLocation>);
 
 #[derive(Default)]
-struct Asked {
-    turns: Turns<Wanted>,
+struct SyncQueue {
+    turns: FlushScheduler<SyncTarget>,
     /// The delayed syncs, as for `flush.ms`. The key is the monotonic time when each is due, and a counter that makes the key
     /// unique.
     later: BTreeMap<(Duration, u64), (Weak<Partition>, Weak<LogLocation>)>,
@@ -67,7 +67,7 @@ pub struct Flusher {
     consumer_read_at: Mutex<Option<Duration>>,
     is_degraded: AtomicBool,
     space: Mutex<Option<Space>>,
-    asked: Mutex<Asked>,
+    asked: Mutex<SyncQueue>,
     signal: Arc<Signal>,
     supervisor: Arc<Supervisor>,
     /// How long it took to make logs durable through the journal.
@@ -232,7 +232,7 @@ impl Flusher {
     }
 
     /// [`Flusher::ask`] for several logs at once, so that one sync of the journal covers them all.
-    fn ask_all(self: &Arc<Self>, logs: Vec<Wanted>) {
+    fn ask_all(self: &Arc<Self>, logs: Vec<SyncTarget>) {
         let mut asked = self.asked.lock();
         if asked.stopping {
             drop(asked);
@@ -247,7 +247,7 @@ impl Flusher {
     }
 
     /// Wakes or starts a sync thread if a job is ready. That thread wakes the next one after it has taken its job.
-    fn call_thread(self: &Arc<Self>, mut asked: MutexGuard<'_, Asked>) {
+    fn call_thread(self: &Arc<Self>, mut asked: MutexGuard<'_, SyncQueue>) {
         let ready = asked.turns.ready();
         if ready == 0 || asked.waking > 0 {
             return;
@@ -283,7 +283,7 @@ impl Flusher {
     }
 
     /// Queues the delayed syncs that are due, and returns the time until the next one.
-    fn queue_due(&self, asked: &mut Asked) -> Option<Duration> {
+    fn queue_due(&self, asked: &mut SyncQueue) -> Option<Duration> {
         loop {
             let next = asked.later.first_entry()?;
             let left = next.key().0.saturating_sub(self.clock.monotonic());
@@ -317,16 +317,16 @@ impl Flusher {
 
     fn run(self: &Arc<Self>) {
         while let Some((turn, wanted)) = self.next() {
-            let mut taken = Taken { flusher: self, turn, wanted, left: Vec::new() };
+            let mut taken = RunningJob { flusher: self, turn, wanted, left: Vec::new() };
             match turn {
-                Turn::Journal => taken.left = self.journal(&mut taken.wanted),
-                Turn::Flush => self.flush(&taken.wanted),
+                SyncJob::Journal => taken.left = self.journal(&mut taken.wanted),
+                SyncJob::Flush => self.flush(&taken.wanted),
             }
         }
     }
 
     /// Syncs the logs through the journal. Removes the logs that need a flush instead from `wanted`, and returns them.
-    fn journal(&self, wanted: &mut Vec<Wanted>) -> Vec<Wanted> {
+    fn journal(&self, wanted: &mut Vec<SyncTarget>) -> Vec<SyncTarget> {
         let (logs, frames) = (begin(wanted), self.dir.journal_frames());
         let (Journaled { done, mut left }, duration) =
             self.measure(wanted, || self.dir.journal(&logs), || self.dir.journal_frames() != frames);
@@ -339,7 +339,7 @@ impl Flusher {
         wanted.extract_if(.., |_| indexes.next().is_some_and(|at| left.binary_search(&at).is_ok())).collect()
     }
 
-    fn flush(&self, wanted: &[Wanted]) {
+    fn flush(&self, wanted: &[SyncTarget]) {
         let logs = begin(wanted);
         let (results, duration) = self.measure(wanted, || self.dir.flush_in_groups(&logs), || true);
         self.log_syncs.record(duration);
@@ -350,7 +350,7 @@ impl Flusher {
     /// one of these logs and `has_synced` returns true.
     fn measure<T>(
         &self,
-        wanted: &[Wanted],
+        wanted: &[SyncTarget],
         sync: impl FnOnce() -> T,
         has_synced: impl FnOnce() -> bool,
     ) -> (T, Duration) {
@@ -377,7 +377,7 @@ impl Flusher {
 
     /// Waits for the calling thread's next job. `None` if the thread must exit at shutdown; the busy threads finish any remaining
     /// work.
-    fn next(self: &Arc<Self>) -> Option<(Turn, Vec<Wanted>)> {
+    fn next(self: &Arc<Self>) -> Option<(SyncJob, Vec<SyncTarget>)> {
         let mut asked = self.asked.lock();
         loop {
             let until_due = self.queue_due(&mut asked);
@@ -401,7 +401,7 @@ impl Flusher {
 }
 
 /// Releases the lock, then wakes a parked thread. In the other order, that thread could preempt the caller and block on the lock.
-fn wake_one(mut asked: MutexGuard<'_, Asked>) {
+fn wake_one(mut asked: MutexGuard<'_, SyncQueue>) {
     let Some(thread) = asked.idle.pop() else { return };
     asked.waking += 1;
     drop(asked);
@@ -409,8 +409,8 @@ fn wake_one(mut asked: MutexGuard<'_, Asked>) {
 }
 
 /// Requests the syncs of these partitions at once, so that one sync of each journal covers them.
-pub(super) fn sync_together(partitions: impl IntoIterator<Item = Wanted>) {
-    let mut by_dir: Vec<Vec<Wanted>> = Vec::new();
+pub(super) fn sync_together(partitions: impl IntoIterator<Item = SyncTarget>) {
+    let mut by_dir: Vec<Vec<SyncTarget>> = Vec::new();
     for wanted in partitions {
         match by_dir.iter_mut().find(|logs| Arc::ptr_eq(&logs[0].1.flusher, &wanted.1.flusher)) {
             Some(logs) => logs.push(wanted),
@@ -423,16 +423,16 @@ pub(super) fn sync_together(partitions: impl IntoIterator<Item = Wanted>) {
 }
 
 /// The job that a sync thread is running. The job ends when this is dropped, also during a panic.
-struct Taken<'a> {
+struct RunningJob<'a> {
     flusher: &'a Flusher,
-    turn: Turn,
+    turn: SyncJob,
     /// The logs that this job syncs.
-    wanted: Vec<Wanted>,
+    wanted: Vec<SyncTarget>,
     /// The logs that the journal could not take, which need a flush.
-    left: Vec<Wanted>,
+    left: Vec<SyncTarget>,
 }
 
-impl Drop for Taken<'_> {
+impl Drop for RunningJob<'_> {
     fn drop(&mut self) {
         let mut asked = self.flusher.asked.lock();
         asked.turns.end(self.turn, self.left.drain(..));
@@ -446,14 +446,14 @@ impl Drop for Taken<'_> {
 }
 
 /// Returns the logs of a sync that is about to begin, and clears their request flags: later appends must request another sync.
-fn begin(wanted: &[Wanted]) -> Vec<Arc<Log>> {
+fn begin(wanted: &[SyncTarget]) -> Vec<Arc<Log>> {
     // Use a swap, not a store, so that the sync sees the appends of every request that set the flag.
     wanted.iter().for_each(|(_, location)| _ = location.sync.asked.swap(false, Ordering::AcqRel));
     wanted.iter().map(|(_, location)| location.log.clone()).collect()
 }
 
 /// Passes each sync result to its partition. A log that was moved meanwhile is synced again in its new directory.
-fn report(wanted: &[Wanted], results: Vec<(usize, Result<i64, StorageError>)>) {
+fn report(wanted: &[SyncTarget], results: Vec<(usize, Result<i64, StorageError>)>) {
     let _wakeups = Wakeups::delay();
     for (at, result) in results {
         let (partition, _) = &wanted[at];

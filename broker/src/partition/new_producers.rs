@@ -65,7 +65,7 @@ impl Capacity {
 
 /// The estimated number of producers of one principal.
 #[derive(Default)]
-struct Held {
+struct PrincipalProducers {
     total: usize,
     by_topic: HashMap<Arc<str>, usize>,
 }
@@ -75,7 +75,7 @@ struct Admissions {
     /// The number of producers admitted since startup.
     count: usize,
     capacity: Capacity,
-    by_principal: HashMap<Principal, Held>,
+    by_principal: HashMap<Principal, PrincipalProducers>,
 }
 
 #[derive(Default)]

@@ -17,7 +17,7 @@ use jackdaw_broker_core::fetch::session::Params;
 
 use super::Partition;
 use super::leader::Leader;
-use resume::{Copied, Resume, Source, latest_epochs};
+use resume::{CopyState, Resume, Source, latest_epochs};
 
 /// A copy may pause for this long, as when its broker restarts, however short the configured wait is.
 const MIN_COPY_PAUSE: Duration = Duration::from_secs(600);
@@ -110,7 +110,7 @@ impl Partition {
     pub(crate) fn resume_copy(&self, source: &Source, removal_offset: i64) -> Resume {
         let log = self.log();
         let offsets = log.log_start_offset()..log.log_end_offset();
-        let resume = |copied: &Copied| copied.resume(offsets, log.first_unstable_offset(), source, removal_offset);
+        let resume = |copied: &CopyState| copied.resume(offsets, log.first_unstable_offset(), source, removal_offset);
         self.copied.lock().as_deref().map_or(Resume::StartOver, resume)
     }
 
@@ -118,7 +118,7 @@ impl Partition {
     /// offset range.
     pub(crate) fn extend_copy(&self, before: std::ops::Range<i64>, source: Source, end_offset: i64) {
         let mut copied = self.copied.lock();
-        *copied = Copied::extend(copied.as_deref(), before, source, end_offset).map(Box::new);
+        *copied = CopyState::extend(copied.as_deref(), before, source, end_offset).map(Box::new);
     }
 
     /// On a follower: shortens the state of its copy to the log end offset, after a truncation.

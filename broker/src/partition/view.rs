@@ -83,7 +83,7 @@ pub struct IsrRequest {
 type RoleTasks = HashMap<(Uuid, i32), (Arc<Partition>, RoleTask)>;
 
 /// The replicas that a full disk or a failed upload blocks, by topic id and partition index, with the leader epoch at that time.
-type Full = HashMap<(Uuid, i32), (Arc<Partition>, i32)>;
+type BlockedReplicas = HashMap<(Uuid, i32), (Arc<Partition>, i32)>;
 
 /// Leaders whose followers are stalled by a corrupt batch, by topic id and partition, with the leader epoch and the batch's
 /// offset.
@@ -134,7 +134,7 @@ pub struct View {
     discarded_acks: Mutex<DiscardedAcks>,
     /// When the oldest heartbeat without a response was sent, in milliseconds of the monotonic clock; 0 if there is none.
     unanswered_since: AtomicU64,
-    full: Mutex<Full>,
+    full: Mutex<BlockedReplicas>,
     has_full: Notify,
     corrupt_batches: Mutex<CorruptBatches>,
     /// Notified when a follower reports a new log start offset.

@@ -117,7 +117,7 @@ struct CatchUp {
 }
 
 /// The outcome of a request.
-enum Answered {
+enum FetchOutcome {
     With(FetchResponse),
     /// The request was abandoned because the fetcher's assignment changed.
     Interrupted,
@@ -187,15 +187,15 @@ impl Fetcher {
         }
         self.requested_at = now;
         match self.ask(if self.gave_up { Duration::ZERO } else { wait }).await {
-            Answered::With(mut response) => {
+            FetchOutcome::With(mut response) => {
                 let _memory = match &mut self.downloader {
                     Some(downloader) => downloader.fill(&mut response, |key| self.session.fetch_offset(&key)).await,
                     None => None,
                 };
                 self.take(response).await;
             }
-            Answered::Interrupted => {}
-            Answered::Failed(error) => {
+            FetchOutcome::Interrupted => {}
+            FetchOutcome::Failed(error) => {
                 tracing::debug!(leader = self.leader, %error, "replica fetch from the leader failed");
                 self.peer = None;
                 self.report_broken_link(&error);
@@ -420,9 +420,9 @@ impl Fetcher {
         Ok(())
     }
 
-    async fn ask(&mut self, wait: Duration) -> Answered {
+    async fn ask(&mut self, wait: Duration) -> FetchOutcome {
         if let Err(error) = self.update_peer() {
-            return Answered::Failed(error);
+            return FetchOutcome::Failed(error);
         }
         let ask = self.session.next_request();
         let mut request = self.request(ask, wait);
@@ -434,7 +434,7 @@ impl Fetcher {
         if self.assigned.flusher(self.broker.flushers()).is_some_and(|it| it.is_degraded()) {
             request = request.with_field(fields::IS_DEGRADED, ());
         }
-        let Some((_, peer)) = &self.peer else { return Answered::Interrupted };
+        let Some((_, peer)) = &self.peer else { return FetchOutcome::Interrupted };
         let timeout = self.socket_timeout + wait;
         let silence = silence::watch(&self.broker, self.leader, peer, wait);
         let patience = if self.gave_up { LONG_PATIENCE } else { PATIENCE };
@@ -457,12 +457,12 @@ impl Fetcher {
         };
         self.gave_up = answer.is_none();
         match answer {
-            Some(Ok(response)) => Answered::With(response),
-            Some(Err(error)) => Answered::Failed(error),
+            Some(Ok(response)) => FetchOutcome::With(response),
+            Some(Err(error)) => FetchOutcome::Failed(error),
             None => {
                 // Drop the connection, because on it the request for the new partitions would queue after the pending long poll.
                 self.peer = None;
-                Answered::Interrupted
+                FetchOutcome::Interrupted
             }
         }
     }

@@ -13,20 +13,20 @@ use tokio::task::JoinSet;
 
 use super::assigned::{Assigned, DirId, Move, Traffic, dir_of};
 use super::fetcher::Fetcher;
-use super::round::{Followed, Key, Told, Turn};
+use super::round::{FetcherToken, Followed, Key, LastLoggedFailure};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
 use crate::partition::{Partition, RoleTask};
 use crate::spawn::OnFailure;
 
 /// Identifies a fetcher: the leader, this broker's log directory, the index below `num.replica.fetchers`, and the traffic class.
-type Place = (i32, DirId, usize, Traffic);
+type FetcherId = (i32, DirId, usize, Traffic);
 
 struct Fetchers {
     broker: Arc<Broker>,
     throttle: Arc<Throttle>,
-    by_place: HashMap<Place, Arc<Assigned>>,
-    places: HashMap<Key, Place>,
+    by_place: HashMap<FetcherId, Arc<Assigned>>,
+    places: HashMap<Key, FetcherId>,
     /// The value of `num.replica.fetchers` that the current assignment uses.
     count: usize,
     tasks: JoinSet<()>,
@@ -161,7 +161,10 @@ impl Fetchers {
         }
         if let (Some(place), RoleTask::Follow { epoch, .. }) = (place, task) {
             self.places.insert(key, place);
-            self.fetcher(place).put(key, Followed { partition, epoch, turn: Turn::default(), told: Told::default() });
+            self.fetcher(place).put(
+                key,
+                Followed { partition, epoch, turn: FetcherToken::default(), told: LastLoggedFailure::default() },
+            );
         }
     }
 
@@ -171,7 +174,7 @@ impl Fetchers {
         (hasher.finish() % self.count.max(1) as u64) as usize
     }
 
-    fn fetcher(&mut self, place: Place) -> &Arc<Assigned> {
+    fn fetcher(&mut self, place: FetcherId) -> &Arc<Assigned> {
         self.by_place.entry(place).or_insert_with(|| {
             let assigned = Arc::new(Assigned::for_dir(place.1, place.3, self.report_move.clone()));
             let (own, throttle) = (assigned.clone(), self.throttle.clone());

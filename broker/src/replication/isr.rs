@@ -34,11 +34,11 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// uncommitted records must not wait for the idle ones.
 const PROPOSALS_PER_REQUEST: usize = 1_000;
 
-type Waiting = HashMap<PartitionId, (Arc<Partition>, Proposal)>;
+type PendingProposals = HashMap<PartitionId, (Arc<Partition>, Proposal)>;
 
 /// Sends ISR proposals to the controller until its task is dropped.
 pub(super) async fn run(broker: Arc<Broker>) {
-    let (mut waiting, mut summary, view) = (Waiting::new(), Summary::default(), broker.topics.view());
+    let (mut waiting, mut summary, view) = (PendingProposals::new(), Summary::default(), broker.topics.view());
     loop {
         let requests = match summary.log_if_due(broker.clock.monotonic()) {
             _ if !waiting.is_empty() => view.isr_requests_now(),
@@ -74,14 +74,15 @@ pub(super) async fn run(broker: Arc<Broker>) {
     }
 }
 
-fn next_batch(waiting: &mut Waiting) -> Waiting {
+fn next_batch(waiting: &mut PendingProposals) -> PendingProposals {
     let is_urgent = |partition: &Partition| partition.log().high_watermark() < partition.log().log_end_offset();
-    let mut batch: Waiting = waiting.extract_if(|_, (it, _)| is_urgent(it)).take(PROPOSALS_PER_REQUEST).collect();
+    let mut batch: PendingProposals =
+        waiting.extract_if(|_, (it, _)| is_urgent(it)).take(PROPOSALS_PER_REQUEST).collect();
     batch.extend(waiting.extract_if(|_, _| true).take(PROPOSALS_PER_REQUEST - batch.len()));
     batch
 }
 
-fn take(waiting: &mut Waiting, requests: Vec<IsrRequest>) {
+fn take(waiting: &mut PendingProposals, requests: Vec<IsrRequest>) {
     for IsrRequest { partition, proposal } in requests {
         if let Some(partition) = partition.upgrade() {
             waiting.insert((partition.topic_id(), partition.index()), (partition, proposal));
@@ -89,7 +90,7 @@ fn take(waiting: &mut Waiting, requests: Vec<IsrRequest>) {
     }
 }
 
-fn request(broker: &Broker, waiting: &Waiting) -> AlterPartitionRequest {
+fn request(broker: &Broker, waiting: &PendingProposals) -> AlterPartitionRequest {
     let mut topics: HashMap<Uuid, Vec<PartitionData>> = HashMap::new();
     for ((id, index), (_, proposal)) in waiting {
         let state =
@@ -111,8 +112,8 @@ fn request(broker: &Broker, waiting: &Waiting) -> AlterPartitionRequest {
 }
 
 /// Applies the controller's response to the proposals. Those that must be resent to another controller stay in `waiting`.
-fn answer(broker: &Broker, waiting: &mut Waiting, response: &AlterPartitionResponse, summary: &mut Summary) {
-    let mut again = Waiting::new();
+fn answer(broker: &Broker, waiting: &mut PendingProposals, response: &AlterPartitionResponse, summary: &mut Summary) {
+    let mut again = PendingProposals::new();
     for topic in &response.topics {
         for data in &topic.partitions {
             let key = (topic.topic_id, data.partition_index);

@@ -10,7 +10,7 @@ use crate::partition::Partition;
 /// The interval between progress messages, and how long a replica must be behind before it is logged.
 const EVERY: Duration = Duration::from_secs(10);
 
-struct Behind {
+struct LaggingReplica {
     name: String,
     since: Duration,
     from: i64,
@@ -18,7 +18,7 @@ struct Behind {
     target: i64,
 }
 
-impl Behind {
+impl LaggingReplica {
     fn percent(&self) -> i64 {
         let (done, all) = (self.end - self.from, self.target - self.from);
         done.saturating_mul(100).checked_div(all).unwrap_or(100).clamp(0, 100)
@@ -28,7 +28,7 @@ impl Behind {
 /// The catch-up progress of one fetcher's replicas.
 pub(super) struct Progress {
     leader: i32,
-    behind: HashMap<Key, Behind>,
+    behind: HashMap<Key, LaggingReplica>,
     told: Duration,
 }
 
@@ -43,7 +43,7 @@ impl Progress {
         if lag > 0 {
             let end = partition.log().log_end_offset();
             let name = || format!("{}-{}", partition.topic(), partition.index());
-            let behind = self.behind.entry(key).or_insert_with(|| Behind {
+            let behind = self.behind.entry(key).or_insert_with(|| LaggingReplica {
                 name: name(),
                 since: now,
                 from: end,

@@ -31,17 +31,17 @@ pub(super) struct Followed {
     /// The leader epoch in which the partition was assigned to the fetcher.
     pub(super) epoch: i32,
     /// Keeps two fetchers from working on the partition at once when it moves between them.
-    pub(super) turn: Turn,
+    pub(super) turn: FetcherToken,
     /// The last failure that was logged for the partition.
-    pub(super) told: Told,
+    pub(super) told: LastLoggedFailure,
 }
 
 /// The last logged failure of a partition. It suppresses duplicates, because a failure recurs in each round until its cause is
 /// fixed.
 #[derive(Clone, Default)]
-pub(super) struct Told(Arc<Mutex<Option<String>>>);
+pub(super) struct LastLoggedFailure(Arc<Mutex<Option<String>>>);
 
-impl Told {
+impl LastLoggedFailure {
     /// Records `failure`, and returns whether it differs from the previous one.
     fn is_new(&self, failure: String) -> bool {
         let mut last = self.0.lock();
@@ -60,16 +60,16 @@ impl Told {
 /// request, whose fetch offset states what is on disk, or truncate records that the other has fetched since. So a fetcher holds
 /// this token during a round, and the next fetcher waits until it is released.
 #[derive(Clone, Default)]
-pub(super) struct Turn {
+pub(super) struct FetcherToken {
     own: Arc<()>,
     before: Vec<Weak<()>>,
 }
 
-impl Turn {
+impl FetcherToken {
     /// The token for the next fetcher, which waits for this one and its predecessors.
-    pub(super) fn next(&self) -> Turn {
+    pub(super) fn next(&self) -> FetcherToken {
         let before = self.before.iter().filter(|turn| turn.strong_count() > 0).cloned();
-        Turn { own: Arc::default(), before: before.chain([Arc::downgrade(&self.own)]).collect() }
+        FetcherToken { own: Arc::default(), before: before.chain([Arc::downgrade(&self.own)]).collect() }
     }
 
     /// Whether all earlier fetchers have finished their work on the partition.

@@ -25,7 +25,7 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use super::identity::{identify, record_header};
 use super::pre_auth;
-use super::pre_auth::Entry;
+use super::pre_auth::LoginDeadlines;
 use crate::api::produce::ProduceRun;
 use crate::api::{self, ConnectionInfo, Context, Served};
 use crate::authentication::Barred;
@@ -106,7 +106,7 @@ struct Connection {
     /// The memory of unread responses that the registry has counted.
     backlog: usize,
     /// On a listener that speaks SASL, until somebody has logged in.
-    entry: Option<Entry>,
+    entry: Option<LoginDeadlines>,
     /// Until then nothing is read, and no frame worked on: its client has used more than its quota.
     pause: Option<Pin<Box<Sleep>>>,
     /// It has produced, fetched or committed while this broker was isolated.
@@ -122,7 +122,7 @@ pub(crate) async fn run(
     deadline: Instant,
 ) {
     identify(&vitals.activity, &info, &broker, None);
-    let entry = info.login.as_ref().map(|_| Entry::until(deadline));
+    let entry = info.login.as_ref().map(|_| LoginDeadlines::until(deadline));
     let splitter = Splitter::new(match &entry {
         Some(_) => broker.config().sasl.max_receive_size,
         None => broker.config().socket_request_max_bytes,

@@ -14,13 +14,13 @@ use crate::api::{self, Row};
 use crate::authentication::{Barred, Login};
 
 /// A connection on which nobody has logged in yet.
-pub(crate) struct Entry {
+pub(crate) struct LoginDeadlines {
     deadline: Pin<Box<Sleep>>,
 }
 
-impl Entry {
-    pub(crate) fn until(deadline: Instant) -> Entry {
-        Entry { deadline: Box::pin(tokio::time::sleep_until(deadline)) }
+impl LoginDeadlines {
+    pub(crate) fn until(deadline: Instant) -> LoginDeadlines {
+        LoginDeadlines { deadline: Box::pin(tokio::time::sleep_until(deadline)) }
     }
 
     /// Ready when it has taken too long.

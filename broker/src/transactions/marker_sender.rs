@@ -120,10 +120,10 @@ fn leader_of(image: &Image, TopicPartition { topic, partition }: &TopicPartition
     Some(image.topic(topic)?.partitions.get(usize::try_from(*partition).ok()?)?.leader)
 }
 
-type Told = Vec<(TopicPartition, Result<(), ResponseError>)>;
+type MarkerResults = Vec<(TopicPartition, Result<(), ResponseError>)>;
 
 /// Has one broker write a marker into partitions that it leads.
-async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Vec<TopicPartition>) -> Told {
+async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Vec<TopicPartition>) -> MarkerResults {
     if leader == broker.node_id() {
         let results = write_markers(broker.clone(), marker, partitions.clone()).await;
         return partitions.into_iter().zip(results).collect();
@@ -149,7 +149,7 @@ async fn tell_elsewhere(
     leader: i32,
     marker: Marker,
     partitions: &[TopicPartition],
-) -> Option<Told> {
+) -> Option<MarkerResults> {
     let peer = peer_for(broker, leader, partitions)?;
     let topics = partitions.chunk_by(|a, b| a.topic == b.topic).map(|topic| {
         let name = topic.first().map_or("", |first| &first.topic);

@@ -48,7 +48,7 @@ pub fn visit_records<B>(
     match header.codec()? {
         Codec::None => {
             let mut rest = body;
-            walk(&header, || if rest.is_empty() { Ok(None) } else { Ok(Some(Place::take(&mut rest)?)) }, visit)
+            walk(&header, || if rest.is_empty() { Ok(None) } else { Ok(Some(Cursor::take(&mut rest)?)) }, visit)
         }
         codec => {
             let mut buffer = BUFFER.take();
@@ -76,31 +76,31 @@ pub fn largest_timestamp(batch: &[u8], cap: usize) -> Result<i64, DecodeError> {
 }
 
 /// A record as it tells of itself: less the offset and the time of its batch.
-struct Place {
+struct Cursor {
     offset_delta: i32,
     timestamp_delta: i64,
     has_key: bool,
 }
 
-impl Place {
-    fn of(record: &Record<'_>) -> Place {
+impl Cursor {
+    fn of(record: &Record<'_>) -> Cursor {
         let Record { offset_delta, timestamp_delta, key, .. } = *record;
-        Place { offset_delta, timestamp_delta, has_key: key.is_some() }
+        Cursor { offset_delta, timestamp_delta, has_key: key.is_some() }
     }
 
     /// Takes one record off the front.
     #[inline]
-    fn take(rest: &mut &[u8]) -> Result<Place, RecordError> {
-        match Place::take_ordinary(rest) {
+    fn take(rest: &mut &[u8]) -> Result<Cursor, RecordError> {
+        match Cursor::take_ordinary(rest) {
             Some(place) => Ok(place),
-            None => Record::read(rest).map(|record| Place::of(&record)),
+            None => Record::read(rest).map(|record| Cursor::of(&record)),
         }
     }
 
     /// The same of a record with short numbers and no headers, in a fraction of the time: nearly all are such. Nothing is taken where
     /// it is not one.
     #[inline]
-    fn take_ordinary(rest: &mut &[u8]) -> Option<Place> {
+    fn take_ordinary(rest: &mut &[u8]) -> Option<Cursor> {
         let (bytes, mut at) = (*rest, 0);
         let length = short_number(bytes, &mut at)?;
         let end = at + usize::try_from(length).ok()?;
@@ -116,7 +116,7 @@ impl Place {
             return None;
         }
         *rest = &bytes[end..];
-        Some(Place { offset_delta, timestamp_delta: timestamp_delta.into(), has_key: key >= 0 })
+        Some(Cursor { offset_delta, timestamp_delta: timestamp_delta.into(), has_key: key >= 0 })
     }
 }
 
@@ -156,7 +156,7 @@ impl From<CompressionError> for Stop {
 #[inline]
 fn walk<B>(
     header: &Header<'_>,
-    mut next: impl FnMut() -> Result<Option<Place>, Stop>,
+    mut next: impl FnMut() -> Result<Option<Cursor>, Stop>,
     mut visit: impl FnMut(RecordMark) -> ControlFlow<B>,
 ) -> Result<Option<B>, DecodeError> {
     let claimed = usize::try_from(header.record_count()).unwrap_or(0);
@@ -164,7 +164,7 @@ fn walk<B>(
     let mut found = 0;
     loop {
         match next() {
-            Ok(Some(Place { offset_delta, timestamp_delta, has_key })) if found < claimed => {
+            Ok(Some(Cursor { offset_delta, timestamp_delta, has_key })) if found < claimed => {
                 let timestamp = append_time.unwrap_or(base.wrapping_add(timestamp_delta));
                 if let ControlFlow::Break(value) = visit(RecordMark { offset_delta, timestamp, has_key }) {
                     return Ok(Some(value));
@@ -190,13 +190,13 @@ struct Unpacked<'a, 'b> {
 
 impl Unpacked<'_, '_> {
     #[inline]
-    fn next(&mut self) -> Result<Option<Place>, Stop> {
+    fn next(&mut self) -> Result<Option<Cursor>, Stop> {
         if self.at == self.end && !self.fill()? {
             return Ok(None);
         }
         let piece = &self.buffer[self.at..self.end];
         let mut rest = piece;
-        if let Some(place) = Place::take_ordinary(&mut rest) {
+        if let Some(place) = Cursor::take_ordinary(&mut rest) {
             self.at = self.end - rest.len();
             return Ok(Some(place));
         }
@@ -207,7 +207,7 @@ impl Unpacked<'_, '_> {
         let mut rest = piece;
         let record = Record::read(&mut rest)?;
         self.at = self.end - rest.len();
-        Ok(Some(Place::of(&record)))
+        Ok(Some(Cursor::of(&record)))
     }
 
     /// The next piece; `false` if there is none.
@@ -219,7 +219,7 @@ impl Unpacked<'_, '_> {
 
     /// A record that does not end in this piece, or says so.
     #[cold]
-    fn next_in_parts(&mut self) -> Result<Place, Stop> {
+    fn next_in_parts(&mut self) -> Result<Cursor, Stop> {
         let mut left = usize::MAX;
         let length = self.number(&mut left)?;
         left = usize::try_from(length).map_err(|_| RecordError::BadLength(length))?;
@@ -241,7 +241,7 @@ impl Unpacked<'_, '_> {
         if left > 0 {
             return Err(RecordError::TrailingBytes(left).into());
         }
-        Ok(Place { offset_delta, timestamp_delta, has_key })
+        Ok(Cursor { offset_delta, timestamp_delta, has_key })
     }
 
     fn number(&mut self, left: &mut usize) -> Result<i32, Stop> {

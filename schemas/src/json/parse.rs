@@ -6,7 +6,7 @@ use boon::Draft;
 use serde_json::Value;
 
 use super::graph::{Assertions, BOUNDS, Graph, Id, Node, Types};
-use super::resolve::{Place, Resolver};
+use super::resolve::{Location, Resolver};
 use super::value::{order, quote};
 use crate::error::{Error, excerpt};
 
@@ -37,7 +37,7 @@ pub(super) fn graph(root: &Value, dependencies: &[(&str, Value)]) -> Result<Grap
 }
 
 /// Shortens each chain of plain references to one step, so that its length costs no stack.
-fn targets(nodes: &[Node], places: &[Place<'_>]) -> Result<Vec<Id>, Error> {
+fn targets(nodes: &[Node], places: &[Location<'_>]) -> Result<Vec<Id>, Error> {
     let alias = |node: &Node| {
         let plain = node.assertions == Assertions::default() && node.edges().len() == node.all_of.len();
         (plain && node.all_of.len() <= 1).then(|| node.all_of.first().copied().unwrap_or(Id::ANY))
@@ -58,15 +58,15 @@ fn targets(nodes: &[Node], places: &[Place<'_>]) -> Result<Vec<Id>, Error> {
 
 struct Parser<'a> {
     resolver: Resolver<'a>,
-    root: Place<'a>,
+    root: Location<'a>,
     /// The source of each node, including those that are not built yet.
-    places: Vec<Place<'a>>,
+    places: Vec<Location<'a>>,
     ids: HashMap<*const Value, Id>,
     unsupported: Option<String>,
 }
 
 impl<'a> Parser<'a> {
-    fn enqueue(&mut self, name: &str, place: Place<'a>) -> Result<Id, Error> {
+    fn enqueue(&mut self, name: &str, place: Location<'a>) -> Result<Id, Error> {
         match place.value {
             Value::Bool(true) => Ok(Id::ANY),
             Value::Bool(false) => Ok(Id::NEVER),
@@ -78,22 +78,22 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn child(&mut self, at: &Place<'a>, name: &str, value: &'a Value) -> Result<Id, Error> {
+    fn child(&mut self, at: &Location<'a>, name: &str, value: &'a Value) -> Result<Id, Error> {
         self.enqueue(name, self.resolver.child(at, value))
     }
 
-    fn single(&mut self, at: &Place<'a>, keyword: &str) -> Result<Option<Id>, Error> {
+    fn single(&mut self, at: &Location<'a>, keyword: &str) -> Result<Option<Id>, Error> {
         get(at, keyword).map(|it| self.child(at, keyword, it)).transpose()
     }
 
-    fn list(&mut self, at: &Place<'a>, keyword: &str) -> Result<Vec<Id>, Error> {
+    fn list(&mut self, at: &Location<'a>, keyword: &str) -> Result<Vec<Id>, Error> {
         let may_be_empty = !matches!(keyword, "anyOf" | "oneOf");
         let items =
             typed(at, keyword, "an array of schemas", |it| it.as_array().filter(|it| may_be_empty || !it.is_empty()))?;
         items.into_iter().flatten().map(|it| self.child(at, &format!("an item of {keyword}"), it)).collect()
     }
 
-    fn map(&mut self, at: &Place<'a>, keyword: &str) -> Result<BTreeMap<String, Id>, Error> {
+    fn map(&mut self, at: &Location<'a>, keyword: &str) -> Result<BTreeMap<String, Id>, Error> {
         let mut map = BTreeMap::new();
         for (name, member) in typed(at, keyword, "an object", Value::as_object)?.into_iter().flatten() {
             if !(keyword == "dependencies" && member.is_array()) {
@@ -103,7 +103,7 @@ impl<'a> Parser<'a> {
         Ok(map)
     }
 
-    fn references(&mut self, at: &Place<'a>) -> Result<Vec<Id>, Error> {
+    fn references(&mut self, at: &Location<'a>) -> Result<Vec<Id>, Error> {
         let mut ids = Vec::new();
         for keyword in ["$ref", "$recursiveRef", "$dynamicRef"] {
             let Some(reference) = typed(at, keyword, "a string", Value::as_str)? else { continue };
@@ -123,7 +123,7 @@ impl<'a> Parser<'a> {
         Ok(ids)
     }
 
-    fn node(&mut self, at: &Place<'a>) -> Result<Node, Error> {
+    fn node(&mut self, at: &Location<'a>) -> Result<Node, Error> {
         let has_default = get(at, "default").is_some();
         let references = self.references(at)?;
         // The older drafts ignore the siblings of `$ref`.
@@ -174,7 +174,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-fn assertions(at: &Place<'_>) -> Result<Assertions, Error> {
+fn assertions(at: &Location<'_>) -> Result<Assertions, Error> {
     let mut values = typed(at, "enum", "an array", Value::as_array)?.cloned();
     if let Some(constant) = get(at, "const") {
         values.get_or_insert_with(|| vec![constant.clone()]).retain(|it| order(it, constant, &mut 0).is_eq());
@@ -219,7 +219,7 @@ fn assertions(at: &Place<'_>) -> Result<Assertions, Error> {
 }
 
 /// Draft 4 marks a bound as exclusive with a boolean. Schemas without `$schema` use both forms.
-fn numeric_bound(at: &Place<'_>, keyword: &str) -> Result<Option<f64>, Error> {
+fn numeric_bound(at: &Location<'_>, keyword: &str) -> Result<Option<f64>, Error> {
     let source = match (keyword, &at.value[keyword]) {
         ("maximum", _) if at.value["exclusiveMaximum"] == true => return Ok(None),
         ("minimum", _) if at.value["exclusiveMinimum"] == true => return Ok(None),
@@ -231,7 +231,7 @@ fn numeric_bound(at: &Place<'_>, keyword: &str) -> Result<Option<f64>, Error> {
     typed(at, source, "a number", Value::as_f64)
 }
 
-fn count(at: &Place<'_>, keyword: &str) -> Result<Option<usize>, Error> {
+fn count(at: &Location<'_>, keyword: &str) -> Result<Option<usize>, Error> {
     let convert = |it: &Value| it.as_f64().filter(|it| *it >= 0.0 && it.fract() == 0.0).map(|it| it as usize);
     typed(at, keyword, "a non-negative integer", convert)
 }
@@ -246,7 +246,7 @@ fn names(value: &Value) -> Option<BTreeSet<String>> {
 }
 
 /// The value of a keyword, if the draft defines it.
-fn get<'a>(at: &Place<'a>, keyword: &str) -> Option<&'a Value> {
+fn get<'a>(at: &Location<'a>, keyword: &str) -> Option<&'a Value> {
     let value = at.value.get(keyword)?;
     let since = match keyword {
         "const" | "contains" | "propertyNames" => Draft::V6,
@@ -262,7 +262,7 @@ fn get<'a>(at: &Place<'a>, keyword: &str) -> Option<&'a Value> {
 }
 
 fn typed<'a, T>(
-    at: &Place<'a>,
+    at: &Location<'a>,
     keyword: &str,
     expected: &str,
     convert: impl Fn(&'a Value) -> Option<T>,

@@ -24,7 +24,7 @@ pub(super) struct Resource<'a> {
 }
 
 #[derive(Clone)]
-pub(super) struct Place<'a> {
+pub(super) struct Location<'a> {
     pub value: &'a Value,
     pub resource: Rc<Resource<'a>>,
 }
@@ -43,14 +43,14 @@ enum Name<'a> {
 pub(super) struct Resolver<'a> {
     resources: HashMap<*const Value, Rc<Resource<'a>>>,
     /// `None` marks a name that is defined twice. Generators repeat ids, which is harmless until one is referenced.
-    names: HashMap<Name<'a>, Option<Place<'a>>>,
+    names: HashMap<Name<'a>, Option<Location<'a>>>,
     /// The number of definitions of each dynamic anchor. `$recursiveAnchor` has the empty name.
     dynamic: HashMap<&'a str, usize>,
 }
 
 impl<'a> Resolver<'a> {
     /// Also returns the place of `root`.
-    pub(super) fn new(root: &'a Value, dependencies: &'a [(&'a str, Value)]) -> Result<(Self, Place<'a>), Error> {
+    pub(super) fn new(root: &'a Value, dependencies: &'a [(&'a str, Value)]) -> Result<(Self, Location<'a>), Error> {
         let mut resolver = Resolver::default();
         let origin = Url::parse("schema://registry/").expect("the URL is valid");
         let root =
@@ -67,14 +67,14 @@ impl<'a> Resolver<'a> {
     }
 
     /// Records the ids and anchors in `value`.
-    fn index(&mut self, value: &'a Value, outer: &Rc<Resource<'a>>) -> Result<Place<'a>, Error> {
+    fn index(&mut self, value: &'a Value, outer: &Rc<Resource<'a>>) -> Result<Location<'a>, Error> {
         let text = |keyword| value.get(keyword).and_then(Value::as_str);
         let draft = text("$schema").and_then(Draft::from_url).unwrap_or(outer.draft);
         let is_document = ptr::eq(value, outer.document);
         let id = text(if draft == Draft::V4 { "id" } else { "$id" });
         let id = id.filter(|_| is_document || draft >= Draft::V2019_09 || text("$ref").is_none());
         let (address, fragment) = split(id.unwrap_or_default());
-        let mut place = Place { value, resource: outer.clone() };
+        let mut place = Location { value, resource: outer.clone() };
         if is_document || !address.is_empty() {
             if self.resources.len() == MAX_RESOURCES {
                 return Err(Error::invalid(format!("the schema exceeds the limit of {MAX_RESOURCES} uses of $id")));
@@ -113,23 +113,23 @@ impl<'a> Resolver<'a> {
         Ok(place)
     }
 
-    fn define(&mut self, name: Name<'a>, place: &Place<'a>) {
+    fn define(&mut self, name: Name<'a>, place: &Location<'a>) {
         let definition = self.names.entry(name).or_insert(Some(place.clone()));
         definition.take_if(|it| !ptr::eq(it.value, place.value));
     }
 
-    pub(super) fn child(&self, parent: &Place<'a>, value: &'a Value) -> Place<'a> {
-        Place { value, resource: self.resources.get(&ptr::from_ref(value)).unwrap_or(&parent.resource).clone() }
+    pub(super) fn child(&self, parent: &Location<'a>, value: &'a Value) -> Location<'a> {
+        Location { value, resource: self.resources.get(&ptr::from_ref(value)).unwrap_or(&parent.resource).clone() }
     }
 
-    pub(super) fn resolve(&self, from: &Resource<'a>, reference: &'a str) -> Result<Place<'a>, Error> {
+    pub(super) fn resolve(&self, from: &Resource<'a>, reference: &'a str) -> Result<Location<'a>, Error> {
         let error = |cause| Error::invalid(format!("the $ref {} {cause}", excerpt(reference)));
         let missing = || error("points to a subschema that does not exist");
         let unique =
-            |it: &Option<Place<'a>>| it.clone().ok_or_else(|| error("is defined twice: rename one definition"));
+            |it: &Option<Location<'a>>| it.clone().ok_or_else(|| error("is defined twice: rename one definition"));
         let (address, fragment) = split(reference);
         let mut place = if address.is_empty() {
-            Place { value: from.root, resource: self.resources[&ptr::from_ref(from.root)].clone() }
+            Location { value: from.root, resource: self.resources[&ptr::from_ref(from.root)].clone() }
         } else {
             let url = join(&from.url, address);
             let local = url.clone().map(|url| Name::Local(from.document, url));
@@ -154,9 +154,9 @@ impl<'a> Resolver<'a> {
     pub(super) fn dynamic_target(
         &self,
         reference: &'a str,
-        initial: &Place<'a>,
-        root: &Place<'a>,
-    ) -> Option<Place<'a>> {
+        initial: &Location<'a>,
+        root: &Location<'a>,
+    ) -> Option<Location<'a>> {
         let anchor = dynamic_anchor(initial.value).filter(|it| *it == split(reference).1);
         match anchor.and_then(|it| self.dynamic.get(it)) {
             // The outermost definition overrides the others, and every path begins in the root.

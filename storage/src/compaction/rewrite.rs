@@ -11,7 +11,7 @@ use super::sink::Sink;
 use crate::disk::{DataFile, Disk};
 use crate::error::StorageError;
 use crate::index::AbortedTxn;
-use crate::index::{OffsetIndex, Place, TimeIndex, encode_txns};
+use crate::index::{IndexEntry, OffsetIndex, TimeIndex, encode_txns};
 use crate::segment::Segment;
 use crate::times::{newest_known, newest_of};
 
@@ -142,7 +142,7 @@ impl Output {
             u32::try_from(header.last_offset() - self.first.base()).map_err(|_| WriteError::TooLarge)?;
         self.times.observe(newest, relative_offset);
         if self.since_index > self.interval {
-            self.index.push(Place { relative_offset, position });
+            self.index.push(IndexEntry { relative_offset, position });
             self.times.mark();
             self.since_index = 0;
         }

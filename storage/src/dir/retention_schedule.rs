@@ -19,7 +19,7 @@ type Key = (Arc<str>, i32);
 
 /// The retention schedule of one directory.
 #[derive(Default)]
-pub(crate) struct Agenda {
+pub(crate) struct RetentionSchedule {
     /// The logs that have changed since their last check. This lock is held only briefly.
     changed: Mutex<Vec<Key>>,
     plan: Mutex<Plan>,
@@ -38,7 +38,7 @@ fn key_of(log: &Log) -> Key {
     (Arc::clone(log.topic_arc()), log.partition())
 }
 
-impl Agenda {
+impl RetentionSchedule {
     /// Queues a changed log for a retention check. A log calls this at most once between two checks.
     pub(crate) fn add_changed(&self, log: &Log) {
         self.changed.lock().push(key_of(log));

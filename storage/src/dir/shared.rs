@@ -13,7 +13,7 @@ use super::corruption::FoundDamage;
 use super::flush::{SYNC_TOGETHER_MIN, SYNCS_AT_ONCE, flush_many};
 use super::parallel::in_parallel;
 use super::recovery_point::lower_in_place;
-use super::retention_schedule::Agenda;
+use super::retention_schedule::RetentionSchedule;
 use crate::checkpoint::{
     HIGH_WATERMARK, LOG_START, OffsetLines, PARTITION_METADATA, RECOVERY_POINT, encode_partition_metadata,
 };
@@ -51,7 +51,7 @@ pub(crate) struct Shared {
     /// Tiered logs that may have records to upload, now or later.
     pub(super) to_upload: Mutex<BTreeSet<(Arc<str>, i32)>>,
     pub(super) cleaned: Cleaned,
-    pub(crate) agenda: Agenda,
+    pub(crate) agenda: RetentionSchedule,
     pub(super) found_damage: FoundDamage,
     pub(super) suspects: Suspects,
     pub(super) synced_logs: SyncedLogs,

@@ -222,7 +222,7 @@ pub(super) fn load_all(
         });
     };
     let watch = Watch::new(&tell);
-    let loading = Loading {
+    let loading = LogLoader {
         shared,
         checkpoints: &checkpoints,
         policies: Policies { config_for, by_topic: Mutex::default() },
@@ -271,7 +271,7 @@ pub(super) fn copy_out_of_image(shared: &Shared, threads: usize) -> Result<(), S
 }
 
 /// The context for loading each log.
-struct Loading<'a> {
+struct LogLoader<'a> {
     shared: &'a Arc<Shared>,
     checkpoints: &'a Checkpoints,
     policies: Policies<'a>,
@@ -281,7 +281,7 @@ struct Loading<'a> {
     watch: &'a Watch<'a>,
 }
 
-impl Loading<'_> {
+impl LogLoader<'_> {
     fn load_one(&self, key: &(String, i32)) -> Result<LoadedLog, OpenError> {
         let (topic, config) = self.policies.of(&key.0);
         let shared: Weak<Shared> = Arc::downgrade(self.shared);

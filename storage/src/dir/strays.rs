@@ -6,7 +6,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::LogDir;
-use super::take_back::Returning;
+use super::take_back::LogToRestore;
 use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, decode_epoch_lines, decode_partition_metadata};
 use crate::config::LogConfig;
 use crate::discard::{DESCRIPTION, Entry, Reason};
@@ -119,7 +119,7 @@ impl LogDir {
         for (path, topic, partition) in strays {
             let (log_start, high_watermark) = described_offsets(&self.shared.disk, path)?;
             let (path, key) = (path.clone(), (Arc::clone(topic), *partition));
-            returning.push(Returning { path, key, log_start, high_watermark, recovery_point: None });
+            returning.push(LogToRestore { path, key, log_start, high_watermark, recovery_point: None });
         }
         self.load_and_rename(&returning, config)
     }

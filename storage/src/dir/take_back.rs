@@ -19,7 +19,7 @@ use crate::recovery::{LoadRequest, Watch, load};
 use crate::segment_list::is_segment_list_file;
 
 /// A directory to restore as a log, with the offsets that the checkpoint files would have for that log.
-pub(super) struct Returning {
+pub(super) struct LogToRestore {
     pub(super) path: PathBuf,
     pub(super) key: Key,
     pub(super) log_start: Option<i64>,
@@ -57,7 +57,7 @@ impl LogDir {
     }
 
     /// Prepares a soft-deleted log for loading, so that recovery does not mistake its evicted segments for lost ones.
-    fn prepare_undeleted(&self, log: &Undeleted) -> Result<Returning, StorageError> {
+    fn prepare_undeleted(&self, log: &Undeleted) -> Result<LogToRestore, StorageError> {
         let (disk, entry) = (&self.shared.disk, &log.kept.entry);
         let path = disk.root().join(&*log.kept.name);
         let files = disk.list(&path)?;
@@ -74,7 +74,7 @@ impl LogDir {
             }
             disk.sync_dir(&path)?;
         }
-        Ok(Returning {
+        Ok(LogToRestore {
             path,
             key: (Arc::clone(&log.topic), entry.partition),
             log_start: Some(log.log_start),
@@ -85,14 +85,14 @@ impl LogDir {
 
     pub(super) fn load_and_rename(
         &self,
-        returning: &[Returning],
+        returning: &[LogToRestore],
         config: &Arc<LogConfig>,
     ) -> Result<Vec<Arc<Log>>, StorageError> {
         let (shared, disk) = (&self.shared, &self.shared.disk);
         disk.check_open()?;
         shared.settle_cleaned()?;
         let mut checked = Vec::with_capacity(returning.len());
-        for one @ Returning { key: (topic, partition), .. } in returning {
+        for one @ LogToRestore { key: (topic, partition), .. } in returning {
             let target = disk.root().join(format!("{topic}-{partition}"));
             if disk.exists(&target)? {
                 return Err(StorageError::Exists { path: target.into() });
@@ -130,7 +130,7 @@ impl LogDir {
     }
 
     fn load_renamed(&self, aside: &Log, path: PathBuf, config: &Arc<LogConfig>) -> Result<Arc<Log>, StorageError> {
-        let renamed = Returning {
+        let renamed = LogToRestore {
             path,
             key: aside.key(),
             log_start: Some(aside.log_start_offset()),
@@ -148,7 +148,7 @@ impl LogDir {
         Ok(log)
     }
 
-    fn load_returning(&self, log: &Returning, config: &Arc<LogConfig>) -> Result<Arc<Log>, StorageError> {
+    fn load_returning(&self, log: &LogToRestore, config: &Arc<LogConfig>) -> Result<Arc<Log>, StorageError> {
         let shared = Arc::downgrade(&self.shared);
         let loaded = load(LoadRequest {
             disk: &self.shared.disk,

@@ -9,7 +9,7 @@ pub(crate) const ENTRY_LEN: usize = 8;
 
 /// An entry: where the batch that ends at `relative_offset` begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Place {
+pub(crate) struct IndexEntry {
     pub(crate) relative_offset: u32,
     pub(crate) position: u32,
 }
@@ -34,7 +34,7 @@ impl OffsetIndex {
     }
 
     /// Adds an entry, which must lie above the last one. Called by one thread at a time.
-    pub(crate) fn push(&self, place: Place) {
+    pub(crate) fn push(&self, place: IndexEntry) {
         let len = self.len.load(Ordering::Relaxed);
         let (bucket, at) = locate(len);
         let buckets = self.buckets.get_or_init(Default::default);
@@ -54,27 +54,27 @@ impl OffsetIndex {
         }
     }
 
-    fn get(&self, i: usize) -> Place {
+    fn get(&self, i: usize) -> IndexEntry {
         let (bucket, at) = locate(i);
         let raw = self
             .buckets
             .get()
             .and_then(|buckets| buckets[bucket].get())
             .map_or(0, |entries| entries[at].load(Ordering::Relaxed));
-        Place { relative_offset: (raw >> 32) as u32, position: raw as u32 }
+        IndexEntry { relative_offset: (raw >> 32) as u32, position: raw as u32 }
     }
 
-    pub(crate) fn last(&self) -> Option<Place> {
+    pub(crate) fn last(&self) -> Option<IndexEntry> {
         Some(self.get(self.len().checked_sub(1)?))
     }
 
     /// The last entry at or below `relative_offset`; the segment's start if there is none.
-    pub(crate) fn floor_by_offset(&self, relative_offset: u32) -> Place {
+    pub(crate) fn floor_by_offset(&self, relative_offset: u32) -> IndexEntry {
         floor(self.len(), |i| self.get(i), |p| p.relative_offset <= relative_offset)
     }
 
     /// The first entry at or above `relative_offset`.
-    pub(crate) fn ceiling_by_offset(&self, relative_offset: u32) -> Option<Place> {
+    pub(crate) fn ceiling_by_offset(&self, relative_offset: u32) -> Option<IndexEntry> {
         let (mut low, mut high) = (0, self.len());
         while low < high {
             let middle = low + (high - low) / 2;
@@ -88,7 +88,7 @@ impl OffsetIndex {
     }
 
     /// The last entry at or below `position`; the segment's start if there is none.
-    pub(crate) fn floor_by_position(&self, position: u32) -> Place {
+    pub(crate) fn floor_by_position(&self, position: u32) -> IndexEntry {
         floor(self.len(), |i| self.get(i), |p| p.position <= position)
     }
 
@@ -129,7 +129,7 @@ fn locate(i: usize) -> (usize, usize) {
     (bucket, i - FIRST_BUCKET * ((1 << bucket) - 1))
 }
 
-fn floor(len: usize, get: impl Fn(usize) -> Place, is_below: impl Fn(Place) -> bool) -> Place {
+fn floor(len: usize, get: impl Fn(usize) -> IndexEntry, is_below: impl Fn(IndexEntry) -> bool) -> IndexEntry {
     let (mut low, mut high) = (0, len); // everything before `low` is below, everything from `high` on is not
     while low < high {
         let middle = low + (high - low) / 2;
@@ -139,34 +139,34 @@ fn floor(len: usize, get: impl Fn(usize) -> Place, is_below: impl Fn(Place) -> b
             high = middle;
         }
     }
-    low.checked_sub(1).map_or(Place::default(), get)
+    low.checked_sub(1).map_or(IndexEntry::default(), get)
 }
 
-fn entry_in(bytes: &[u8], i: usize) -> Place {
+fn entry_in(bytes: &[u8], i: usize) -> IndexEntry {
     let raw = bytes[i * ENTRY_LEN..].first_chunk::<ENTRY_LEN>().map_or(0, |raw| u64::from_be_bytes(*raw));
-    Place { relative_offset: (raw >> 32) as u32, position: raw as u32 }
+    IndexEntry { relative_offset: (raw >> 32) as u32, position: raw as u32 }
 }
 
 /// The entries of a file; `None` where it is not of whole ones.
-pub(crate) fn entries_of(bytes: &[u8]) -> Option<impl Iterator<Item = Place>> {
+pub(crate) fn entries_of(bytes: &[u8]) -> Option<impl Iterator<Item = IndexEntry>> {
     let is_whole = bytes.len().is_multiple_of(ENTRY_LEN);
     is_whole.then(|| (0..bytes.len() / ENTRY_LEN).map(|i| entry_in(bytes, i)))
 }
 
 /// [`OffsetIndex::floor_by_offset`] in the bytes of a file.
-pub(crate) fn floor_by_offset_in(bytes: &[u8], relative_offset: u32) -> Place {
+pub(crate) fn floor_by_offset_in(bytes: &[u8], relative_offset: u32) -> IndexEntry {
     floor(bytes.len() / ENTRY_LEN, |i| entry_in(bytes, i), |p| p.relative_offset <= relative_offset)
 }
 
 /// [`OffsetIndex::ceiling_by_offset`] in the bytes of a file.
-pub(crate) fn ceiling_by_offset_in(bytes: &[u8], relative_offset: u32) -> Option<Place> {
+pub(crate) fn ceiling_by_offset_in(bytes: &[u8], relative_offset: u32) -> Option<IndexEntry> {
     let (entries, _) = bytes.as_chunks::<ENTRY_LEN>();
     let at = entries.partition_point(|entry| entry_in(entry, 0).relative_offset < relative_offset);
     entries.get(at).map(|entry| entry_in(entry, 0))
 }
 
 /// [`OffsetIndex::floor_by_position`] in the bytes of a file.
-pub(crate) fn floor_by_position_in(bytes: &[u8], position: u32) -> Place {
+pub(crate) fn floor_by_position_in(bytes: &[u8], position: u32) -> IndexEntry {
     floor(bytes.len() / ENTRY_LEN, |i| entry_in(bytes, i), |p| p.position <= position)
 }
 

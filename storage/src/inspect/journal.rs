@@ -3,7 +3,7 @@
 use std::io;
 
 use super::ReadAt;
-use crate::journal::{Entry, FrameId, JournalFlaw, ReplayRule, Scanned, scan};
+use crate::journal::{Entry, FrameId, JournalFlaw, ReplayRule, ScanOutcome, scan};
 
 /// The first unreadable part of a journal file of `len` bytes; `None` if all of its frames are intact.
 ///
@@ -50,8 +50,8 @@ fn for_each_entry(
         Ok(())
     };
     match scan(len, |buffer, position| file.read_at(buffer, position), take)? {
-        Scanned::Intact => Ok(None),
-        Scanned::Flawed(flaw) => Ok(Some(flaw)),
-        Scanned::OtherFormat(format) => Err(io::Error::other(format!("journal format {format} is not supported"))),
+        ScanOutcome::Intact => Ok(None),
+        ScanOutcome::Flawed(flaw) => Ok(Some(flaw)),
+        ScanOutcome::OtherFormat(format) => Err(io::Error::other(format!("journal format {format} is not supported"))),
     }
 }

@@ -145,20 +145,20 @@ impl Frame {
     }
 
     /// Fills in the frame's length, CRC and padding. The salt is set later, because it depends on the file.
-    pub(super) fn finish(self) -> Finished {
+    pub(super) fn finish(self) -> PaddedFrame {
         let Frame(mut bytes) = self;
         let (head, entries) = bytes.split_at_mut(FRAME_HEAD);
         head[8..12].copy_from_slice(&(entries.len() as u32).to_be_bytes());
         head[12..].copy_from_slice(&crc32c(entries).to_be_bytes());
         bytes.resize(bytes.len().next_multiple_of(BLOCK), 0);
-        Finished(bytes)
+        PaddedFrame(bytes)
     }
 }
 
 /// A complete frame, padded to whole blocks.
-pub(super) struct Finished(Vec<u8>);
+pub(super) struct PaddedFrame(Vec<u8>);
 
-impl Finished {
+impl PaddedFrame {
     pub(super) fn len(&self) -> usize {
         self.0.len()
     }

@@ -1,7 +1,7 @@
 //! The journal's encoder and scanner on bytes in memory, for the targets in `tests/fuzz/`.
 
 use super::frame::{self, Frame, Location, encode_head};
-use super::scan::{Scanned, scan};
+use super::scan::{ScanOutcome, scan};
 use crate::inspect::ReadAt;
 
 /// The header and each frame are padded to a multiple of this size.
@@ -34,5 +34,5 @@ pub fn decode(file: &[u8]) -> (Vec<Entry>, bool) {
         Ok(())
     };
     let scanned = scan(file.len() as u64, |buffer, position| file.read_at(buffer, position), take);
-    (entries, matches!(scanned, Ok(Scanned::Intact)))
+    (entries, matches!(scanned, Ok(ScanOutcome::Intact)))
 }

@@ -7,7 +7,7 @@ use super::frame::{BLOCK, Entry, FORMAT, Location};
 use super::orphans::Orphans;
 use super::restored::Restored;
 use super::rule::ReplayRule;
-use super::scan::{JournalFlaw, Scanned, scan};
+use super::scan::{JournalFlaw, ScanOutcome, scan};
 use super::{CORRUPT_JOURNALS, JOURNAL_FILES, JOURNAL_MARKS, Key, TORN_JOURNALS};
 use crate::checkpoint::RECOVERY_POINT;
 use crate::disk::{DataFile, Disk, unless_full};
@@ -17,10 +17,10 @@ use crate::suspects::Suspects;
 use crate::synced_logs::SyncedLogs;
 
 /// A callback that receives the location and the bytes of one `Records` entry.
-type Take<'a> = &'a mut dyn FnMut(Location<'_>, &[u8]) -> Result<(), StorageError>;
+type EntryVisitor<'a> = &'a mut dyn FnMut(Location<'_>, &[u8]) -> Result<(), StorageError>;
 
 /// A journal file that startup has found.
-struct Found {
+struct ReplayFile {
     /// The file's index in [`JOURNAL_FILES`].
     at: usize,
     file: DataFile,
@@ -48,7 +48,7 @@ pub(crate) fn replay(disk: &Disk, is_clean: bool, suspects: &Suspects, synced: &
             }
             disk.remove_file(&mark)?;
         }
-        files.extend(file.map(|file| Found { at, file, sequence: 0, flaw: None }));
+        files.extend(file.map(|file| ReplayFile { at, file, sequence: 0, flaw: None }));
     }
     if files.is_empty() {
         return Ok(());
@@ -63,7 +63,7 @@ pub(crate) fn replay(disk: &Disk, is_clean: bool, suspects: &Suspects, synced: &
     }
     // Remove the earlier file first, because the later one may have voided its entries.
     files.sort_by_key(|found| found.sequence);
-    for Found { at, file, flaw, .. } in files {
+    for ReplayFile { at, file, flaw, .. } in files {
         let mark = disk.root().join(JOURNAL_MARKS[at]);
         if disk.exists(&mark)? {
             disk.remove_file(&mark)?;
@@ -80,9 +80,9 @@ pub(crate) fn replay(disk: &Disk, is_clean: bool, suspects: &Suspects, synced: &
 }
 
 /// The first pass over the files: builds the replay rule, and records each file's sequence number and flaw.
-fn read_rule(disk: &Disk, files: &mut [Found]) -> Result<ReplayRule, OpenError> {
+fn read_rule(disk: &Disk, files: &mut [ReplayFile]) -> Result<ReplayRule, OpenError> {
     let mut rule = ReplayRule::new(&disk.read_file(&disk.root().join(RECOVERY_POINT))?.unwrap_or_default());
-    for Found { file, sequence, flaw, .. } in files {
+    for ReplayFile { file, sequence, flaw, .. } in files {
         let scanned = scan(
             file.len()?,
             |buffer, position| file.read_at(buffer, position),
@@ -93,9 +93,9 @@ fn read_rule(disk: &Disk, files: &mut [Found]) -> Result<ReplayRule, OpenError> 
             },
         );
         *flaw = match scanned? {
-            Scanned::Intact => None,
-            Scanned::Flawed(flaw) => Some(flaw),
-            Scanned::OtherFormat(found) => {
+            ScanOutcome::Intact => None,
+            ScanOutcome::Flawed(flaw) => Some(flaw),
+            ScanOutcome::OtherFormat(found) => {
                 return Err(OpenError::OtherFormat { path: file.path().to_path_buf(), found, known: FORMAT });
             }
         };
@@ -106,14 +106,14 @@ fn read_rule(disk: &Disk, files: &mut [Found]) -> Result<ReplayRule, OpenError> 
 /// Makes the records durable in their segments, or sets them aside.
 fn restore(
     disk: &Disk,
-    files: &[Found],
+    files: &[ReplayFile],
     rule: &ReplayRule,
     mut restored: Restored,
     suspects: &Suspects,
     synced: &SyncedLogs,
 ) -> Result<(), StorageError> {
-    let for_each_entry = |take: Take<'_>| {
-        files.iter().try_for_each(|Found { file, .. }| {
+    let for_each_entry = |take: EntryVisitor<'_>| {
+        files.iter().try_for_each(|ReplayFile { file, .. }| {
             let take = |frame, entry: Entry<'_>| match entry {
                 Entry::Records(location, bytes) if rule.applies(frame, location) => take(location, bytes),
                 _ => Ok(()),

@@ -63,7 +63,7 @@ pub(crate) struct FrameId {
 
 /// The result of a scan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scanned {
+pub(crate) enum ScanOutcome {
     Intact,
     Flawed(JournalFlaw),
     /// A later release wrote the file, in this format. No frame was read.
@@ -75,16 +75,16 @@ pub(crate) fn scan<E>(
     file_len: u64,
     read_at: impl Fn(&mut [u8], u64) -> Result<usize, E>,
     mut take: impl FnMut(FrameId, Entry<'_>) -> Result<(), E>,
-) -> Result<Scanned, E> {
+) -> Result<ScanOutcome, E> {
     let mut head = [0; FILE_HEAD];
     let read = read_at(&mut head, 0)?;
     let (salt, sequence) = match decode_head(&head[..read]) {
         Some(Head::Known { salt, sequence }) => (salt, sequence),
-        Some(Head::OtherFormat(format)) => return Ok(Scanned::OtherFormat(format)),
+        Some(Head::OtherFormat(format)) => return Ok(ScanOutcome::OtherFormat(format)),
         // A file grows only after its header was synced, so a crash interrupted the creation of this one.
-        None if file_len <= BLOCK as u64 => return Ok(Scanned::Intact),
+        None if file_len <= BLOCK as u64 => return Ok(ScanOutcome::Intact),
         None => {
-            return Ok(Scanned::Flawed(JournalFlaw {
+            return Ok(ScanOutcome::Flawed(JournalFlaw {
                 position: 0,
                 is_corrupt: true,
                 frames_after: 0,
@@ -137,5 +137,5 @@ pub(crate) fn scan<E>(
         entries.into_iter().try_for_each(|entry| take(FrameId { sequence, position }, entry))?;
         position += len as u64;
     }
-    Ok(end.filter(|_| is_flawed).map_or(Scanned::Intact, Scanned::Flawed))
+    Ok(end.filter(|_| is_flawed).map_or(ScanOutcome::Intact, ScanOutcome::Flawed))
 }

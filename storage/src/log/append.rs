@@ -15,7 +15,7 @@ use super::undo::Undo;
 use super::{Append, Appended, Buffering, Log, Writer};
 use crate::config::{LogConfig, TimestampType};
 use crate::error::{AppendError, StorageError};
-use crate::index::{AbortedTxn, Place};
+use crate::index::{AbortedTxn, IndexEntry};
 use crate::producers::{Admission, Marker, Origin, Ticket, TxnCheck, is_producer_reset, transaction_marker};
 use crate::segment::tail_buffer::BufferedBatch;
 use crate::times::newest_of;
@@ -392,7 +392,7 @@ impl Log {
         active.with_times(|times| {
             for staged in &writer.scratch.staged {
                 let size = batches[staged.index].batch.size_in_bytes() as u32;
-                let place = Place { relative_offset: (staged.last_offset - active.base()) as u32, position };
+                let place = IndexEntry { relative_offset: (staged.last_offset - active.base()) as u32, position };
                 let add_entry = writer.since_index > u64::from(config.index_interval_bytes);
                 active.note(times, place, staged.max_timestamp, add_entry);
                 if add_entry {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use jackdaw_protocol::records::{HEADER_LEN, Header};
 
 use super::Log;
-use super::compaction_lock::NotCleaning;
+use super::compaction_lock::CompactionPause;
 use crate::compaction::Dirty;
 use crate::compaction::plan::{self, Bounds, Facts};
 use crate::error::StorageError;
@@ -167,7 +167,7 @@ impl Log {
     }
 
     /// Aborts a running compaction, and prevents new ones until the guard is dropped.
-    pub(crate) fn pause_cleaning(&self) -> NotCleaning<'_> {
+    pub(crate) fn pause_cleaning(&self) -> CompactionPause<'_> {
         self.compaction.pause()
     }
 

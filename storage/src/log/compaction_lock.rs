@@ -13,12 +13,12 @@ pub(super) struct CompactionLock {
 }
 
 /// A guard that prevents compaction of the log until it is dropped.
-pub(crate) struct NotCleaning<'a> {
+pub(crate) struct CompactionPause<'a> {
     lock: &'a CompactionLock,
     _held: MutexGuard<'a, ()>,
 }
 
-impl Drop for NotCleaning<'_> {
+impl Drop for CompactionPause<'_> {
     fn drop(&mut self) {
         self.lock.resume();
     }
@@ -33,9 +33,9 @@ impl CompactionLock {
         self.pauses.load(Ordering::Acquire) > 0
     }
 
-    pub(super) fn pause(&self) -> NotCleaning<'_> {
+    pub(super) fn pause(&self) -> CompactionPause<'_> {
         self.pauses.fetch_add(1, Ordering::AcqRel);
-        NotCleaning { lock: self, _held: self.held.lock() }
+        CompactionPause { lock: self, _held: self.held.lock() }
     }
 
     /// Pauses compaction until [`CompactionLock::resume`], and waits for a running pass to abort. Does not keep the lock.

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use super::Log;
-use super::replace::Replaced;
+use super::replace::ReplaceOutcome;
 use crate::compaction::filter::{BatchRetention, MayRemove, RetainRules, Rules, control_of};
 use crate::compaction::plan::{self, Facts};
 use crate::compaction::rewrite::{Output, WriteError, Written};
@@ -301,7 +301,7 @@ impl Round<'_> {
         let new = Segment::sealed(Arc::clone(&log.disk), Arc::clone(&log.path), first.base(), end, has_txns);
         new.set_knows_times();
         let new = Arc::new(new);
-        if log.replace(&old, &new)? == Replaced::OutOfDate {
+        if log.replace(&old, &new)? == ReplaceOutcome::OutOfDate {
             return Err(CompactError::Interrupted);
         }
         self.done.bytes_out += u64::from(size);

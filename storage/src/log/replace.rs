@@ -18,7 +18,7 @@ use crate::swap::{CLEANED, SWAP, remove_leftovers};
 
 /// Whether the new segment has replaced the old ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Replaced {
+pub(crate) enum ReplaceOutcome {
     Yes,
     /// The old segments have changed, or the log is no longer writable, so the new files must be discarded.
     OutOfDate,
@@ -35,10 +35,10 @@ impl Log {
     /// Takes the flush lock, which a removal of segments from the front holds until their files are deleted. So startup never
     /// completes the swap of removed segments, which would leave a gap that it takes for lost data. And no tombstone is removed
     /// before the records that it deletes.
-    pub(crate) fn replace(&self, old: &[Arc<Segment>], new: &Arc<Segment>) -> Result<Replaced, StorageError> {
+    pub(crate) fn replace(&self, old: &[Arc<Segment>], new: &Arc<Segment>) -> Result<ReplaceOutcome, StorageError> {
         let _not_dropping = self.flush_lock.lock();
         // The index `at` stays valid: under the flush lock only appends change the segment list, and only at its end.
-        let Some(at) = place_of(old, &self.segments.load()) else { return Ok(Replaced::OutOfDate) };
+        let Some(at) = place_of(old, &self.segments.load()) else { return Ok(ReplaceOutcome::OutOfDate) };
         let suffixes: Vec<&str> = INDEXES.into_iter().filter(|s| *s != "txnindex" || new.has_txns()).collect();
         self.rename_all(new, CLEANED, SWAP, suffixes.iter().copied().chain(["log"]))?;
         if let Err(error) = self.disk.sync_dir(&self.path) {
@@ -61,7 +61,7 @@ impl Log {
                 // complete.
                 self.rename_all(new, SWAP, CLEANED, ["log"])?;
                 remove_leftovers(&self.disk, &self.path)?;
-                return Ok(Replaced::OutOfDate);
+                return Ok(ReplaceOutcome::OutOfDate);
             }
         }
         self.extend_segment_list();
@@ -69,7 +69,7 @@ impl Log {
             unless_full(new.write_abort_flag())?; // on a full disk, the next startup writes the `.aborts` file
         }
         self.disk.sync_dir(&self.path)?;
-        Ok(Replaced::Yes)
+        Ok(ReplaceOutcome::Yes)
     }
 
     fn swap_in(

@@ -33,7 +33,7 @@ const RESERVED_SHARE: u32 = 8;
 const RESERVED_MAX: u32 = 16 << 20;
 
 /// The file of the next segment, created in advance.
-pub(crate) struct Prepared {
+pub(crate) struct PreparedSegmentFile {
     path: PathBuf,
     blocks: Blocks,
 }
@@ -118,14 +118,17 @@ impl Log {
         Ok(())
     }
 
-    fn prepare(&self) -> Result<Prepared, StorageError> {
+    fn prepare(&self) -> Result<PreparedSegmentFile, StorageError> {
         let config = self.config.load();
         let path = self.path.join(NEXT);
         self.disk.remove_file(&path)?;
         let file = self.disk.open_data(&path, true)?;
         let share = (config.segment_bytes / RESERVED_SHARE).min(RESERVED_MAX);
         let end = u64::from(if config.preallocate { config.segment_bytes } else { share });
-        Ok(Prepared { path, blocks: Blocks { end, are_guaranteed: file.reserve(&self.disk, 0, end, || Ok(())) } })
+        Ok(PreparedSegmentFile {
+            path,
+            blocks: Blocks { end, are_guaranteed: file.reserve(&self.disk, 0, end, || Ok(())) },
+        })
     }
 
     /// Requests the next segment's file, once, when the active one is nearly full.

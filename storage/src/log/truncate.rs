@@ -67,7 +67,7 @@ enum Method {
 
 /// The part of a log that remains after a truncation. It is prepared first, so that a full disk or a corrupt batch fails the
 /// truncation before the log changes.
-enum Remains {
+enum TruncationPlan {
     Prefix(Box<Prefix>),
     /// No record remains. Holds the path of the empty file for the one new segment.
     Nothing(PathBuf),
@@ -174,14 +174,18 @@ impl Log {
         let (remains, (reason, from), parts) = if let Some(start) = start_over {
             let (reason, from) = self.kept_by_restart(reason, start);
             (
-                Remains::Nothing(self.prepare_empty(offset)?),
+                TruncationPlan::Nothing(self.prepare_empty(offset)?),
                 (reason, from),
                 self.whole_parts(&self.segments.load(), from),
             )
         } else {
             let mut prefix = self.prepare_prefix(writer, offset)?;
             let parts: Vec<_> = prefix.tail.take().into_iter().chain(self.whole_parts(&prefix.removed, 0)).collect();
-            (Remains::Prefix(Box::new(prefix)), (reason, parts.first().map_or(i64::MAX, |first| first.base)), parts)
+            (
+                TruncationPlan::Prefix(Box::new(prefix)),
+                (reason, parts.first().map_or(i64::MAX, |first| first.base)),
+                parts,
+            )
         };
         let shorten = |permit: &Permit<'_>| self.shorten(permit, writer, remains, offset, start_over);
         self.discard_from(reason, (from, start_over.unwrap_or(0)), Records::Files(parts), shorten)
@@ -192,13 +196,13 @@ impl Log {
         &self,
         permit: &Permit<'_>,
         writer: &mut Writer,
-        remains: Remains,
+        remains: TruncationPlan,
         offset: i64,
         start_over: Option<i64>,
     ) -> Result<(), StorageError> {
         let offset = match &remains {
-            Remains::Prefix(prefix) => prefix.end.offset,
-            Remains::Nothing(_) => offset,
+            TruncationPlan::Prefix(prefix) => prefix.end.offset,
+            TruncationPlan::Nothing(_) => offset,
         };
         self.lower_checkpoints(offset, start_over)?;
         self.truncations.fetch_add(1, Ordering::AcqRel);
@@ -206,12 +210,12 @@ impl Log {
         self.checkpoint_is_due();
         self.offsets.publish_end(offset);
         let replaced = self.remove_segment_list().and_then(|()| match remains {
-            Remains::Nothing(empty) => {
+            TruncationPlan::Nothing(empty) => {
                 self.remove_start_marker()?;
                 self.remove_start_file()?;
                 self.start_over(permit, offset, empty).map(|()| None)
             }
-            Remains::Prefix(prefix) => self.keep_prefix(permit, writer, *prefix),
+            TruncationPlan::Prefix(prefix) => self.keep_prefix(permit, writer, *prefix),
         });
         // Once a segment is removed, the truncation cannot be undone, so any error takes the log directory offline.
         let done = replaced.and_then(|producers| self.reset_writer(writer, producers, offset, start_over.is_some()));
@@ -399,7 +403,7 @@ impl Log {
         old: &Segment,
         source: &DataFile,
         aside: &Path,
-        below: &Below,
+        below: &RetainedBatches,
         end: &mut End,
     ) -> Result<(OffsetIndex, TimeIndex), StorageError> {
         let copy = self.disk.open_data(aside, true)?;
@@ -467,7 +471,7 @@ impl Log {
 }
 
 /// The batches of a segment that are entirely below an offset.
-struct Below {
+struct RetainedBatches {
     size: u32,
     /// The file position of the last batch below the offset.
     last_position: u32,
@@ -479,10 +483,11 @@ struct Below {
     next: Option<i64>,
 }
 
-fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, StorageError> {
+fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<RetainedBatches, StorageError> {
     let start = segment.walk_start(offset - 1)?;
     let mut walker = Walker::new(file, u64::from(start), u64::from(segment.end().size), segment.base());
-    let mut below = Below { size: start, last_position: start, end: segment.base(), leader_epoch: -1, next: None };
+    let mut below =
+        RetainedBatches { size: start, last_position: start, end: segment.base(), leader_epoch: -1, next: None };
     loop {
         let step = match walker.next(|_| Want::Header) {
             Ok(Some(step)) => step,
@@ -497,7 +502,7 @@ fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<Below, Stora
             below.next = Some(step.header.base_offset()).filter(|_| step.header.last_offset() < segment.end().offset);
             break;
         }
-        below = Below {
+        below = RetainedBatches {
             size: step.position as u32 + step.header.size_in_bytes() as u32,
             last_position: step.position as u32,
             end: step.header.last_offset() + 1,

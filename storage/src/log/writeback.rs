@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use super::{Log, Writer};
 use crate::error::StorageError;
 use crate::segment::Segment;
-use crate::segment::recovery_snapshot::{Captured, RECOVERY_SNAPSHOT};
+use crate::segment::recovery_snapshot::{CapturedSnapshot, RECOVERY_SNAPSHOT};
 
 /// A log reports its appended bytes to the checkpointer in steps of this size. Fewer bytes are not worth a sync.
 const REPORTED_BYTES: u32 = 64 << 10;
@@ -19,7 +19,7 @@ const PRODUCER_BYTES: usize = 64;
 /// A recovery snapshot that is not written yet.
 struct Snapshot {
     segment: Weak<Segment>,
-    captured: Captured,
+    captured: CapturedSnapshot,
 }
 
 /// The unwritten recovery snapshots of a log. Recovery ignores a snapshot above the checkpointed high watermark or recovery

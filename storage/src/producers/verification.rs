@@ -22,7 +22,7 @@ impl Ticket {
 
 /// What is asked for one producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Question {
+pub(super) struct VerificationRequest {
     ticket: Ticket,
     epoch: i16,
     /// Of the batches that it is asked for. One behind them, whose own answer came first, has to wait for them: they would be
@@ -35,8 +35,8 @@ pub(super) struct Question {
 /// The questions of one log, by producer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Questions {
-    young: HashMap<i64, Question>,
-    old: HashMap<i64, Question>,
+    young: HashMap<i64, VerificationRequest>,
+    old: HashMap<i64, VerificationRequest>,
 }
 
 impl Questions {
@@ -51,7 +51,7 @@ impl Questions {
         if self.young.len() >= REMEMBERED {
             self.grow_old();
         }
-        let fresh = Question { ticket, epoch, lowest_sequence: sequence, is_first_of_epoch };
+        let fresh = VerificationRequest { ticket, epoch, lowest_sequence: sequence, is_first_of_epoch };
         let known = self.old.remove(&producer_id);
         let question = self.young.entry(producer_id).or_insert(known.unwrap_or(fresh));
         if epoch > question.epoch {
@@ -64,7 +64,7 @@ impl Questions {
     }
 
     /// The question that the ticket stands for, if that is not void.
-    pub(super) fn of(&self, producer_id: i64, epoch: i16, ticket: Ticket) -> Option<&Question> {
+    pub(super) fn of(&self, producer_id: i64, epoch: i16, ticket: Ticket) -> Option<&VerificationRequest> {
         let question = self.young.get(&producer_id).or_else(|| self.old.get(&producer_id));
         question.filter(|question| question.ticket == ticket && question.epoch == epoch)
     }
@@ -78,7 +78,7 @@ impl Questions {
     pub(super) fn close(&mut self, producer_id: i64, marker_epoch: Option<i16>) {
         // Where epochs rise with every end, the marker of the transaction before has the epoch of the one that begins: its
         // coordinator is asked while that marker is on its way.
-        let is_of_before = |question: &Question| {
+        let is_of_before = |question: &VerificationRequest| {
             question.is_first_of_epoch && marker_epoch.is_some_and(|epoch| epoch <= question.epoch)
         };
         for questions in [&mut self.young, &mut self.old] {

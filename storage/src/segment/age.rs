@@ -15,7 +15,7 @@ const CLOCKS_AHEAD_MS: i64 = 60_000;
 
 /// Cached timestamps of a segment, so that each is read from disk only once.
 #[derive(Default)]
-pub(super) struct Age {
+pub(super) struct TimestampCache {
     /// The segment's size, and its newest timestamp in ms at that size.
     pub(super) newest: Option<(u32, i64)>,
     /// The last entry of the time index file, once the file was written or validated. Changes only under the time index's lock.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jackdaw_protocol::records::Header;
 
 use super::tail_buffer::{self, BUFFER_MAX, Buffered, TailBuffer, Unwritten};
-use super::{End, Found, Segment};
+use super::{End, FoundBatches, Segment};
 use crate::disk::Overlay as _;
 use crate::error::StorageError;
 
@@ -82,7 +82,7 @@ impl Segment {
         max_bytes: usize,
         at_least_one: bool,
         upper_bound: i64,
-    ) -> Result<Option<Found>, StorageError> {
+    ) -> Result<Option<FoundBatches>, StorageError> {
         let end = self.end();
         if offset >= end.offset || end.size == 0 {
             return Ok(None);
@@ -91,7 +91,7 @@ impl Segment {
             match self.buffer.get().map(|it| it.read(offset, max_bytes, at_least_one, upper_bound.min(end.offset))) {
                 Some(Buffered::Batches(bytes, position)) => {
                     let first_offset = Header::parse(&bytes).map_or(offset, |header| header.base_offset());
-                    return Ok(Some(Found { bytes, first_offset, position, is_mapped: false }));
+                    return Ok(Some(FoundBatches { bytes, first_offset, position, is_mapped: false }));
                 }
                 Some(Buffered::InFile(Some(file_end))) => end.min(file_end),
                 Some(Buffered::InFile(None)) | None => end,
@@ -115,7 +115,13 @@ impl Segment {
 
     /// Adds the buffered batches to a small read that has reached the end of the file. Otherwise a follower would need a second
     /// round whenever the buffer was written between two of its fetches.
-    fn continue_in_buffer(&self, found: Found, file_end: End, max_bytes: usize, upper_bound: i64) -> Found {
+    fn continue_in_buffer(
+        &self,
+        found: FoundBatches,
+        file_end: End,
+        max_bytes: usize,
+        upper_bound: i64,
+    ) -> FoundBatches {
         let len = found.bytes.len();
         if len == 0 || len > BUFFER_MAX || found.position + len as u32 != file_end.size {
             return found;
@@ -125,7 +131,7 @@ impl Segment {
             _ => return found,
         };
         match self.disk.buffer_budget.get().and_then(|budget| tail_buffer::try_join(&found.bytes, &rest, budget)) {
-            Some(bytes) => Found { bytes, is_mapped: false, ..found },
+            Some(bytes) => FoundBatches { bytes, is_mapped: false, ..found },
             None => found,
         }
     }

@@ -12,7 +12,7 @@ pub(crate) struct End {
 }
 
 /// A segment's end, which the appending thread updates while readers load it.
-pub(super) struct Published {
+pub(super) struct AtomicEnd {
     /// `(end offset - base) << 32 | size`.
     word: AtomicU64,
     /// The absolute end offset, if the relative one in `word` is [`FAR`]. This happens after compaction, when the next segment
@@ -23,9 +23,9 @@ pub(super) struct Published {
 /// The relative offset that marks an overflow of 32 bits. No record is this far from its segment's base offset.
 const FAR: u32 = u32::MAX;
 
-impl Published {
-    pub(super) fn new(base: i64, end: End) -> Published {
-        let published = Published { word: AtomicU64::new(0), far: AtomicI64::new(0) };
+impl AtomicEnd {
+    pub(super) fn new(base: i64, end: End) -> AtomicEnd {
+        let published = AtomicEnd { word: AtomicU64::new(0), far: AtomicI64::new(0) };
         published.store(base, end);
         published
     }

@@ -10,7 +10,7 @@ use super::scan::scan_headers;
 use super::{End, Headers, Mapped, MappedIndex, Segment, clear, relative};
 use crate::disk::{DataFile, Map};
 use crate::error::StorageError;
-use crate::index::{OffsetIndex, Place, TimeEntry, TimeIndex, floor_by_offset_in};
+use crate::index::{IndexEntry, OffsetIndex, TimeEntry, TimeIndex, floor_by_offset_in};
 
 impl Segment {
     pub(super) fn map_index(&self) -> Result<MappedIndex, StorageError> {
@@ -35,8 +35,8 @@ impl Segment {
         &self,
         headers: &mut Headers,
         End { size, .. }: End,
-        in_memory: impl Fn(&OffsetIndex) -> Place,
-        in_file: impl Fn(&[u8]) -> Place,
+        in_memory: impl Fn(&OffsetIndex) -> IndexEntry,
+        in_file: impl Fn(&[u8]) -> IndexEntry,
     ) -> Result<(Arc<Mapped>, u32), StorageError> {
         let mut rebuilt = false;
         loop {
@@ -45,7 +45,7 @@ impl Segment {
             let place = match (&*memory, &mapped.index) {
                 (Some(index), _) => in_memory(index),
                 (None, MappedIndex::File(map)) => in_file(map.as_ref()),
-                (None, MappedIndex::Empty) => Place::default(),
+                (None, MappedIndex::Empty) => IndexEntry::default(),
                 (None, MappedIndex::InMemory) => {
                     clear(&self.mapped); // the segment was sealed after it was mapped
                     continue;

@@ -17,7 +17,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::{Found, Segment};
+use super::{FoundBatches, Segment};
 use crate::error::StorageError;
 
 /// Slices of at least this size may be sent with `sendfile`. The socket then refers to the pages of the file until the peer has
@@ -48,19 +48,19 @@ struct Slices {
 }
 
 /// Owns the bytes that a read returns, and unregisters their slice when it is dropped.
-struct Held {
+struct HeldSlice {
     bytes: Bytes,
     end: u32,
     slices: Arc<Mutex<Slices>>,
 }
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for HeldSlice {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl Drop for Held {
+impl Drop for HeldSlice {
     fn drop(&mut self) {
         if let Entry::Occupied(mut count) = self.slices.lock().ends.entry(self.end) {
             *count.get_mut() -= 1;
@@ -110,7 +110,7 @@ impl Segment {
         max_bytes: usize,
         at_least_one: bool,
         upper_bound: i64,
-    ) -> Result<Option<Found>, StorageError> {
+    ) -> Result<Option<FoundBatches>, StorageError> {
         let _active = self.begin_read().ok_or_else(|| self.gone_error())?;
         let Some(mut found) = self.read(offset, max_bytes, at_least_one, upper_bound)? else { return Ok(None) };
         if found.bytes.is_empty() || !found.is_mapped {
@@ -120,7 +120,7 @@ impl Segment {
         let mut slices = self.slices().lock();
         if let Some(limit) = slices.limit.filter(|limit| *limit < end) {
             if limit <= start {
-                return Ok(Some(Found { bytes: Bytes::new(), first_offset: offset, ..found }));
+                return Ok(Some(FoundBatches { bytes: Bytes::new(), first_offset: offset, ..found }));
             }
             // The limit is a batch boundary.
             end = limit;
@@ -131,8 +131,8 @@ impl Segment {
             slices.sent_end = slices.sent_end.max(end);
         }
         drop(slices);
-        let bytes = Bytes::from_owner(Held { bytes: found.bytes, end, slices: Arc::clone(self.slices()) });
-        Ok(Some(Found { bytes, ..found }))
+        let bytes = Bytes::from_owner(HeldSlice { bytes: found.bytes, end, slices: Arc::clone(self.slices()) });
+        Ok(Some(FoundBatches { bytes, ..found }))
     }
 
     /// Reserves the file from `position` on for a truncation; `None` if a reader holds any of it.

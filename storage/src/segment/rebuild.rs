@@ -10,7 +10,7 @@ use super::scan::{Scan, as_storage, scan};
 use super::{Segment, relative};
 use crate::disk::{DataFile, Disk, unless_full};
 use crate::error::StorageError;
-use crate::index::{OffsetIndex, Place, TimeEntry, TimeIndex, entries_of};
+use crate::index::{IndexEntry, OffsetIndex, TimeEntry, TimeIndex, entries_of};
 use crate::times::{newest_known, newest_of, want_time};
 use crate::walk::{WalkError, Walker, Want};
 
@@ -30,7 +30,7 @@ pub(crate) fn check_indexes(disk: &Disk, segment: &Segment) -> Result<Option<Str
     let Some(times) = TimeIndex::decode(&times) else {
         return doubt("the time index has partial or unordered entries");
     };
-    let (mut last, mut count) = (Place::default(), 0u64);
+    let (mut last, mut count) = (IndexEntry::default(), 0u64);
     for entry in entries {
         let rises = count == 0 || (last.relative_offset < entry.relative_offset && last.position < entry.position);
         if !rises || entry.position >= segment.end().size {
@@ -108,7 +108,7 @@ pub(super) fn lacks_batch(
 
 /// Whether an offset index entry points to a plausible batch header. Kafka's entries hold the last offset of a whole append, but
 /// the position of its first batch. `left` is the number of bytes from that position to the segment's end.
-pub(crate) fn leads_to_batch(base: i64, entry: Place, found: &[u8], left: usize) -> bool {
+pub(crate) fn leads_to_batch(base: i64, entry: IndexEntry, found: &[u8], left: usize) -> bool {
     Header::parse(found).is_ok_and(|header| {
         header.size_in_bytes() <= left
             && header.base_offset() >= base

@@ -27,7 +27,7 @@ pub(crate) const RECOVERY_SNAPSHOT: &str = "recovery-snapshot.tmp";
 const VERSION: u8 = 0;
 
 /// A snapshot that is not written yet.
-pub(crate) struct Captured {
+pub(crate) struct CapturedSnapshot {
     pub(crate) end: End,
     /// The position of the last index entry.
     last_indexed: u32,
@@ -45,7 +45,7 @@ pub(crate) struct Restored {
 
 impl Segment {
     /// Captures the indexes and the producer state at the end of the active segment. The caller holds the append lock.
-    pub(crate) fn capture(&self, since_index: u64, producers: &Producers) -> Option<Captured> {
+    pub(crate) fn capture(&self, since_index: u64, producers: &Producers) -> Option<CapturedSnapshot> {
         let (index, end, has_complete_times) = (self.index.load_full()?, self.end(), self.leaves_complete_times());
         let mut times = self.times.lock().clone()?;
         times.mark();
@@ -59,11 +59,11 @@ impl Segment {
             body.put_u32(blob.len().try_into().ok()?);
             body.put_slice(&blob);
         }
-        Some(Captured { end, last_indexed: index.last()?.position, body })
+        Some(CapturedSnapshot { end, last_indexed: index.last()?.position, body })
     }
 }
 
-impl Captured {
+impl CapturedSnapshot {
     /// The bytes of the file; `None` if `segment` does not have intact headers before the captured end.
     pub(crate) fn encode(&self, segment: &Segment) -> Result<Option<Vec<u8>>, StorageError> {
         let found = fingerprint(&segment.open_read()?, segment.base, self.last_indexed, self.end)?;

@@ -7,7 +7,7 @@ use super::{End, Segment};
 use crate::disk::DataFile;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
-use crate::index::{AbortedTxn, OffsetIndex, Place, TimeIndex, is_time_entry_due};
+use crate::index::{AbortedTxn, IndexEntry, OffsetIndex, TimeIndex, is_time_entry_due};
 use crate::producers::{Marker, Producers, is_producer_reset, transaction_marker};
 use crate::times::{newest_known, newest_of};
 use crate::walk::{Step, WalkError, Walker, Want};
@@ -148,7 +148,7 @@ pub(crate) fn go_on(
         };
         scan.times.observe(newest_of(&step.header, step.bytes), relative_offset);
         if scan.since_index > interval {
-            scan.index.push(Place { relative_offset, position: step.position as u32 });
+            scan.index.push(IndexEntry { relative_offset, position: step.position as u32 });
             if is_time_entry_due(&scan.index) {
                 scan.times.mark();
             }

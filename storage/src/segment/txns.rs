@@ -29,11 +29,11 @@ pub(super) enum Txns {
     /// In the validated `.txnindex` file, which has this many entries.
     Stored(usize),
     /// Rebuilt from a corrupt segment.
-    Partial(Box<Partial>),
+    Partial(Box<PartialTxnIndex>),
 }
 
 /// The aborted transactions before the first corrupt batch of a segment.
-pub(super) struct Partial {
+pub(super) struct PartialTxnIndex {
     txns: Vec<AbortedTxn>,
     /// The outcome of the transactions from this offset on is unknown.
     known_below: i64,
@@ -248,7 +248,7 @@ impl Segment {
             %error, from_offset = known_below, to_offset = self.end().offset,
             "cannot rebuild the transaction index of a corrupt segment: read_committed fetches of these offsets fail"
         );
-        Ok((Txns::Partial(Box::new(Partial { txns: replay.aborted, known_below, error })), scan))
+        Ok((Txns::Partial(Box::new(PartialTxnIndex { txns: replay.aborted, known_below, error })), scan))
     }
 
     /// Replaces the `.txnindex` atomically, because a partly written one would pass validation.

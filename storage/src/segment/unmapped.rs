@@ -2,7 +2,7 @@
 //! the directory's logs can still be moved to another one.
 
 use super::scan::as_storage;
-use super::{Found, Segment};
+use super::{FoundBatches, Segment};
 use crate::error::StorageError;
 use crate::walk::{Walker, Want};
 
@@ -15,7 +15,7 @@ impl Segment {
         max_bytes: usize,
         at_least_one: bool,
         upper_bound: i64,
-    ) -> Result<Option<Found>, StorageError> {
+    ) -> Result<Option<FoundBatches>, StorageError> {
         let end = self.end();
         if offset >= end.offset || end.size == 0 {
             return Ok(None);
@@ -43,7 +43,7 @@ impl Segment {
             first.get_or_insert((step.header.base_offset(), step.position));
             batches.extend_from_slice(step.bytes);
         }
-        Ok(first.map(|(first_offset, position)| Found {
+        Ok(first.map(|(first_offset, position)| FoundBatches {
             bytes: batches.into(),
             first_offset,
             position: position as u32,

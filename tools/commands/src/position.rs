@@ -11,7 +11,7 @@ use jackdaw_terminal::timestamp;
 /// A position in each partition.
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
-pub(crate) struct Place {
+pub(crate) struct PositionArgs {
     /// Offset N, N records before the end, beginning, or end
     #[arg(short, long, value_name = "N|-N|beginning|end", allow_hyphen_values = true, value_parser = start::parse_offset)]
     offset: Option<Start>,
@@ -21,7 +21,7 @@ pub(crate) struct Place {
     timestamp: Option<i64>,
 }
 
-impl Place {
+impl PositionArgs {
     /// Prints the date that `--timestamp` means. It goes to standard error, so that it also appears with `--json`.
     pub(crate) fn print_date(&self) {
         if let Some(ms) = self.timestamp {

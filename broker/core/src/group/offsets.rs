@@ -175,7 +175,7 @@ impl Offsets {
 /// with an abort marker.
 #[derive(Debug, Default)]
 pub struct OpenTransactions {
-    by_producer: BTreeMap<i64, BTreeMap<Place, Held>>,
+    by_producer: BTreeMap<i64, BTreeMap<OffsetKey, Held>>,
     of_groups: BTreeMap<Arc<str>, OfGroup>,
 }
 
@@ -188,7 +188,7 @@ struct OfGroup {
 }
 
 /// Group, topic and partition.
-type Place = (Arc<str>, Arc<str>, i32);
+type OffsetKey = (Arc<str>, Arc<str>, i32);
 
 #[derive(Debug)]
 struct Held {
@@ -273,7 +273,7 @@ impl OpenTransactions {
 
     /// The offset was deleted, so what open transactions hold for it is void.
     pub fn forget(&mut self, group: &str, topic: &str, partition: i32) {
-        let place: Place = (group.into(), topic.into(), partition);
+        let place: OffsetKey = (group.into(), topic.into(), partition);
         for producer_id in self.of_groups.get(group).map(|it| it.producers.clone()).unwrap_or_default() {
             let Some(held) = self.by_producer.get_mut(&producer_id) else { continue };
             if let Some(offset) = held.remove(&place)
@@ -294,7 +294,7 @@ impl OpenTransactions {
     /// An open transaction holds an offset of this partition.
     pub fn hold(&self, group: &str, topic: &str, partition: i32) -> bool {
         let holds = || {
-            let place: Place = (group.into(), topic.into(), partition);
+            let place: OffsetKey = (group.into(), topic.into(), partition);
             self.of_producers(group).any(|held| held.contains_key(&place))
         };
         self.hold_any(group) && holds()
@@ -316,7 +316,7 @@ impl OpenTransactions {
         places.filter(move |(of, ..)| **of == *group).map(|(_, topic, partition)| (topic.clone(), *partition))
     }
 
-    fn of_producers(&self, group: &str) -> impl Iterator<Item = &BTreeMap<Place, Held>> {
+    fn of_producers(&self, group: &str) -> impl Iterator<Item = &BTreeMap<OffsetKey, Held>> {
         let producers = self.of_groups.get(group).into_iter().flat_map(|it| &it.producers);
         producers.filter_map(|producer_id| self.by_producer.get(producer_id))
     }
@@ -332,7 +332,7 @@ impl OpenTransactions {
 
     /// The lowest offset that open transactions hold for a group in one partition.
     pub(super) fn lowest(&self, group: &Arc<str>, topic: &Arc<str>, partition: i32) -> Option<i64> {
-        let place: Place = (group.clone(), topic.clone(), partition);
+        let place: OffsetKey = (group.clone(), topic.clone(), partition);
         self.of_producers(group).filter_map(|held| Some(held.get(&place)?.value.offset)).min()
     }
 

@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::offset_fetch_response::{OffsetFetchResponseParti
 use jackdaw_security::acl::Operation;
 use uuid::Uuid;
 
-use super::{Told, topics_of_group};
+use super::{FetchedPartitions, topics_of_group};
 use crate::api::Context;
 use crate::api::shared::group::wire;
 use crate::broker::Broker;
@@ -48,7 +48,7 @@ impl TopicIds {
     }
 
     /// The topics of the response. A topic that no longer exists has no id, so a request for all topics omits it.
-    pub(super) fn topics(self, mut fetched: Told) -> Vec<OffsetFetchResponseTopics> {
+    pub(super) fn topics(self, mut fetched: FetchedPartitions) -> Vec<OffsetFetchResponseTopics> {
         let id_of = |name: &str| match &self {
             TopicIds::All(broker) => broker.topics.topic(name).map(|topic| topic.id()),
             TopicIds::Listed { by_name, .. } => by_name.get(name).copied(),

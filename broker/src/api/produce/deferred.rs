@@ -13,7 +13,7 @@ use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::Header;
 use tokio::sync::oneshot;
 
-use super::{Asker, ProduceRun, Turn, same_partition};
+use super::{AppendKey, ProduceRun, ResponseEncoder, same_partition};
 use crate::api::ConnectionInfo;
 use crate::broker::Broker;
 use crate::net::Outgoing;
@@ -89,7 +89,7 @@ impl ProduceRun {
             run.batches.clear();
             drop(appending);
             let mut answers = Answers::counted_in(broker.requests.clone());
-            let answered = run.answer(&Asker { broker: &broker, connection: &connection }, &mut answers);
+            let answered = run.answer(&ResponseEncoder { broker: &broker, connection: &connection }, &mut answers);
             drop(run);
             match answered {
                 Ok(()) => answers.into_one().await,
@@ -109,7 +109,7 @@ impl ProduceRun {
         for group in queued.chunk_by(same_partition) {
             let (partition, batches) = (&self.items[group[0].1].partition, self.batches_of(group));
             let records = self.records(group, &batches, self.txn_check());
-            let is_overdue = |turn: &Turn| deadlines[self.items[turn.1].outcome] <= clock.monotonic();
+            let is_overdue = |turn: &AppendKey| deadlines[self.items[turn.1].outcome] <= clock.monotonic();
             let gate = self.rejections.gate(broker, partition);
             let at_once = if group.iter().any(is_overdue) {
                 None
@@ -117,7 +117,7 @@ impl ProduceRun {
                 partition.try_append(records, Some(&gate), clock.now_ms(), &mut results)
             };
             let append = || {
-                let (expired, due): (Vec<Turn>, Vec<Turn>) = group.iter().partition(|turn| is_overdue(turn));
+                let (expired, due): (Vec<AppendKey>, Vec<AppendKey>) = group.iter().partition(|turn| is_overdue(turn));
                 if due.is_empty() {
                     return (-1, due, expired);
                 }

@@ -92,7 +92,7 @@ struct Rejected {
 
 /// The rejections of a connection's finished runs.
 #[derive(Default)]
-struct Earlier {
+struct EarlierRejections {
     /// For each producer and partition, the rejections of the latest run that had any.
     rejected: RecentMap<Rejected, REJECTED_BATCHES>,
     /// `rejected` lacks some rejections, because they were evicted or their topic id was unknown.
@@ -110,7 +110,7 @@ pub(super) struct Rejections {
     /// This run has rejected a batch for an unknown topic id.
     has_unnamed: bool,
     /// The rejections of earlier runs. The runs of a connection share them, and append one after the other.
-    earlier: Option<Arc<Mutex<Earlier>>>,
+    earlier: Option<Arc<Mutex<EarlierRejections>>>,
     /// The connection whose principal is charged for the state of new producers.
     connection: Option<Arc<ConnectionInfo>>,
 }
@@ -187,7 +187,7 @@ impl Rejections {
             earlier.is_incomplete |= earlier.rejected.insert(key, rejected);
         }
         if earlier.runs_left == 0 {
-            *earlier = Earlier::default();
+            *earlier = EarlierRejections::default();
             drop(earlier);
             self.earlier.take_if(|shared| Arc::strong_count(shared) == 1);
         }

@@ -22,7 +22,7 @@ use super::holders::Rejections;
 use crate::coordinator::batches;
 use crate::coordinator::limit_warning::Full;
 use crate::coordinator::load::{self, Entry};
-use crate::coordinator::machine::{Machine, Place, Unserved};
+use crate::coordinator::machine::{Machine, ReleaseContext, Unserved};
 use crate::coordinator::shards::Cell;
 use crate::partition::Partition;
 
@@ -214,7 +214,7 @@ impl Machine for Shard {
         effects.timers.drain(..).map(|change| (change.key, change.after_ms))
     }
 
-    fn release(&self, effects: Effects, place: Place<'_, Shard>) {
+    fn release(&self, effects: Effects, place: ReleaseContext<'_, Shard>) {
         for job in effects.jobs {
             let queue = place.outside.queue(job.kind());
             queue.jobs.lock().push_back((place.cell.clone(), job));

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use crate::coordinator::batches;
 use crate::coordinator::limit_warning::Full;
 use crate::coordinator::load::{self, Entry};
-use crate::coordinator::machine::{Machine, Place, Unserved};
+use crate::coordinator::machine::{Machine, ReleaseContext, Unserved};
 use crate::coordinator::shards::Cell;
 use crate::partition::Partition;
 
@@ -139,7 +139,7 @@ impl Machine for Shard {
         effects.timers.drain(..).map(|change| (change.key, change.after_ms))
     }
 
-    fn release(&self, effects: Effects, place: Place<'_, Shard>) {
+    fn release(&self, effects: Effects, place: ReleaseContext<'_, Shard>) {
         // Expiry writes tombstones too, but not in the step of a request.
         if !place.key.is_empty()
             && let Some(evicted) = effects.records.first().filter(|record| record.value.is_none())

@@ -20,7 +20,7 @@ const MUTE_BYTES: usize = 2048;
      chain, or raise sasl.server.max.receive.size",
     limits::TLS_HANDSHAKE_BYTES / 1024
 )]
-pub(crate) struct TooMuch;
+pub(crate) struct LimitExceeded;
 
 /// What the socket must do next with the bytes received.
 #[derive(Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ pub(crate) enum Next {
 }
 
 /// The byte limits of an unauthenticated TLS peer.
-pub(crate) struct Stranger {
+pub(crate) struct PreAuthLimit {
     /// The bytes that the peer may still send, including record headers.
     left: usize,
     /// The bytes of the current record that rustls has yet to read; 0 while that record is incomplete.
@@ -45,22 +45,22 @@ pub(crate) struct Stranger {
     has_paused: bool,
 }
 
-impl Stranger {
+impl PreAuthLimit {
     /// The limits for a peer that has not completed the TLS handshake.
-    pub(crate) fn new() -> Stranger {
-        Stranger { left: limits::TLS_HANDSHAKE_BYTES, ready: 0, mute: 0, has_paused: false }
+    pub(crate) fn new() -> PreAuthLimit {
+        PreAuthLimit { left: limits::TLS_HANDSHAKE_BYTES, ready: 0, mute: 0, has_paused: false }
     }
 
     /// The limits for a peer that has completed the handshake, and must authenticate with requests of at most `longest` bytes.
     /// Rustls already holds `waiting` bytes of its plaintext.
-    pub(crate) fn at_login(longest: usize, waiting: usize) -> Stranger {
+    pub(crate) fn at_login(longest: usize, waiting: usize) -> PreAuthLimit {
         // Allow for the overhead of each TLS record, which adds up if the records are small.
         let left = longest.saturating_add(longest / 32).saturating_add(limits::LOGIN_REST_BYTES);
-        Stranger { left: left.saturating_sub(waiting), ..Stranger::new() }
+        PreAuthLimit { left: left.saturating_sub(waiting), ..PreAuthLimit::new() }
     }
 
     /// Decides the next step for the bytes in `ahead`, which were received but not yet passed to rustls.
-    pub(crate) fn next(&mut self, ahead: &[u8]) -> Result<Next, TooMuch> {
+    pub(crate) fn next(&mut self, ahead: &[u8]) -> Result<Next, LimitExceeded> {
         if self.ready > 0 {
             return Ok(Next::Take(self.ready));
         }
@@ -71,7 +71,7 @@ impl Stranger {
         let record = HEADER_BYTES + sealed;
         if record > self.left {
             let has_paused = std::mem::replace(&mut self.has_paused, true);
-            return if has_paused { Err(TooMuch) } else { Ok(Next::Pause) };
+            return if has_paused { Err(LimitExceeded) } else { Ok(Next::Pause) };
         }
         if ahead.len() < record {
             return Ok(Next::Read(record));
@@ -88,9 +88,9 @@ impl Stranger {
 
     /// Records that rustls yielded `bytes` of plaintext after the handshake; `is_all` is true if it had no more. Fails if the
     /// peer has begun a long TLS control message without completing it.
-    pub(crate) fn said(&mut self, bytes: usize, is_all: bool) -> Result<(), TooMuch> {
+    pub(crate) fn said(&mut self, bytes: usize, is_all: bool) -> Result<(), LimitExceeded> {
         self.mute = self.mute.saturating_sub(bytes);
-        if is_all && self.mute > MUTE_BYTES { Err(TooMuch) } else { Ok(()) }
+        if is_all && self.mute > MUTE_BYTES { Err(LimitExceeded) } else { Ok(()) }
     }
 }
 

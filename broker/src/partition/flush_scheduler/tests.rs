@@ -1,40 +1,40 @@
 use super::*;
 
 /// A scheduler whose journal job has left `count` logs that need a flush.
-fn with_left(count: usize) -> Turns<usize> {
-    let mut turns = Turns::default();
+fn with_left(count: usize) -> FlushScheduler<usize> {
+    let mut turns = FlushScheduler::default();
     turns.ask(0);
     turns.take();
-    turns.end(Turn::Journal, 0..count);
+    turns.end(SyncJob::Journal, 0..count);
     turns
 }
 
 #[test]
 fn logs_that_ask_during_a_sync_of_the_journal_share_the_next_one() {
-    let mut turns = Turns::default();
+    let mut turns = FlushScheduler::default();
     turns.ask(1);
-    assert_eq!(turns.take(), Some((Turn::Journal, vec![1])));
+    assert_eq!(turns.take(), Some((SyncJob::Journal, vec![1])));
     turns.ask(2);
     turns.ask(3);
     assert_eq!(turns.take(), None);
-    turns.end(Turn::Journal, []);
-    assert_eq!(turns.take(), Some((Turn::Journal, vec![2, 3])));
+    turns.end(SyncJob::Journal, []);
+    assert_eq!(turns.take(), Some((SyncJob::Journal, vec![2, 3])));
 }
 
 #[test]
 fn the_journal_has_its_turn_however_many_flushes_are_under_way() {
     let mut turns = with_left(SYNC_THREADS);
     for log in 0..SYNC_THREADS {
-        assert_eq!(turns.take(), Some((Turn::Flush, vec![log])));
+        assert_eq!(turns.take(), Some((SyncJob::Flush, vec![log])));
     }
     for log in [77, 78] {
         turns.ask(log);
-        assert_eq!(turns.take(), Some((Turn::Journal, vec![log])));
-        turns.end(Turn::Journal, [log]);
+        assert_eq!(turns.take(), Some((SyncJob::Journal, vec![log])));
+        turns.end(SyncJob::Journal, [log]);
     }
     assert_eq!((turns.take(), turns.ready(), turns.under_way()), (None, 0, SYNC_THREADS));
-    turns.end(Turn::Flush, []);
-    assert_eq!(turns.take(), Some((Turn::Flush, vec![77, 78])));
+    turns.end(SyncJob::Flush, []);
+    assert_eq!(turns.take(), Some((SyncJob::Flush, vec![77, 78])));
 }
 
 #[test]

@@ -17,7 +17,7 @@ pub(crate) const EPOCHS: usize = 16;
 
 /// What a follower knows of a log that it has copied from its start.
 #[derive(Debug)]
-pub(crate) struct Copied {
+pub(crate) struct CopyState {
     /// The log end offset that this state is valid for. An append from any other source changes the log end offset, and
     /// invalidates it.
     end_offset: i64,
@@ -36,16 +36,16 @@ pub(crate) enum Resume {
     StartOver,
 }
 
-impl Copied {
+impl CopyState {
     /// The state after an append of records from `source` to a log with the offsets `before`.
     pub(super) fn extend(
-        copied: Option<&Copied>,
+        copied: Option<&CopyState>,
         before: std::ops::Range<i64>,
         source: Source,
         end_offset: i64,
-    ) -> Option<Copied> {
+    ) -> Option<CopyState> {
         let clean_below = if before.is_empty() { i64::MAX } else { copied?.clean_below(before.end, &source)? };
-        Some(Copied { end_offset, clean_below: clean_below.min(source.cleaned_offset), epochs: source.epochs })
+        Some(CopyState { end_offset, clean_below: clean_below.min(source.cleaned_offset), epochs: source.epochs })
     }
 
     /// Must be called after a truncation. The state stays valid, because it also holds for any prefix of the copy.

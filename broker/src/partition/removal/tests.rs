@@ -56,7 +56,7 @@ struct Replica {
     removal_offset: i64,
     replicated_offset: i64,
     round: Option<Round>,
-    copied: Option<Copied>,
+    copied: Option<CopyState>,
     is_absent: bool,
 }
 
@@ -126,7 +126,7 @@ impl History {
         let before = 0..follower.end;
         if follower.end < leader.removal_offset {
             self.leader.keep_ahead_of(id as i32, follower.end, self.now);
-            let resume = |copied: &Copied| copied.resume(before.clone(), None, &source, leader.removal_offset);
+            let resume = |copied: &CopyState| copied.resume(before.clone(), None, &source, leader.removal_offset);
             let resumes = follower.copied.as_ref().map(resume) == Some(Resume::Continue);
             if !self.leader.may_continue(id as i32) && !resumes && self.without != Without::StartingOver {
                 *follower = Replica { removal_offset: follower.removal_offset, ..Replica::default() };
@@ -141,7 +141,7 @@ impl History {
             follower.log.insert(*offset, *entry);
             follower.end = offset + 1;
         }
-        follower.copied = Copied::extend(follower.copied.as_ref(), before, source, follower.end);
+        follower.copied = CopyState::extend(follower.copied.as_ref(), before, source, follower.end);
     }
 
     fn compact(&mut self, id: usize, steps: usize) {

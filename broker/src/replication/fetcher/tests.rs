@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::super::assigned::Move;
-use super::super::round::{Told, Turn};
+use super::super::round::{FetcherToken, LastLoggedFailure};
 use super::*;
 use crate::testing::{TestBroker, damage, on_full_disk};
 
@@ -23,8 +23,12 @@ async fn broker_and_topic(settings: &[(&str, &str)], configs: &[(&str, &str)]) -
     let broker = TestBroker::start(settings).await;
     broker.create("t", 1, configs);
     let partition = broker.broker().topics.partition("t", 0).unwrap();
-    let followed =
-        Followed { epoch: partition.leader_epoch(), partition, turn: Turn::default(), told: Told::default() };
+    let followed = Followed {
+        epoch: partition.leader_epoch(),
+        partition,
+        turn: FetcherToken::default(),
+        told: LastLoggedFailure::default(),
+    };
     (broker, (followed.partition.topic_id(), 0), followed)
 }
 
@@ -36,7 +40,7 @@ async fn a_replica_that_was_taken_away_and_given_back_is_followed_though_the_rou
         let Followed { partition, epoch, .. } = &old;
         let (log, config) = (partition.log().clone(), partition.topic_config());
         let partition = Partition::new(partition.topic().clone(), key.0, 0, log, config, partition.flusher());
-        Followed { partition, epoch: *epoch, turn: Turn::default(), told: Told::default() }
+        Followed { partition, epoch: *epoch, turn: FetcherToken::default(), told: LastLoggedFailure::default() }
     };
     assigned.put(key, new.clone());
     assigned.remove_same(&key, &old);
@@ -56,7 +60,7 @@ fn fetcher_of(broker: &TestBroker, partitions: impl IntoIterator<Item = (Key, Fo
 fn partition_of(broker: &TestBroker, index: i32) -> (Key, Followed) {
     let partition = broker.broker().topics.partition("t", index).unwrap();
     let (key, epoch) = ((partition.topic_id(), index), partition.leader_epoch());
-    (key, Followed { epoch, partition, turn: Turn::default(), told: Told::default() })
+    (key, Followed { epoch, partition, turn: FetcherToken::default(), told: LastLoggedFailure::default() })
 }
 
 impl Fetcher {
@@ -284,8 +288,12 @@ async fn a_replica_in_sync_that_has_no_room_for_what_the_leader_sends_tells_the_
     let (broker, key, own) = broker_with(&[]).await;
     let (_disk, partition) = on_full_disk(&own.partition);
     let flusher = partition.flusher();
-    let followed =
-        Followed { epoch: partition.leader_epoch(), partition, turn: Turn::default(), told: Told::default() };
+    let followed = Followed {
+        epoch: partition.leader_epoch(),
+        partition,
+        turn: FetcherToken::default(),
+        told: LastLoggedFailure::default(),
+    };
     fetcher_of(&broker, [(key, followed)]).take(one_record(key.0)).await;
     assert_eq!(broker.broker().topics.view().full_partitions(|_, _| true), [key]);
     flusher.stop();

@@ -21,7 +21,7 @@ async fn a_change_that_a_controller_of_before_knows_nothing_of_is_asked_of_the_n
         min_isr: 1,
     };
     for (error, is_left) in [(ResponseError::NotController, true), (ResponseError::InvalidUpdateVersion, false)] {
-        let mut waiting = Waiting::from([(key, (partition.clone(), proposal.clone()))]);
+        let mut waiting = PendingProposals::from([(key, (partition.clone(), proposal.clone()))]);
         let data = told::PartitionData::default().with_error_code(error.code());
         let topic = told::TopicData::default().with_topic_id(key.0).with_partitions(vec![data]);
         let response = AlterPartitionResponse::default().with_topics(vec![topic]);

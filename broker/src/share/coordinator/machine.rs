@@ -15,7 +15,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use crate::coordinator::batches;
 use crate::coordinator::limit_warning::Full;
 use crate::coordinator::load::{self, Entry};
-use crate::coordinator::machine::{Machine, Place, Unserved};
+use crate::coordinator::machine::{Machine, ReleaseContext, Unserved};
 use crate::partition::Partition;
 
 /// What the partitions of `__share_group_state` share.
@@ -126,7 +126,7 @@ impl Machine for Shard {
         std::iter::empty()
     }
 
-    fn release(&self, _: Vec<Record>, _: Place<'_, Shard>) {}
+    fn release(&self, _: Vec<Record>, _: ReleaseContext<'_, Shard>) {}
 
     fn owner(timer: &Infallible) -> &str {
         match *timer {}

@@ -125,10 +125,10 @@ proptest! {
             body[at] = byte;
         }
         let (mut ours, mut theirs) = (&body[..], &body[..]);
-        while let Some(place) = Place::take_ordinary(&mut ours) {
-            let record = Place::of(&Record::read(&mut theirs).unwrap());
+        while let Some(place) = Cursor::take_ordinary(&mut ours) {
+            let record = Cursor::of(&Record::read(&mut theirs).unwrap());
             prop_assert_eq!(ours, theirs);
-            let parts = |place: &Place| (place.offset_delta, place.timestamp_delta, place.has_key);
+            let parts = |place: &Cursor| (place.offset_delta, place.timestamp_delta, place.has_key);
             prop_assert_eq!(parts(&place), parts(&record));
         }
         prop_assert!(is_damaged || ours.is_empty());

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::{REACH, Remains, below};
+use super::{REACH, TruncationPlan, below};
 use crate::discard::{Permit, Reason, Records};
 use crate::error::StorageError;
 use crate::log::{Log, Writer};
@@ -68,7 +68,7 @@ impl Log {
         let mut prefix = Box::new(self.prepare_prefix(writer, end)?);
         let tail = prefix.tail.take().filter(|_| prefix.old.end().offset > from);
         let parts = tail.into_iter().chain(self.whole_parts(&prefix.removed, from)).collect();
-        let shorten = |permit: &Permit<'_>| self.shorten(permit, writer, Remains::Prefix(prefix), end, None);
+        let shorten = |permit: &Permit<'_>| self.shorten(permit, writer, TruncationPlan::Prefix(prefix), end, None);
         self.discard_from(reason, (from.max(end), start), Records::Files(parts), shorten)
     }
 }

@@ -7,7 +7,7 @@ use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
 use serde::Serialize;
 
-use crate::position::Place;
+use crate::position::PositionArgs;
 
 #[derive(Debug, Args)]
 pub(super) struct ResetArgs {
@@ -20,7 +20,7 @@ pub(super) struct ResetArgs {
     #[arg(short, long = "partition", value_name = "N", value_delimiter = ',', requires = "topics")]
     partitions: Vec<i32>,
     #[command(flatten)]
-    place: Place,
+    place: PositionArgs,
     #[command(flatten)]
     confirmation: Confirmation,
 }

@@ -12,7 +12,7 @@ use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
 use serde::Serialize;
 
-use crate::position::{self, Place};
+use crate::position::{self, PositionArgs};
 
 #[derive(Debug, Args)]
 pub(super) struct TrimArgs {
@@ -23,7 +23,7 @@ pub(super) struct TrimArgs {
     partitions: Vec<i32>,
     /// Records before this position are deleted
     #[command(flatten)]
-    place: Place,
+    place: PositionArgs,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
-use super::leader::{self, Place, Places, Report};
+use super::leader::{self, Places, Position, Report};
 
 /// Answers read ahead of the printer.
 const READ_AHEAD: usize = 2;
@@ -108,7 +108,8 @@ impl Fetcher {
     pub(super) fn start(scope: Scope, starts: BTreeMap<TopicPartition, Start>) -> Fetcher {
         let (sender, results) = mpsc::channel(READ_AHEAD);
         let (reports, reported) = mpsc::unbounded_channel();
-        let waiting: Places = starts.into_iter().map(|(partition, start)| (partition, Place::Start(start))).collect();
+        let waiting: Places =
+            starts.into_iter().map(|(partition, start)| (partition, Position::Start(start))).collect();
         let driver = Driver {
             scope,
             results: sender,
@@ -174,7 +175,7 @@ impl Driver {
         {
             for partition in partitions_of(&topics) {
                 if self.known.insert(partition.clone()) {
-                    self.waiting.insert(partition, Place::Start(Start::Beginning));
+                    self.waiting.insert(partition, Position::Start(Start::Beginning));
                 }
             }
         }

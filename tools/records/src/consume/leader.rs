@@ -29,13 +29,13 @@ const EARLIEST_LOCAL: i64 = -4;
 
 /// Where a partition is read from.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Place {
+pub(super) enum Position {
     Start(Start),
     Offset(i64),
 }
 
 /// By partition.
-pub(super) type Places = BTreeMap<TopicPartition, Place>;
+pub(super) type Places = BTreeMap<TopicPartition, Position>;
 
 /// What the driver learns.
 pub(super) enum Report {
@@ -104,8 +104,8 @@ impl Reader {
     async fn step(&mut self) -> Result<(), ClientError> {
         self.begin().await?;
         let offsets = self.places.iter().filter_map(|(partition, place)| match place {
-            Place::Offset(offset) => Some((partition.clone(), *offset)),
-            Place::Start(_) => None,
+            Position::Offset(offset) => Some((partition.clone(), *offset)),
+            Position::Start(_) => None,
         });
         let offsets: Offsets = offsets.collect();
         if offsets.is_empty() {
@@ -119,8 +119,8 @@ impl Reader {
     /// Resolves the first offsets of new partitions.
     async fn begin(&mut self) -> Result<(), ClientError> {
         let starts = self.places.iter().filter_map(|(partition, place)| match place {
-            Place::Start(start) => Some((partition.clone(), *start)),
-            Place::Offset(_) => None,
+            Position::Start(start) => Some((partition.clone(), *start)),
+            Position::Offset(_) => None,
         });
         let starts: BTreeMap<TopicPartition, Start> = starts.collect();
         for (topic, starts) in by_topic(&starts) {
@@ -132,7 +132,7 @@ impl Reader {
                     missing.extend(self.places.remove_entry(&partition));
                     continue;
                 };
-                self.places.insert(partition.clone(), Place::Offset(range.offset));
+                self.places.insert(partition.clone(), Position::Offset(range.offset));
                 if self.scope.end.is_some() {
                     self.ends.insert(partition.clone(), range.end);
                 }
@@ -256,7 +256,7 @@ impl Reader {
             // What comes there from now on would hide that the others have no more records.
             self.places.remove(&fetched.partition);
         } else {
-            self.places.insert(fetched.partition.clone(), Place::Offset(fetched.next));
+            self.places.insert(fetched.partition.clone(), Position::Offset(fetched.next));
         }
         self.tell(News::Fetched(fetched)).await;
     }

@@ -9,8 +9,8 @@ fn source(cleaned_offset: i64, kept_from: Option<i64>, epochs: &[(i32, i64)]) ->
 }
 
 /// A copy of offsets 0 to 10 from a log that is compacted below offset 80.
-fn copied() -> Copied {
-    Copied::extend(None, 0..0, source(80, None, &[(1, 100), (0, 30)]), 10).unwrap()
+fn copied() -> CopyState {
+    CopyState::extend(None, 0..0, source(80, None, &[(1, 100), (0, 30)]), 10).unwrap()
 }
 
 #[test]
@@ -20,7 +20,7 @@ fn a_copy_continues_only_where_the_leader_has_removed_no_tombstone_that_it_needs
     assert_eq!(copied().resume(0..10, None, &next, 81), Resume::StartOver);
     assert_eq!(copied().resume(0..11, None, &next, 80), Resume::StartOver, "a record has another source");
 
-    let less_cleaned = Copied::extend(Some(&copied()), 0..10, source(50, None, &[(1, 100)]), 20).unwrap();
+    let less_cleaned = CopyState::extend(Some(&copied()), 0..10, source(50, None, &[(1, 100)]), 20).unwrap();
     assert_eq!(less_cleaned.resume(0..20, None, &next, 51), Resume::StartOver);
     let after_unclean_election = source(90, Some(10), &[(2, 110), (0, 40)]);
     assert_eq!(copied().resume(0..10, None, &after_unclean_election, 30), Resume::Continue);

@@ -15,7 +15,7 @@ use super::consumer::{self, Read};
 use super::group_member::{HEARTBEAT, Member, PAUSE};
 use super::history::{Process, Recorder};
 use super::load::Load;
-use super::transactional_producer::{Place, TIMEOUT, Transactor};
+use super::transactional_producer::{GroupInput, TIMEOUT, Transactor};
 use super::transactional_writer::{Fate, end, sends};
 use crate::run::report::loss;
 
@@ -146,7 +146,7 @@ impl Copier<'_> {
         let consumer = &self.member.consumer;
         let offsets: Vec<_> = consumer.places().collect();
         done.push(Micro::Commit(offsets.iter().map(|(key, offset, _)| (key.name.clone(), *offset)).collect()));
-        let place = Place { group: GROUP, membership: consumer.membership(), offsets: &offsets };
+        let place = GroupInput { group: GROUP, membership: consumer.membership(), offsets: &offsets };
         self.transactor.commit_offsets(&place, until).await.map_err(|error| (error.to_string(), Some(error)))
     }
 }

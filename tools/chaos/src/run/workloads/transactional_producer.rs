@@ -42,7 +42,7 @@ pub(crate) enum Ended {
 }
 
 /// Where somebody reads, for whom offsets are committed.
-pub(crate) struct Place<'a> {
+pub(crate) struct GroupInput<'a> {
     pub(crate) group: &'a str,
     /// The member and its generation.
     pub(crate) membership: (StrBytes, i32),
@@ -153,7 +153,7 @@ impl Transactor {
     }
 
     /// Commits offsets of a group, which count when the transaction is committed.
-    pub(crate) async fn commit_offsets(&mut self, place: &Place<'_>, until: Instant) -> Result<(), ClientError> {
+    pub(crate) async fn commit_offsets(&mut self, place: &GroupInput<'_>, until: Instant) -> Result<(), ClientError> {
         let request = self.offsets_request(place)?;
         loop {
             let asked = async {
@@ -172,7 +172,7 @@ impl Transactor {
         }
     }
 
-    fn offsets_request(&self, place: &Place<'_>) -> Result<TxnOffsetCommitRequest, ClientError> {
+    fn offsets_request(&self, place: &GroupInput<'_>) -> Result<TxnOffsetCommitRequest, ClientError> {
         let no_id = || ClientError::NoLeader { what: format!("transactional id {}", self.id) };
         let (id, epoch) = self.identity.ok_or_else(no_id)?;
         let mut topics: BTreeMap<&str, Vec<TxnOffsetCommitRequestPartition>> = BTreeMap::new();
