@@ -1,7 +1,8 @@
 //! Invalid message sets of Produce 0 to 2 get an error code that old clients know, and nothing of them is stored.
 
+use jackdaw_test_support::fields::Field::{I16, I32};
 use jackdaw_test_support::message_set::{GZIP, LOG_APPEND_TIME, LZ4, Message, SNAPPY, produce};
-use jackdaw_test_support::{Broker, PATIENCE, requests, wire};
+use jackdaw_test_support::{Broker, PATIENCE, fields, requests, wire};
 
 use crate::serves;
 
@@ -75,11 +76,18 @@ fn the_rules_of_a_topic_apply_to_message_sets() {
 }
 
 #[test]
-fn a_version_that_never_existed_or_an_invalid_old_body_closes_the_connection() {
+fn an_invalid_old_body_closes_the_connection() {
     let mut broker = Broker::start();
-    for (key, version) in [(0, -1), (1, -1), (0, 0), (0, 2), (1, 0), (1, 3)] {
+    for (key, version, valid) in [
+        (0, 0, vec![I16(1), I32(0), I32(0)]),
+        (0, 2, vec![I16(1), I32(0), I32(0)]),
+        (1, 0, vec![I32(-1), I32(0), I32(0), I32(0)]),
+        (1, 3, vec![I32(-1), I32(0), I32(0), I32(1), I32(0)]),
+    ] {
         for body in [&[0; 3][..], &[0x7f; 40]] {
             let mut client = broker.client();
+            // A valid request for no topics gets a response, so only the body can close the connection.
+            fields::call(&mut client, key, version, &valid);
             client.send_frame(&[&wire::header(key, version, 1, 1)[..], body].concat());
             client.expect_closed();
         }

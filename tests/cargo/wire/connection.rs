@@ -5,9 +5,12 @@ use std::time::{Duration, Instant};
 use bytes::{BufMut, BytesMut};
 use jackdaw_test_support::Broker;
 use jackdaw_test_support::batch::{self, Batch};
+use jackdaw_test_support::fields::{self, Field};
+use jackdaw_test_support::message_set::{self, Message};
 use jackdaw_test_support::messages::join_group_request::JoinGroupRequestProtocol;
 use jackdaw_test_support::messages::{
-    ApiVersionsRequest, FetchRequest, GroupId, JoinGroupRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
+    ApiVersionsRequest, BrokerHeartbeatRequest, CreateTopicsRequest, FetchRequest, GroupId, HeartbeatRequest,
+    JoinGroupRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
 };
 use jackdaw_test_support::requests::{self, FETCH, PRODUCE, text};
 use jackdaw_test_support::wire::{self, Quiet};
@@ -202,27 +205,60 @@ fn answers_to_what_was_done_come_before_the_connection_is_closed_for_a_bad_reque
 
 #[test]
 fn an_unknown_api_closes_the_connection() {
-    for key in [-1, 4, 7, 63, 999, i16::MAX] {
-        let mut client = client();
+    let broker = Broker::start();
+    for key in [-1, 4, 7, 999, i16::MAX] {
+        let mut client = broker.client();
         client.send_frame(&wire::header(key, 0, 1, 1));
         client.expect_closed();
+        broker.wait_for_log(&format!("API key {key} is not supported"));
     }
 }
 
+#[test]
+fn a_controller_api_on_a_client_listener_closes_the_connection() {
+    let broker = Broker::start();
+    let mut client = broker.client();
+    client.send_frame(&wire::encode(0, 1, &BrokerHeartbeatRequest::default()));
+    client.expect_closed();
+    broker.wait_for_log("BrokerHeartbeat is not enabled on this listener");
+}
+
+/// Each request gets a response first, and is then sent again with only its version changed.
 #[test]
 fn an_unsupported_version_closes_the_connection() {
-    for (key, version) in [(3, 14), (1, -1), (1, 99), (0, 14), (19, 8), (3, -1), (12, 5)] {
-        let mut client = client();
-        client.send_frame(&wire::header(key, version, 1, 1));
+    let broker = Broker::start();
+    let version_0 = |key: i16, body: &[Field<'_>]| [&wire::header(key, 0, 1, 1)[..], &fields::encode(body)].concat();
+    for (api, unsupported, mut frame) in [
+        ("Produce", -1_i16, version_0(0, &[Field::I16(1), Field::I32(0), Field::I32(0)])),
+        ("Produce", 14, wire::encode(13, 1, &ProduceRequest::default().with_acks(1)).to_vec()),
+        ("Fetch", -1, version_0(1, &[Field::I32(-1), Field::I32(0), Field::I32(0), Field::I32(0)])),
+        ("Fetch", 99, wire::encode(18, 1, &FetchRequest::default()).to_vec()),
+        ("Metadata", -1, version_0(3, &[Field::I32(0)])),
+        ("Metadata", 14, wire::encode(13, 1, &MetadataRequest::default()).to_vec()),
+        ("OffsetCommit", -1, version_0(8, &[Field::Text("g"), Field::I32(0)])),
+        ("Heartbeat", 5, wire::encode(4, 1, &HeartbeatRequest::default()).to_vec()),
+        ("CreateTopics", 8, wire::encode(7, 1, &CreateTopicsRequest::default()).to_vec()),
+    ] {
+        let mut client = broker.client();
+        client.send_frame(&frame);
+        assert!(client.try_recv_frame().is_some(), "no response to {api} at a supported version");
+        frame[2..4].copy_from_slice(&unsupported.to_be_bytes());
+        client.send_frame(&frame);
         client.expect_closed();
+        broker.wait_for_log(&format!("{api} version {unsupported} is not supported"));
     }
 }
 
 #[test]
-fn produce_below_version_3_is_advertised_but_closes_the_connection() {
-    let mut client = client();
-    client.send_frame(&wire::header(0, 2, 1, 1));
-    client.expect_closed();
+fn produce_below_version_3_is_advertised_and_served() {
+    let (mut client, topic) = with_topic("old-produce");
+    let apis = client.call(0, &ApiVersionsRequest::default()).api_keys;
+    assert_eq!(apis.iter().find(|api| api.api_key == 0).unwrap().min_version, 0);
+    for version in 0..3 {
+        let set = Message::of(0, 0, format!("version {version}")).bytes();
+        assert_eq!(message_set::produce(&mut client, version, &topic, &set), (0, i64::from(version), -1));
+    }
+    assert_eq!(requests::texts(&mut client, &topic, 0), ["version 0", "version 1", "version 2"]);
 }
 
 /// librdkafka asks for all topics in flexible versions of Metadata with three bytes too many; Apache Kafka does not mind.

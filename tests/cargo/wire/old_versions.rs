@@ -159,16 +159,19 @@ fn version_0_of_the_offset_apis_is_authorized() {
 
 #[test]
 fn a_malformed_old_request_closes_the_connection() {
-    for (key, version, body) in [
-        (2, 0, [vec![I32(-1)], of_partition("t", &[I32(0), I64(-1)])].concat()),
-        (8, 0, vec![Text("g"), I32(i32::MAX)]),
-        (8, 1, [vec![Text("g"), I32(-1), Text("")], of_partition("t", &[I32(0), I64(5), Null])].concat()),
-        (9, 0, vec![Text("g"), I32(-1)]),
-        (19, 0, vec![I32(-2), I32(0)]),
-        (8, -1, vec![Text("g"), I32(0)]),
+    let list_offsets = |partition: &[Field<'static>]| [vec![I32(-1)], of_partition("t", partition)].concat();
+    let commit =
+        |partition: &[Field<'static>]| [vec![Text("g"), I32(-1), Text("")], of_partition("t", partition)].concat();
+    for (key, version, valid, malformed) in [
+        (2, 0, list_offsets(&[I32(0), I64(-1), I32(1)]), list_offsets(&[I32(0), I64(-1)])),
+        (8, 0, vec![Text("g"), I32(0)], vec![Text("g"), I32(i32::MAX)]),
+        (8, 1, commit(&[I32(0), I64(5), I64(-1), Null]), commit(&[I32(0), I64(5), Null])),
+        (9, 0, vec![Text("g"), I32(0)], vec![Text("g"), I32(-1)]),
+        (19, 0, vec![I32(0), I32(0)], vec![I32(-2), I32(0)]),
     ] {
         let mut client = client();
-        client.send_frame(&[&wire::header(key, version, 1, 1)[..], &encode(&body)].concat());
+        call(&mut client, key, version, &valid);
+        client.send_frame(&[&wire::header(key, version, 1, 1)[..], &encode(&malformed)].concat());
         client.expect_closed();
     }
 }
