@@ -99,6 +99,7 @@ const CRATES: &[(&str, &[&str], &[&str])] = &[
             "jackdaw-client",
             "jackdaw-commands",
             "jackdaw-protocol",
+            "jackdaw-records",
             "jackdaw-schemas",
             "jackdaw-security",
             "jackdaw-terminal",

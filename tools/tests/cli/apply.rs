@@ -58,6 +58,28 @@ fn assert_has(text: &str, parts: &[&str]) {
 }
 
 #[test]
+fn yaml_that_only_kubectl_accepts_is_read() {
+    let cli = start(Options::new());
+    let start = "apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic\nspec: {partitions: 2}\nmetadata:\n  name: orders\n";
+    for end in [
+        "  annotations:\n    checks: '{\n      \"port\": 8080\n    }'\n",
+        "  finalizers: [\"a\",\n  \"b\"]\n",
+        "  namespace: \"shop\"# a comment\n",
+        "  annotations:\n    note: |\n      no line break follows",
+    ] {
+        assert_has(&apply(&cli, &["--dry-run"], &format!("{start}{end}")).expect(0).out, &["orders partitions=2"]);
+    }
+    let json =
+        r#"{"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "metadata": {"name": "orders", "uid": "?"}}"#;
+    assert_has(
+        &apply(&cli, &["--dry-run"], &json.replace('?', "\u{7f}\u{85}")).expect(0).out,
+        &["create topic orders"],
+    );
+    let ended = apply(&cli, &["--dry-run"], &format!("{start}  finalizers: [!a, b]\n"));
+    assert_has(&ended.err, &["-:6: unsupported YAML tag"]);
+}
+
+#[test]
 fn an_export_that_is_applied_to_an_empty_cluster_is_exported_unchanged() {
     let (first, second) = (start(with_authorizer()), start(with_authorizer()));
     assert_eq!(apply(&second, &[], &first.ok(&["export"])).expect(0).out, "no changes\n");

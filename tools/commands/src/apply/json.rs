@@ -15,7 +15,21 @@ pub(super) fn as_yaml_list(text: &str) -> Option<String> {
         start = stream.byte_offset();
     }
     // Strings have no raw tabs, so these are only white space.
-    Some(join_surrogates(&format!("[{}]", objects.join(",")).replace('\t', " ")))
+    Some(escape_controls(&join_surrogates(&format!("[{}]", objects.join(",")).replace('\t', " "))))
+}
+
+/// Escapes the characters that a JSON string may have, but that YAML rejects or takes for line breaks.
+fn escape_controls(json: &str) -> String {
+    let mut yaml = String::with_capacity(json.len());
+    for character in json.chars() {
+        match character {
+            '\u{7f}'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{fffe}' | '\u{ffff}' => {
+                yaml.push_str(&format!("\\u{:04X}", u32::from(character)));
+            }
+            _ => yaml.push(character),
+        }
+    }
+    yaml
 }
 
 /// Replaces each escaped surrogate pair with YAML's escape for its character.

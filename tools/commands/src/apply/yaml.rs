@@ -5,9 +5,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Display};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
-use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
+use libyaml_safer::{EventData, Parser, ScalarStyle};
 
 use super::json;
 
@@ -19,6 +20,8 @@ const MAX_VALUES: usize = 2_000_000;
 const BYTES_PER_VALUE: usize = 32;
 /// The longest string of Kafka's protocol.
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;
+
+const UNSUPPORTED_TAG: &str = "unsupported YAML tag: quote a value that begins with `!`";
 
 /// A line of a file.
 #[derive(Clone, Debug)]
@@ -162,7 +165,7 @@ fn canonical(text: &str) -> Option<String> {
 /// A list or a mapping whose end has not been read.
 struct Open {
     at: Location,
-    anchor: usize,
+    anchor: Option<String>,
     values_before: usize,
     invalid: Option<Value>,
     children: Vec<Node>,
@@ -176,46 +179,58 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Vec<Node>, String> {
     // Each of several concatenated files may have a byte order mark.
     let (file, text) = (Rc::<str>::from(file), text.replace("\n\u{feff}", "\n"));
     let (is_json, text) = json::as_yaml_list(&text).map_or((false, text), |list| (true, list));
-    let location = |line| Location { file: Rc::clone(&file), line };
+    // kubectl ends the last line too.
+    let text = if text.ends_with('\n') { text } else { text + "\n" };
+    let location = |index: u64| Location { file: Rc::clone(&file), line: index as usize + 1 };
     let (mut documents, mut open, mut values) = (Vec::new(), Vec::<Open>::new(), 0);
-    let mut anchors = HashMap::<usize, (Node, usize)>::new();
-    for event in Parser::new_from_str(&text) {
-        let (event, span) =
-            event.map_err(|it| location(it.marker().line()).message(format!("invalid YAML: {}", it.info())))?;
-        let at = location(span.start.line());
-        let (node, anchor, values_before) = match event {
-            Event::SequenceStart(anchor, tag) | Event::MappingStart(anchor, tag) => {
+    let mut anchors = HashMap::<String, (Node, usize)>::new();
+    let (mut parser, mut line) = (Parser::new(), 0);
+    parser.set_input(text.as_bytes());
+    loop {
+        // The library panics at a comma directly after a tag, as in `[!a, b]`.
+        let event = catch_unwind(AssertUnwindSafe(|| parser.parse()))
+            .map_err(|_| location(line).message(UNSUPPORTED_TAG))?
+            .map_err(|error| {
+                let at = location(error.problem_mark().map_or(line, |mark| mark.line));
+                at.message(format!("invalid YAML: {}", error.problem()))
+            })?;
+        line = event.start_mark.line;
+        let at = location(line);
+        let (node, anchor, values_before) = match event.data {
+            EventData::StreamEnd => break,
+            EventData::SequenceStart { anchor, tag, .. } | EventData::MappingStart { anchor, tag, .. } => {
                 check_depth(open.len() + 1, &at)?;
                 let invalid = unsupported(tag.as_deref(), &at);
                 open.push(Open { at, anchor, values_before: values, invalid, children: Vec::new() });
                 values += 1;
                 continue;
             }
-            Event::SequenceEnd | Event::MappingEnd => {
+            EventData::SequenceEnd | EventData::MappingEnd => {
                 let Some(Open { at, anchor, values_before, invalid, children }) = open.pop() else { continue };
                 let depth = 1 + children.iter().map(|child| child.depth).max().unwrap_or(0);
                 let value = match invalid {
                     Some(invalid) => invalid,
-                    None if event == Event::MappingEnd => mapping(&children).unwrap_or_else(Value::Invalid),
+                    None if event.data == EventData::MappingEnd => mapping(&children).unwrap_or_else(Value::Invalid),
                     None => Value::List(children),
                 };
                 (Node { at, value: Rc::new(value), depth, is_plain: false }, anchor, values_before)
             }
-            Event::Scalar(text, style, anchor, tag) => {
+            EventData::Scalar { value: text, style, anchor, tag, .. } => {
                 let count = 1 + text.len() / BYTES_PER_VALUE;
                 values += count;
                 let is_plain = style == ScalarStyle::Plain && tag.is_none();
                 let value = match &*text {
                     "" | "~" | "null" | "Null" | "NULL" if is_plain => Value::Null,
-                    _ => unsupported(tag.as_deref(), &at).unwrap_or_else(|| Value::Text(text.into_owned())),
+                    _ => unsupported(tag.as_deref(), &at).unwrap_or(Value::Text(text)),
                 };
                 (Node { at, value: Rc::new(value), depth: 0, is_plain }, anchor, values - count)
             }
-            Event::Alias(anchor) => {
-                let (node, count) = anchors.get(&anchor).ok_or_else(|| at.message("the alias refers to itself"))?;
+            EventData::Alias { anchor } => {
+                let unknown = || at.message("the alias refers to itself, or to no anchor before it");
+                let (node, count) = anchors.get(&anchor).ok_or_else(unknown)?;
                 check_depth(open.len() + node.depth, &at)?;
                 values += count;
-                (Node { at, ..node.clone() }, anchor, values - count)
+                (Node { at, ..node.clone() }, None, values - count)
             }
             _ => continue,
         };
@@ -224,8 +239,7 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Vec<Node>, String> {
                 .at
                 .message(format!("the file has over {MAX_VALUES} values with its aliases expanded: split it")));
         }
-        // The parser numbers anchors from 1.
-        if anchor > 0 {
+        if let Some(anchor) = anchor {
             anchors.insert(anchor, (node.clone(), values - values_before));
         }
         open.last_mut().map_or(&mut documents, |parent| &mut parent.children).push(node);
@@ -237,9 +251,9 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Vec<Node>, String> {
     Ok(documents)
 }
 
-fn unsupported(tag: Option<&Tag>, at: &Location) -> Option<Value> {
-    tag.filter(|tag| !tag.is_yaml_core_schema() || matches!(tag.suffix.as_str(), "binary" | "null"))
-        .map(|_| Value::Invalid(at.message("unsupported YAML tag: quote a value that begins with `!`")))
+fn unsupported(tag: Option<&str>, at: &Location) -> Option<Value> {
+    tag.filter(|tag| matches!(tag.strip_prefix("tag:yaml.org,2002:"), None | Some("binary" | "null")))
+        .map(|_| Value::Invalid(at.message(UNSUPPORTED_TAG)))
 }
 
 fn check_depth(depth: usize, at: &Location) -> Result<(), String> {
