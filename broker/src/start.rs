@@ -54,7 +54,7 @@ use crate::share::coordinator::ShareStates;
 use crate::share::leader::ShareLeader;
 use crate::spawn::OnFailure::{Restart, ShutDown};
 use crate::spawn::{self, Supervisor};
-use crate::tasks::{cleaner, credential_upkeep, key_refresh, retention};
+use crate::tasks::{cleaner, credential_upkeep, heap, key_refresh, retention};
 use crate::tiering::Tiering;
 use crate::tiering::gate::TieringGate;
 use crate::tiering::reader::BucketReader;
@@ -285,6 +285,7 @@ impl Broker {
         let tiering = Tiering::open(&config, &cluster_id, &folder)?;
         let quorum = Arc::new(join::join(&config, &tls, threads, &folder, &log_dirs, &cluster_id, earlier.as_ref())?);
         let budget = config.queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
+        heap::limit_freed_buffers(budget);
         let cluster = Arc::new(Cluster::new(&config, &cluster_id, quorum.clone()));
         let slots = config.max_incremental_fetch_session_cache_slots;
         let config = Arc::new(ArcSwap::from_pointee(config));

@@ -107,7 +107,7 @@ pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_
 #[doc(hidden)]
 pub use disk::{MapFaults, check_records, copy_records, write_records};
 #[doc(hidden)]
-pub use disk::{lower_thread_priority, trim_heap};
+pub use disk::{is_locked, lower_thread_priority, set_mmap_threshold, trim_heap};
 pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;

@@ -1,11 +1,20 @@
 //! The `.lock` file: one broker per log directory.
+//!
+//! The lock belongs to the open file, so it also excludes a second log directory of this process. It conflicts with the POSIX
+//! record lock that Apache Kafka takes. It must be the only one: on NFS, an additional `flock` would conflict with it.
 
 use std::fs::{File, OpenOptions};
+use std::io;
 use std::path::Path;
 
-use rustix::fs::FlockOperation;
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, fcntl};
 
 use crate::error::{OpenError, StorageError};
+
+/// An exclusive lock on the whole file.
+const EXCLUSIVE: libc::flock =
+    libc::flock { l_type: libc::F_WRLCK as i16, l_whence: libc::SEEK_SET as i16, l_start: 0, l_len: 0, l_pid: 0 };
 
 /// Held as long as the directory is open.
 pub(crate) struct DirLock {
@@ -13,8 +22,6 @@ pub(crate) struct DirLock {
 }
 
 impl DirLock {
-    /// Takes two locks on the file: `flock`, which also keeps a second log directory of this process out, and the
-    /// POSIX record lock, which is the one that Apache Kafka takes.
     pub(crate) fn acquire(root: &Path) -> Result<DirLock, OpenError> {
         let path = root.join(".lock");
         let file = OpenOptions::new()
@@ -24,14 +31,17 @@ impl DirLock {
             .truncate(false)
             .open(&path)
             .map_err(|e| StorageError::io("open", &path, e))?;
-        let flock = rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive);
-        let record = flock.and_then(|()| rustix::fs::fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive));
-        match record {
-            Ok(()) => Ok(DirLock { _file: file }),
-            Err(rustix::io::Errno::AGAIN | rustix::io::Errno::ACCESS) => {
-                Err(OpenError::Locked { path: root.to_path_buf() })
-            }
+        match fcntl(&file, FcntlArg::F_OFD_SETLK(&EXCLUSIVE)) {
+            Ok(_) => Ok(DirLock { _file: file }),
+            Err(Errno::EAGAIN | Errno::EACCES) => Err(OpenError::Locked { path: root.to_path_buf() }),
             Err(errno) => Err(StorageError::io("lock", &path, errno.into()).into()),
         }
     }
+}
+
+/// Whether Jackdaw or Apache Kafka has locked this `.lock` file. It takes no lock. Internal to Jackdaw.
+pub fn is_locked(file: &File) -> io::Result<bool> {
+    let mut conflict = EXCLUSIVE;
+    fcntl(file, FcntlArg::F_OFD_GETLK(&mut conflict))?;
+    Ok(i32::from(conflict.l_type) != libc::F_UNLCK)
 }

@@ -1,6 +1,6 @@
 //! The only unsafe code of the crate: read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
-//! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] unmaps the free pages of the heap,
-//! and [`start_writeback`] writes the dirty ones of a file.
+//! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] and [`set_mmap_threshold`] unmap
+//! the free pages of the heap, and [`start_writeback`] writes the dirty ones of a file.
 
 pub(super) mod faults;
 pub(super) mod list;
@@ -36,6 +36,19 @@ pub fn trim_heap() {
     #[expect(unsafe_code, reason = "rustix does not wrap the allocator")]
     // SAFETY: the function has no precondition, takes the allocator's locks, and touches only free memory.
     let _ = unsafe { libc::malloc_trim(0) };
+}
+
+/// Gives each allocation of `bytes` or more a map of its own, which is unmapped when it is freed. By itself, glibc's allocator
+/// raises that threshold up to 32 MiB, and then keeps such buffers in each arena. Does nothing with other C libraries. Internal
+/// to Jackdaw.
+pub fn set_mmap_threshold(bytes: u32) {
+    // As when glibc raises it, an arena keeps twice as much free memory. Otherwise it would shrink after most requests.
+    #[cfg(target_env = "gnu")]
+    for (parameter, value) in [(libc::M_MMAP_THRESHOLD, bytes), (libc::M_TRIM_THRESHOLD, bytes.saturating_mul(2))] {
+        #[expect(unsafe_code, reason = "rustix does not wrap the allocator")]
+        // SAFETY: the function takes no pointer, and affects only where later allocations are placed.
+        let _ = unsafe { libc::mallopt(parameter, c_int::try_from(value).unwrap_or(c_int::MAX)) };
+    }
 }
 
 /// Starts to write the dirty pages of a file, without waiting for them.

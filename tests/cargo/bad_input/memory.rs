@@ -79,6 +79,28 @@ fn large_record() -> Batch {
 }
 
 #[test]
+fn freed_buffers_of_large_records_do_not_exceed_the_memory_of_a_small_node() {
+    let options = Options::new().set("node.memory.bytes", 256 * MIB).set("message.max.bytes", 30_000_000);
+    let broker = options.set("log.write.caching", true).start();
+    requests::create_topic(&mut broker.client(), "large", 1);
+    let batch = Batch::of(["x".repeat(28_000_000)]).bytes();
+    let mut most_kib = 0;
+    std::thread::scope(|scope| {
+        let produce = || {
+            for _ in 0..2 {
+                assert_eq!(requests::produce_bytes(&mut broker.client(), "large", 0, batch.clone()).error_code, 0);
+            }
+        };
+        let producers = Vec::from_iter((0..12).map(|_| scope.spawn(produce)));
+        while !producers.iter().all(|producer| producer.is_finished()) {
+            most_kib = most_kib.max(memory_kib(&broker, "RssAnon"));
+            std::thread::sleep(Duration::from_millis(10));
+        }
+    });
+    assert!(most_kib < 128 * 1024, "{most_kib} KiB");
+}
+
+#[test]
 fn claimed_lengths_keep_no_large_request_from_being_served() {
     let mut broker = tight().start();
     let claims: Vec<Client> = (0..6).map(|_| begun(&broker, 8 * MIB, 100)).collect();

@@ -297,6 +297,17 @@ fn a_log_for_which_descriptors_were_short_is_made_once_there_are_some() {
 }
 
 #[test]
+fn a_directory_has_one_lock_which_conflicts_with_kafkas() {
+    let temp = tempfile::tempdir().unwrap();
+    let _dir = LogDir::open(temp.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {}).unwrap();
+    let file = std::fs::File::options().write(true).open(temp.path().join(".lock")).unwrap();
+    let exclusive = rustix::fs::FlockOperation::NonBlockingLockExclusive;
+    assert!(rustix::fs::fcntl_lock(&file, exclusive).is_err(), "Kafka takes this lock");
+    assert!(jackdaw_storage::is_locked(&file).unwrap());
+    rustix::fs::flock(&file, exclusive).expect("on NFS, the broker's own flock would conflict with its record lock");
+}
+
+#[test]
 fn a_directory_is_refused_to_a_second_broker_another_node_and_another_cluster() {
     let temp = tempfile::tempdir().unwrap();
     let open = |node, cluster: Option<&str>| {

@@ -165,8 +165,7 @@ pub fn list(path: &Path) -> Result<Vec<Entry>, FileError> {
     Ok(entries)
 }
 
-/// Whether a broker holds the lock of a data directory. The lock is only asked about, never taken: a broker that starts
-/// at this moment is not disturbed. Apache Kafka takes the record lock that is asked for, and Jackdaw takes it too.
+/// Whether Jackdaw or Apache Kafka holds the lock of a data directory. It takes no lock, so it cannot disturb a broker's startup.
 pub fn is_locked(dir: &Path) -> Result<bool, FileError> {
     let path = dir.join(".lock");
     let file = match File::open(&path) {
@@ -174,9 +173,7 @@ pub fn is_locked(dir: &Path) -> Result<bool, FileError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         Err(error) => return Err(FileError::new("open", &path)(error)),
     };
-    let wanted = rustix::process::Flock::from(rustix::process::FlockType::WriteLock);
-    let holder = rustix::process::fcntl_getlk(&file, &wanted);
-    Ok(holder.map_err(|errno| FileError::new("check the lock on", &path)(errno.into()))?.is_some())
+    jackdaw_storage::is_locked(&file).map_err(FileError::new("check the lock on", &path))
 }
 
 /// A time for people: UTC, to the millisecond.
