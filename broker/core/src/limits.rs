@@ -159,8 +159,12 @@ pub const SKETCH_BYTES_AT_ONCE: u64 = 32 * 1024 * 1024;
 /// after this time at the latest. Smaller frames may take as long as `connections.max.idle.ms` allows.
 pub const FRAME_PAUSE: Duration = Duration::from_secs(60);
 
-/// So long a client may take for the handshake of TLS and to log in, where it has to.
+/// The time for each step of authentication: the TLS hello, the rest of that handshake, and each request.
 pub const LOGIN: Duration = Duration::from_secs(10);
+
+/// The time for all of those steps. Java's classic consumer advances them only while the application calls `poll`.
+#[doc(hidden)]
+pub const LOGIN_TOTAL: Duration = Duration::from_secs(120);
 
 /// The longest request before a login, unless `sasl.server.max.receive.size` is set: with its length in front it fills 32 KiB.
 /// Only GSSAPI needs more, and raises the default.

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream, rustls, server};
@@ -106,6 +106,11 @@ impl fmt::Debug for Dial {
 
 /// A connection that may begin, and whose it is, if its certificate says so.
 pub(crate) type Admitted = (Stream, Option<Principal>);
+
+/// The deadline of a step of authentication that begins now, if all steps must end by `deadline`.
+pub(crate) fn step_deadline(deadline: Instant) -> Instant {
+    tokio::time::sleep(limits::LOGIN).deadline().min(deadline)
+}
 
 /// Why there is no TLS with the other side.
 pub(crate) enum Failure {
@@ -314,24 +319,17 @@ impl Tls {
     /// What the log is to say.
     async fn take(&self, stream: TcpStream, listener: &str, deadline: Instant) -> Result<Admitted, Failure> {
         let Some(endpoint) = self.endpoints.get(listener) else { return Ok((Stream::Plain(stream), None)) };
-        if tokio::time::timeout_at(deadline, self.apply_dynamic()).await.is_err() {
+        if timeout_at(step_deadline(deadline), self.apply_dynamic()).await.is_err() {
             return Err(Failure::Ended(NOT_LOADED.to_owned()));
         }
         let Some((server, greeters)) = endpoint.server().zip(self.greeters.as_ref()) else {
             return Err(Failure::Ended(NOT_LOADED.to_owned()));
         };
-        let accept = async {
-            check_hello(&stream).await?;
-            greeters.shake_hands(stream, server.clone()).await
-        };
-        let stream = match tokio::time::timeout_at(deadline, accept).await {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => return Err(Failure::of(&error)),
-            Err(_) => {
-                let reason = format!("the TLS handshake timed out after {:?}", limits::LOGIN);
-                return Err(Failure::Refused(reason));
-            }
-        };
+        let timed_out = |_| Failure::Refused(format!("the TLS handshake timed out after {:?}", limits::LOGIN));
+        let hello = timeout_at(step_deadline(deadline), check_hello(&stream)).await.map_err(timed_out)?;
+        hello.map_err(|error| Failure::of(&error))?;
+        let handshake = timeout_at(step_deadline(deadline), greeters.shake_hands(stream, server.clone()));
+        let stream = handshake.await.map_err(timed_out)?.map_err(|error| Failure::of(&error))?;
         let certificate =
             stream.get_ref().1.peer_certificates().and_then(|chain| chain.first()).filter(|_| endpoint.login.is_none());
         let principal = certificate.map(|certificate| server.principal(certificate)).transpose();

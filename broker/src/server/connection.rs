@@ -448,6 +448,9 @@ impl Connection {
     /// After each step of a login: somebody is in, or out.
     fn follow_login(&mut self) -> Result<(), Closing> {
         let Some(login) = &self.info.login else { return Ok(()) };
+        if let Some(entry) = &mut self.entry {
+            entry.begin_step();
+        }
         if let Some(barred) = login.barred() {
             return Err(barred.into());
         }

@@ -124,7 +124,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
     let info = Arc::new(ConnectionInfo { id, peer, local, listener, serving, authenticated, login, worked });
     spawn::task(async move {
         let broker = &registration.broker;
-        let deadline = tokio::time::sleep(limits::LOGIN).deadline();
+        let deadline = tokio::time::sleep(limits::LOGIN_TOTAL).deadline();
         let admitted = tokio::select! {
             admitted = broker.tls.admit(stream, peer, &info.listener, deadline) => admitted,
             () = vitals.closed() => None,

@@ -12,31 +12,41 @@ use tokio::time::{Instant, Sleep};
 
 use crate::api::{self, Row};
 use crate::authentication::{Barred, Login};
+use crate::net::tls::step_deadline;
 
-/// A connection on which nobody has logged in yet.
+/// The deadlines of a connection that has not authenticated yet.
 pub(crate) struct LoginDeadlines {
-    deadline: Pin<Box<Sleep>>,
+    step: Pin<Box<Sleep>>,
+    total: Instant,
 }
 
 impl LoginDeadlines {
     pub(crate) fn until(deadline: Instant) -> LoginDeadlines {
-        LoginDeadlines { deadline: Box::pin(tokio::time::sleep_until(deadline)) }
+        LoginDeadlines { step: Box::pin(tokio::time::sleep_until(step_deadline(deadline))), total: deadline }
     }
 
-    /// Ready when it has taken too long.
+    /// Gives the client time for its next request.
+    pub(crate) fn begin_step(&mut self) {
+        self.step.as_mut().reset(step_deadline(self.total));
+    }
+
+    /// Ready when the current step, or the whole authentication, has timed out.
     pub(crate) fn poll_late(&mut self, cx: &mut Context<'_>) -> Poll<Barred> {
-        self.deadline.as_mut().poll(cx).map(|()| Barred {
+        self.step.as_mut().poll(cx).map(|()| Barred {
             kind: "authentication timed out",
-            why: format!(
-                "the client did not authenticate within {:?}: it may not be configured for SASL",
-                limits::LOGIN
-            ),
+            why: match self.step.deadline() == self.total {
+                true => format!("the client did not authenticate within {:?}", limits::LOGIN_TOTAL),
+                false => format!(
+                    "the client sent no request for {:?}: it may not be configured for SASL, or may poll too rarely",
+                    limits::LOGIN
+                ),
+            },
         })
     }
 
-    /// When its connection is closed at the latest. Who is refused waits for the answer for `delay`, however long that is.
+    /// The latest time to close the connection. A longer `delay` of a rejection extends it.
     pub(crate) fn end(&self, delay: Duration) -> Instant {
-        self.deadline.deadline() + delay.saturating_sub(limits::LOGIN)
+        self.step.deadline() + delay.saturating_sub(limits::LOGIN)
     }
 }
 

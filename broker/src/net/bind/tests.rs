@@ -21,3 +21,11 @@ async fn a_port_that_is_taken_is_no_reason_to_take_half_of_the_addresses() {
     let taken = bind("A", "", 0).await.unwrap();
     assert!(matches!(bind("B", "", taken.address.port()).await, Err(ListenError::InUse { .. })));
 }
+
+#[tokio::test]
+async fn accepted_connections_have_tcp_keepalive() {
+    let bound = bind("PLAINTEXT", "127.0.0.1", 0).await.unwrap();
+    let _client = TcpStream::connect(bound.address).await.unwrap();
+    let (accepted, _) = bound.accept().await.unwrap();
+    assert!(socket2::SockRef::from(&accepted).keepalive().unwrap());
+}

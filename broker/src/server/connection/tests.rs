@@ -117,3 +117,37 @@ fn answers_on_their_way_to_a_slow_client_outlast_a_request_that_nobody_can_read(
     let one = 4 + u32::from_be_bytes(*answers.first_chunk().unwrap()) as usize;
     assert_eq!(answers.len(), ASKED * one);
 }
+
+/// How long a connection lasts whose client sends `steps` ApiVersions requests, 6 s apart, and never authenticates.
+fn lifetime_with_slow_steps(steps: usize) -> Duration {
+    let (_threads, broker, paused) = scene();
+    paused.block_on(async {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        client.set_nodelay(true).unwrap();
+        let (stream, _) = listener.accept().await.unwrap();
+        let (info, begun) = (info(&stream, Some(login())), now());
+        let serving =
+            run(Stream::Plain(stream), info, Arc::default(), broker.broker().clone(), begun + limits::LOGIN_TOTAL);
+        let sending = async {
+            // The paused clock jumps to the next timer whenever the runtime is idle, so the timers are close together.
+            for tick in 1.. {
+                sleep(Duration::from_millis(100)).await;
+                if tick % 60 == 0 && tick / 60 <= steps {
+                    let _ = client.write_all(API_VERSIONS).await;
+                }
+            }
+        };
+        tokio::select! {
+            () = serving => now() - begun,
+            () = sending => unreachable!(),
+        }
+    })
+}
+
+#[test]
+fn each_step_of_authentication_restarts_its_deadline_up_to_a_total() {
+    assert_eq!(lifetime_with_slow_steps(0).as_secs(), 10);
+    assert_eq!(lifetime_with_slow_steps(3).as_secs(), 28);
+    assert_eq!(lifetime_with_slow_steps(100).as_secs(), limits::LOGIN_TOTAL.as_secs());
+}
