@@ -136,7 +136,7 @@ pub(super) fn collect(sources: &ConfigSources) -> Collected {
         all.set(ALLOWED_URLS, &urls, Origin::Environment("KAFKA_OPTS".to_owned()));
     }
     for (key, variable, value) in settings_of_environment(&sources.env) {
-        all.set(&key, value, Origin::Environment(variable.to_owned()));
+        all.set(&key, &join_lines(&key, value), Origin::Environment(variable.to_owned()));
     }
     let given = |variable: &str| sources.env.get(variable).map(|value| value.trim()).filter(|value| !value.is_empty());
     all.cluster_id = given("CLUSTER_ID").or_else(|| given(BITNAMI_CLUSTER_ID)).map(str::to_owned);
@@ -322,6 +322,25 @@ impl Collected {
             ));
         }
     }
+}
+
+/// Joins continuation lines, as happens when the images of Apache and Confluent write a variable into a properties file. Folded
+/// YAML leaves a space in place of the line break. All other backslashes stay, and in a password that one stays too.
+fn join_lines(key: &str, mut value: &str) -> String {
+    let is_secret = key.contains("password") || key.contains("secret");
+    let mut joined = String::with_capacity(value.len());
+    while let Some((before, after)) = value.split_once('\\') {
+        let (kept, rest) = if let Some(line) = after.strip_prefix('\n').or_else(|| after.strip_prefix("\r\n")) {
+            ("", line.trim_start_matches([' ', '\t']))
+        } else if let Some(rest) = after.strip_prefix('\\') {
+            ("\\\\", rest)
+        } else {
+            (if after.starts_with([' ', '\t']) && !is_secret { "" } else { "\\" }, after)
+        };
+        joined.extend([before, kept]);
+        value = rest;
+    }
+    joined + value
 }
 
 /// The settings that the environment gives, weakest first, with the variable of each.

@@ -255,3 +255,18 @@ fn the_stronger_source_wins() {
     assert_eq!(value("listeners"), Some("PLAINTEXT://127.0.0.1:0,OTHER://localhost:1"));
     assert_eq!(read.cluster_id.as_deref(), Some("abc"));
 }
+
+#[test]
+fn a_variable_has_its_continuation_lines_joined_and_keeps_other_backslashes() {
+    for (variable, given, expected) in [
+        ("KAFKA_SUPER_USERS", "User:anna;\\\n  User:ben", "User:anna;User:ben"),
+        ("KAFKA_CFG_SUPER_USERS", "User:anna;\\\r\nUser:ben", "User:anna;User:ben"),
+        ("KAFKA_SASL_JAAS_CONFIG", r#"M required \ user_a="b";"#, r#"M required  user_a="b";"#),
+        ("KAFKA_SASL_JAAS_CONFIG", r#"M required user_a="b\\ c\"";"#, r#"M required user_a="b\\ c\"";"#),
+        ("KAFKA_SUPER_USERS", r"User:CN=a\,b", r"User:CN=a\,b"),
+        ("KAFKA_SSL_KEY_PASSWORD", r"a\b\ c\", r"a\b\ c\"),
+    ] {
+        let key = key_of_variable(variable).unwrap();
+        assert_eq!(environment(&[(variable, given)]).values[&key].value, expected);
+    }
+}
