@@ -112,16 +112,22 @@ impl Clients {
         let Some(Finding { client, observation, .. }) = self.findings.lock().record(client, observation, now_ms) else {
             return;
         };
-        tracing::warn!(
-            kind = observation.kind.name(),
-            client_id = &*client.client_id,
-            principal = &*client.principal,
-            host = %client.address.ip(),
-            topic = observation.topic.as_deref(),
-            group = observation.group.as_deref(),
-            "client misuse: {}; run jackdaw doctor for the fix",
-            observation.evidence
-        );
+        macro_rules! log {
+            ($level:ident) => {
+                tracing::$level!(
+                    kind = observation.kind.name(),
+                    client_id = &*client.client_id,
+                    principal = &*client.principal,
+                    host = %client.address.ip(),
+                    topic = observation.topic.as_deref(),
+                    group = observation.group.as_deref(),
+                    "client misuse: {}; run jackdaw doctor for the fix",
+                    observation.evidence
+                )
+            };
+        }
+        // A client with default settings reaches that limit.
+        if observation.kind == AnyMisuse::InFlightLimit { log!(info) } else { log!(warn) }
     }
 
     /// The findings that have not expired.

@@ -30,8 +30,10 @@ use crate::partition::{NotDurable, NotServed};
 use crate::topics::{ChangeError, DeleteTopicError, FindError, MoveError};
 
 mod releases;
+mod unexpected;
 
 pub(crate) use releases::Release;
+pub(crate) use unexpected::{PLACEHOLDER, job_failed, unexpected};
 
 /// A wire error, and where the API has room for it what the client should know.
 #[derive(Debug, Clone)]
@@ -86,7 +88,7 @@ pub fn batch(error: &BatchError) -> Failure {
             ResponseError::InvalidRecord
         }
         // Kafka's codec lookup throws an exception that it has no code for.
-        BatchError::UnknownCodec(_) => ResponseError::UnknownServerError,
+        BatchError::UnknownCodec(_) => unexpected(error),
     };
     Failure::with(code, error.to_string())
 }
@@ -96,7 +98,7 @@ pub fn intake(error: &IntakeError) -> Failure {
     let code = match error {
         IntakeError::Malformed(_) => ResponseError::InvalidRecord,
         IntakeError::Unpacked { .. } | IntakeError::Repacked { .. } => ResponseError::MessageTooLarge,
-        IntakeError::Codec(_) => ResponseError::UnknownServerError,
+        IntakeError::Codec(_) => unexpected(error),
         IntakeError::Records { timestamps: true, .. } => ResponseError::InvalidTimestamp,
         IntakeError::Records { timestamps: false, .. } => ResponseError::InvalidRecord,
     };
@@ -124,7 +126,7 @@ pub(crate) fn message_set(error: &SetError) -> Failure {
             LegacyError::TooLarge { .. } | LegacyError::Compression(CompressionError::TooLarge { .. }) => {
                 ResponseError::MessageTooLarge
             }
-            LegacyError::Compression(CompressionError::Failed { .. }) => ResponseError::UnknownServerError,
+            LegacyError::Compression(CompressionError::Failed { .. }) => unexpected(error),
             LegacyError::Truncated(_)
             | LegacyError::BadSize(_)
             | LegacyError::BadMagic(_)
@@ -147,7 +149,7 @@ pub(crate) fn for_message_set_client(code: i16) -> i16 {
         _ if code <= UnsupportedVersion.code() => return code,
         Some(InvalidRecord | UnsupportedCompressionType) => CorruptMessage,
         Some(KafkaStorageError | OffsetNotAvailable | StaleBrokerEpoch) => NotLeaderOrFollower,
-        _ => UnknownServerError,
+        _ => unexpected::too_new(code),
     };
     known.code()
 }
@@ -165,7 +167,7 @@ pub fn append(error: &AppendError) -> Failure {
         AppendError::InvalidRecord { .. } => ResponseError::InvalidRecord,
         AppendError::Fenced { .. } => ResponseError::NotLeaderOrFollower,
         // Of a leader's batches only, which no client sends.
-        AppendError::NotNext { .. } | AppendError::EpochFalls { .. } => ResponseError::UnknownServerError,
+        AppendError::NotNext { .. } | AppendError::EpochFalls { .. } => unexpected(error),
         AppendError::Storage(error) => return storage(error),
     };
     Failure::with(code, error.to_string())
@@ -190,7 +192,7 @@ pub fn storage(error: &StorageError) -> Failure {
         StorageError::Moved { .. } => Failure::from(ResponseError::NotLeaderOrFollower),
         StorageError::Io { .. } | StorageError::Corrupt { .. } => Failure::from(ResponseError::KafkaStorageError),
         StorageError::Truncated { .. } | StorageError::Exists { .. } | StorageError::BadName { .. } => {
-            Failure::from(ResponseError::UnknownServerError)
+            Failure::from(unexpected(error))
         }
     }
 }
@@ -462,7 +464,7 @@ pub fn group(error: &GroupError) -> Failure {
         GroupError::OffsetMetadataTooLarge => ResponseError::OffsetMetadataTooLarge,
         GroupError::GroupSubscribedToTopic => ResponseError::GroupSubscribedToTopic,
         // Kafka's answer to an assignment that does not fit into its log.
-        GroupError::RecordTooLarge { .. } => ResponseError::UnknownServerError,
+        GroupError::RecordTooLarge { .. } => unexpected(error),
         GroupError::InvalidRequest(_) => ResponseError::InvalidRequest,
         GroupError::FencedMemberEpoch(_) => ResponseError::FencedMemberEpoch,
         GroupError::StaleMemberEpoch => ResponseError::StaleMemberEpoch,
@@ -505,7 +507,7 @@ pub fn transaction(error: &TxnError) -> Failure {
         TxnError::InvalidTxnState => ResponseError::InvalidTxnState,
         TxnError::ConcurrentTransactions => ResponseError::ConcurrentTransactions,
         TxnError::TransactionAbortable => ResponseError::TransactionAbortable,
-        TxnError::RecordTooLarge { .. } => ResponseError::UnknownServerError,
+        TxnError::RecordTooLarge { .. } => unexpected(error),
     };
     Failure::with(code, error.to_string())
 }

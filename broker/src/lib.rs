@@ -25,6 +25,7 @@ pub mod authentication;
 pub mod authorizer;
 mod balancer;
 pub mod broker;
+mod budgets;
 pub mod cleaner;
 mod clients;
 pub mod cluster;

@@ -345,6 +345,15 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
           description: At the limit, the node accepts no connections and opens no segments.
 
+      - alert: JackdawBudgetNearlyFull
+        expr: max by (job, setting, contents) (jackdaw_budget_used_ratio) >= 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.contents }} use {{ $value | humanizePercentage }} of their part of {{ $labels.setting }}"
+          description: From about 88 % on, the brokers may reject new ones. Run jackdaw doctor for the largest holders.
+
       - alert: JackdawMetricsOmitted
         expr: jackdaw_metrics_omitted_series > 0
         for: 30m

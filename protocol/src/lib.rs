@@ -28,6 +28,8 @@
 pub mod address;
 #[doc(hidden)]
 pub mod backoff;
+#[doc(hidden)]
+pub mod budget_report;
 pub mod codec;
 mod compat;
 pub mod crc;

@@ -72,8 +72,10 @@ impl Sub for Usage {
     }
 }
 
+/// One of the two parts of a budget.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Part {
+pub enum Part {
     Stored,
     Active,
 }
@@ -81,7 +83,8 @@ enum Part {
 impl Part {
     const ALL: [Part; 2] = [Part::Stored, Part::Active];
 
-    fn of(self, usage: Usage) -> usize {
+    /// The bytes of `usage` in this part.
+    pub fn of(self, usage: Usage) -> usize {
         match self {
             Part::Stored => usage.stored,
             Part::Active => usage.active,
@@ -185,7 +188,9 @@ impl Budget {
         self.limit.store(limit, Relaxed);
     }
 
-    fn capacities(&self) -> Usage {
+    /// The limit of each part.
+    #[doc(hidden)]
+    pub fn capacities(&self) -> Usage {
         let limit = self.limit.load(Relaxed);
         Usage { stored: limit - limit / 4, active: limit / 4 }
     }
@@ -299,8 +304,14 @@ impl Budget {
     /// Names the principals that hold the most of the part that `error` is about, for a throttled log line.
     #[doc(hidden)]
     pub fn holders(&self, error: &OverBudget) -> String {
-        let shares = &self.shares[error.part as usize];
-        let unclaimed = shares.unclaimed(error.part_of(self.usage()));
+        self.holders_of(error.part)
+    }
+
+    /// The same for any part.
+    #[doc(hidden)]
+    pub fn holders_of(&self, part: Part) -> String {
+        let shares = &self.shares[part as usize];
+        let unclaimed = shares.unclaimed(part.of(self.usage()));
         format!("largest principals in bytes: {}; {unclaimed} bytes have no known principal", shares.largest())
     }
 

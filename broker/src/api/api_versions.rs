@@ -40,8 +40,10 @@ impl Handler for ApiVersionsRequest {
             return Reply::Now(ApiVersionsResponse::default().with_error_code(error.code()));
         }
         let mut response = ApiVersionsResponse::default().with_api_keys(Vec::with_capacity(TABLE.len()));
-        let (has_telemetry, is_own_tool) =
-            (ctx.broker.clients.telemetry.is_enabled, self.client_software_name.as_str() == OWN_SOFTWARE_NAME);
+        // librdkafka prints a line whenever it uses these APIs, so they are hidden until there is a subscription.
+        let has_telemetry =
+            ctx.broker.clients.telemetry.is_enabled && !ctx.broker.topics.image().client_metrics.is_empty();
+        let is_own_tool = self.client_software_name.as_str() == OWN_SOFTWARE_NAME;
         response.api_keys.extend(served(ctx.connection.serving, |key| match key {
             GetTelemetrySubscriptionsRequest::KEY | PushTelemetryRequest::KEY => has_telemetry,
             key => is_own_tool || !MONITORING_KEYS.contains(&key),

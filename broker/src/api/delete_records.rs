@@ -62,8 +62,7 @@ impl Handler for DeleteRecordsRequest {
                                 offset => offset,
                             };
                             pending.push(Pending { at: (topic_at, at), partition, start, has_moved: false });
-                            // Replaced by the result of the deletion.
-                            ResponseError::UnknownServerError
+                            errors::PLACEHOLDER
                         }
                         Err(error) => error,
                     };

@@ -13,6 +13,7 @@ use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 use crate::clients::activity::Summary;
 use crate::clients::findings::Finding;
+use crate::errors;
 use crate::net::Software;
 
 /// The most connections in a response.
@@ -26,7 +27,7 @@ impl Handler for DescribeClientsRequest {
         }
         let max_connections = usize::try_from(self.max_connections).unwrap_or(0).min(MAX_CONNECTIONS);
         let response = ctx.offload(move |ctx| describe(ctx, max_connections));
-        Reply::later(async move { response.await.unwrap_or_else(|| failed(ResponseError::UnknownServerError)) })
+        Reply::later(async move { response.await.unwrap_or_else(|| failed(errors::job_failed())) })
     }
 }
 

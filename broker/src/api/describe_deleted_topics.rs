@@ -18,13 +18,14 @@ use uuid::Uuid;
 use super::shared::response_budget::ResponseLimit;
 use super::shared::topology::topic_name;
 use super::{Context, Handler, Reply};
+use crate::errors;
 use crate::topics::DeletedCopy;
 
 impl Handler for DescribeDeletedTopicsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeDeletedTopicsResponse> {
         let response = ctx.offload(move |ctx| describe(ctx, &self));
         Reply::later(async move {
-            let response = response.await.unwrap_or(Err(ResponseError::UnknownServerError));
+            let response = response.await.unwrap_or_else(|| Err(errors::job_failed()));
             response.unwrap_or_else(|error| DescribeDeletedTopicsResponse::default().with_error_code(error.code()))
         })
     }

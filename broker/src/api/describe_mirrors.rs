@@ -13,13 +13,14 @@ use jackdaw_broker_core::mirroring::progress::MirrorProgress;
 use jackdaw_protocol::messages::describe_mirrors_response::{
     DescribedMirror, DescribedMirrorPartition, DescribedMirrorTopic,
 };
-use jackdaw_protocol::messages::{DescribeMirrorsRequest, DescribeMirrorsResponse, ResponseError, StrBytes, TopicName};
+use jackdaw_protocol::messages::{DescribeMirrorsRequest, DescribeMirrorsResponse, StrBytes, TopicName};
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::Failure;
 use super::shared::group::wire;
 use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
+use crate::errors;
 use crate::mirror::replica::{UNCHECKED, is_unchecked, mirror_progress};
 use crate::partition::Partition;
 use crate::topics::Registry;
@@ -44,7 +45,7 @@ impl Handler for DescribeMirrorsRequest {
                 .offload(describe);
             match response.await {
                 Some(response) => response.unwrap_or_else(|error| rejected(error.into())),
-                None => rejected(ResponseError::UnknownServerError.into()),
+                None => rejected(errors::job_failed().into()),
             }
         })
     }

@@ -26,6 +26,8 @@ use super::shared::group::wire;
 use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
+use crate::budgets;
+use crate::errors;
 use crate::metrics::requests::ApiTotals;
 use crate::partition::traffic::{Flow, TrafficTotals};
 use crate::schemas::audit;
@@ -45,13 +47,17 @@ impl Handler for DescribeNodeRequest {
             return Reply::Now(failed(denied.error));
         }
         let max_topics = usize::try_from(self.max_topics).unwrap_or(0).min(MAX_TOPICS);
-        let response = ctx.offload(move |ctx| describe(ctx, max_topics));
+        let wants_budgets = self.has_field(fields::WANTS_FULL_BUDGETS);
+        let response = ctx.offload(move |ctx| {
+            let budgets = wants_budgets.then(|| Json::of(&budgets::nearly_full(ctx.broker)));
+            describe(ctx, max_topics).with_field(fields::FULL_BUDGETS, budgets)
+        });
         let audit = self.has_field(fields::WANTS_SCHEMA_AUDIT).then(|| {
             // The examples quote schemas, all of which this permission reveals.
             audit::report(ctx.broker.clone(), ctx.would_be_allowed(Operation::Read, ResourceType::Topic, TOPIC))
         });
         Reply::later(async move {
-            let Some(response) = response.await else { return failed(ResponseError::UnknownServerError) };
+            let Some(response) = response.await else { return failed(errors::job_failed()) };
             let Some(audit) = audit else { return response };
             response.with_field(fields::SCHEMA_AUDIT, audit.await.as_ref().map(Json::of))
         })

@@ -19,6 +19,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::shared::group::wire;
 use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
+use crate::errors;
 use crate::partition::Partition;
 use crate::tiering::Tiering;
 use crate::tiering::disabling::local_logs;
@@ -40,7 +41,7 @@ impl Handler for DescribeTieringRequest {
         Reply::later(async move {
             match response.await {
                 Some(response) => response.unwrap_or_else(|too_large| failed(too_large.error())),
-                None => failed(ResponseError::UnknownServerError),
+                None => failed(errors::job_failed()),
             }
         })
     }

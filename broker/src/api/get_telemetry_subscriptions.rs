@@ -3,9 +3,7 @@
 //! Unlike Kafka, the response requests cumulative sums. They are what Prometheus stores, and stay correct when a push is
 //! lost or goes to another broker.
 
-use jackdaw_protocol::messages::{
-    GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse, ResponseError, StrBytes,
-};
+use jackdaw_protocol::messages::{GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse, StrBytes};
 use jackdaw_protocol::records::Codec;
 use uuid::Uuid;
 
@@ -31,7 +29,7 @@ impl Handler for GetTelemetrySubscriptionsRequest {
                     .with_delta_temporality(false)
                     .with_requested_metrics(subscription.metrics.into_iter().map(StrBytes::from_string).collect()),
                 Some(Err(error)) => response.with_error_code(errors::telemetry(error).code()),
-                None => response.with_error_code(ResponseError::UnknownServerError.code()),
+                None => response.with_error_code(errors::job_failed().code()),
             }
         })
     }

@@ -520,7 +520,7 @@ fn only_check(
 
 fn not_altered(error: AlterConfigsError<AlterError>) -> Failure {
     match error {
-        AlterConfigsError::UnknownTopic => Failure::from(ResponseError::UnknownServerError),
+        AlterConfigsError::UnknownTopic => errors::unexpected(&"the topic of a config change is missing").into(),
         AlterConfigsError::Refused(error) => refusal(&error),
         AlterConfigsError::Storage(error) => errors::not_changed(&error),
     }

@@ -247,7 +247,7 @@ fn respond_from_memory(
                         request: asked.clone(),
                         timed_offsets,
                     });
-                    Err(ResponseError::UnknownServerError)
+                    Err(errors::PLACEHOLDER)
                 })
             };
             let response = response(&asked, result, ctx.api_version);

@@ -3,7 +3,7 @@
 //! The future stores them, but the API is not exclusive: no other API sees that state, and the futures of a connection run
 //! in order.
 
-use jackdaw_protocol::messages::{PushTelemetryRequest, PushTelemetryResponse, ResponseError};
+use jackdaw_protocol::messages::{PushTelemetryRequest, PushTelemetryResponse};
 
 use super::shared::telemetry;
 use super::{Context, Handler, Reply, errors};
@@ -26,7 +26,7 @@ impl Handler for PushTelemetryRequest {
             })
         };
         Reply::later(async move {
-            let stored = clients.offload(store).await.unwrap_or(Err(ResponseError::UnknownServerError));
+            let stored = clients.offload(store).await.unwrap_or_else(|| Err(errors::job_failed()));
             PushTelemetryResponse::default().with_error_code(stored.err().map_or(0, |error| error.code()))
         })
     }

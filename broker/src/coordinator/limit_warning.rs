@@ -20,12 +20,13 @@ pub(crate) struct Full {
     pub(crate) budget: Arc<Budget>,
     over_budget: LogThrottle,
     evictions: LogThrottle,
+    too_large: LogThrottle,
 }
 
 impl Full {
     pub(crate) fn new(what: &'static str, clock: Arc<Clock>, budget: Arc<Budget>) -> Full {
-        let (over_budget, evictions) = (LogThrottle::new(), LogThrottle::new());
-        Full { clock, what, again_at_ms: AtomicU64::new(0), budget, over_budget, evictions }
+        let (over_budget, evictions, too_large) = Default::default();
+        Full { clock, what, again_at_ms: AtomicU64::new(0), budget, over_budget, evictions, too_large }
     }
 
     /// Logs that a request for the group or transactional id `name` did not fit into the budget.
@@ -33,6 +34,16 @@ impl Full {
         if self.over_budget.is_due(self.now_ms()) {
             let holders = self.budget.holders(error);
             tracing::warn!(name = shortened(name), %error, "rejected a request: the coordinator's memory budget is full; {holders}");
+        }
+    }
+
+    /// Logs that a request would make a group's record too large.
+    pub(super) fn log_too_large(&self, group: &str, error: &dyn Display) {
+        if self.too_large.is_due(self.now_ms()) {
+            tracing::warn!(
+                group = shortened(group), %error,
+                "rejected a request: use fewer members or topics, or raise max.message.bytes of __consumer_offsets"
+            );
         }
     }
 

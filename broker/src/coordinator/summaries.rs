@@ -1,5 +1,8 @@
 //! Copies the groups of this coordinator and their committed offsets, for the metrics.
 
+use std::cmp::Reverse;
+use std::collections::HashSet;
+
 use jackdaw_broker_core::group::assignors::Assignment;
 use jackdaw_broker_core::group::{GroupId, GroupType};
 use jackdaw_broker_core::metadata::image::Image;
@@ -30,25 +33,37 @@ pub(crate) struct GroupSummaries {
     pub(crate) omitted_partitions: usize,
 }
 
+/// A group that competes for the limit. The fields are in the order of precedence.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    /// When a group without members last committed. Clients that assign partitions themselves work without members.
+    empty_committed_ms: Option<Reverse<i64>>,
+    id: GroupId,
+    partitions: usize,
+}
+
 impl Groups {
-    /// At most `limit` groups with at most `limit` partitions in all. A group is complete or omitted. The groups of a
-    /// coordinator partition that is loading, or whose lock is held by a slow append, are missing.
+    /// At most `limit` groups with about `limit` partitions in all: those with members, and then those that committed last. A
+    /// group is complete or omitted. The groups of a coordinator partition that is loading, or whose lock is held by a slow
+    /// append, are missing.
     pub(crate) fn summaries(&self, image: &Image, limit: usize) -> GroupSummaries {
-        let (mut found, mut partitions_left) = (GroupSummaries::default(), limit);
+        let (mut found, mut chosen, mut partitions_left) = (GroupSummaries::default(), HashSet::new(), limit);
+        let mut candidates = self.candidates();
+        candidates.sort_unstable();
+        for Candidate { id, partitions, .. } in candidates {
+            if partitions > partitions_left || chosen.len() >= limit || id.len() > MAX_ID_BYTES {
+                found.omitted_groups += 1;
+                found.omitted_partitions += partitions;
+            } else {
+                partitions_left -= partitions;
+                chosen.insert(id);
+            }
+        }
         self.shards.each_available(|shard| {
-            for (id, group_type, members, committed) in shard.summaries() {
+            for (id, group_type, members, committed) in shard.summaries().filter(|(id, ..)| chosen.contains(*id)) {
                 let is_share_group = group_type == GroupType::Share;
                 let share_partitions = if is_share_group { shard.share_partitions(id) } else { Assignment::new() };
-                // Requests wait for this lock, so the offsets of an omitted group are not visited.
-                let commits: usize = committed.by_topic().map(|(_, partitions)| partitions.size_hint().0).sum();
-                let count = commits + share_partitions.values().map(|indexes| indexes.len()).sum::<usize>();
-                if count > partitions_left || found.groups.len() >= limit || id.len() > MAX_ID_BYTES {
-                    found.omitted_groups += 1;
-                    found.omitted_partitions += count;
-                    continue;
-                }
-                partitions_left -= count;
-                let mut offsets = Vec::with_capacity(commits);
+                let mut offsets = Vec::new();
                 for (topic, partitions) in committed.by_topic() {
                     let Some(topic) = image.topic(topic) else { continue };
                     let valid = partitions.filter(|(_, it)| it.offset >= 0 && !it.is_of_another(Some(topic.id)));
@@ -58,5 +73,24 @@ impl Groups {
             }
         });
         found
+    }
+
+    fn candidates(&self) -> Vec<Candidate> {
+        let mut candidates = Vec::new();
+        self.shards.each_available(|shard| {
+            for (id, group_type, members, committed) in shard.summaries() {
+                let shared =
+                    if group_type == GroupType::Share { shard.share_partitions(id) } else { Assignment::new() };
+                let (mut partitions, mut committed_ms) = (shared.values().map(|indexes| indexes.len()).sum(), 0);
+                // Requests wait for this lock, so only one offset of each topic is visited.
+                for (_, mut offsets) in committed.by_topic() {
+                    partitions += offsets.size_hint().0;
+                    committed_ms = committed_ms.max(offsets.next().map_or(0, |(_, it)| it.commit_timestamp_ms));
+                }
+                let empty_committed_ms = (members == 0).then_some(Reverse(committed_ms));
+                candidates.push(Candidate { empty_committed_ms, id: id.clone(), partitions });
+            }
+        });
+        candidates
     }
 }

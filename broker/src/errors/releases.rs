@@ -2,6 +2,8 @@
 
 use jackdaw_protocol::messages::ResponseError::{self, *};
 
+use super::unexpected::too_new;
+
 /// A release of Kafka whose clients send an old API version, with the highest error code that they know.
 #[derive(Clone, Copy)]
 pub(crate) enum Release {
@@ -22,7 +24,7 @@ impl Release {
             Some(CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator) => RequestTimedOut,
             Some(InvalidCommitOffsetSize) => OffsetMetadataTooLarge,
             Some(PolicyViolation) if knows(InvalidRequest.code()) => InvalidRequest,
-            _ => UnknownServerError,
+            _ => too_new(code),
         };
         nearest.code()
     }

@@ -48,11 +48,13 @@ pub(crate) struct Capacity {
     pub(crate) with_reserve: usize,
     /// A log with fewer producers than this always admits a new one.
     pub(crate) reserved_per_log: usize,
+    /// The producers that `producer.state.max.bytes` allows in all.
+    pub(crate) limit: usize,
 }
 
 impl Default for Capacity {
     fn default() -> Capacity {
-        Capacity { free: usize::MAX, with_reserve: usize::MAX, reserved_per_log: 0 }
+        Capacity { free: usize::MAX, with_reserve: usize::MAX, reserved_per_log: 0, limit: 0 }
     }
 }
 
@@ -101,6 +103,12 @@ impl NewProducers {
             *held.by_topic.entry(topic.clone()).or_default() += 1;
         }
         true
+    }
+
+    /// The active producers, and the limit. Producers that have become idle count until the next scan.
+    pub(crate) fn usage(&self) -> (usize, usize) {
+        let Capacity { free, limit, .. } = self.admissions.lock().capacity;
+        ((limit - limit / 8).saturating_sub(free), limit)
     }
 
     /// How many producers have been admitted to logs since startup.

@@ -15,7 +15,7 @@
 
 pub(crate) mod remote_offsets;
 pub(crate) mod round;
-mod unread_loss;
+pub(crate) mod unread_loss;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,8 +32,8 @@ use crate::coordinator::CommittedOffset;
 use crate::partition::Partition;
 use crate::tiering::tasks::retention as tiered;
 use crate::topics::log_dirs::in_parallel;
-use round::{Gauges, Round, committed_offsets, hold};
-use unread_loss::Warned;
+use round::{Gauges, Round, committed_offsets, hold, next_local_record};
+use unread_loss::{Warned, positions_in, skip_markers};
 
 /// The gauges of the last local and the last tiered round.
 #[derive(Default)]
@@ -116,6 +116,8 @@ async fn run_tiered(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Lat
 /// The outcome of retention in one log.
 struct Enforced {
     start_before: i64,
+    /// The offsets of the groups, after the markers that follow them.
+    committed: Vec<CommittedOffset>,
     retained: Result<Retained, StorageError>,
 }
 
@@ -135,10 +137,10 @@ impl Round<'_> {
         let committed_of =
             |it: &Partition| committed.get(&(it.topic().clone(), it.index())).map_or(&[][..], Vec::as_slice);
         let outcomes = in_parallel(&found, |of_dir| {
-            of_dir.iter().map(|(partition, _)| self.enforce(partition, committed_of(partition))).collect::<Vec<_>>()
+            Vec::from_iter(of_dir.iter().map(|(it, outlook)| self.enforce(it, *outlook, committed_of(it))))
         });
         for ((partition, outlook), outcome) in found.iter().flatten().zip(outcomes.into_iter().flatten()) {
-            self.report(partition, *outlook, committed_of(partition), outcome);
+            self.report(partition, *outlook, outcome);
         }
         Some(self.finish())
     }
@@ -189,31 +191,28 @@ impl Round<'_> {
         tracing::warn!(%topic, partition, %error, "cannot enforce retention");
     }
 
-    fn enforce(&self, partition: &Arc<Partition>, committed: &[CommittedOffset]) -> Enforced {
+    fn enforce(&self, partition: &Arc<Partition>, outlook: Outlook, committed: &[CommittedOffset]) -> Enforced {
         let log = partition.log();
         let config = partition.topic_config();
         let start_before = log.log_start_offset();
-        let hold = hold(&config, committed, start_before);
+        let positions = positions_in(committed, start_before..outlook.near_until).into_iter();
+        let next_records = positions.filter_map(|offset| Some((offset, next_local_record(partition, offset)?)));
+        let committed = skip_markers(committed, start_before, &next_records.collect());
+        let hold = hold(&config, &committed, start_before);
         let retained = log.retain(self.now_ms, hold);
         if log.log_start_offset() != start_before {
             // Also after an error, which may follow the move of the log start offset.
             partition.wake_fetches();
             partition.notify_fetcher();
         }
-        Enforced { start_before, retained }
+        Enforced { start_before, committed, retained }
     }
 
-    fn report(
-        &mut self,
-        partition: &Arc<Partition>,
-        outlook: Outlook,
-        committed: &[CommittedOffset],
-        enforced: Enforced,
-    ) {
-        let (log, Enforced { start_before, retained }) = (partition.log(), enforced);
+    fn report(&mut self, partition: &Arc<Partition>, outlook: Outlook, enforced: Enforced) {
+        let (log, Enforced { start_before, committed, retained }) = (partition.log(), enforced);
         match retained {
             Ok(retained) => {
-                self.dropped(partition, &retained.dropped, start_before, committed);
+                self.dropped(partition, &retained.dropped, start_before, &committed);
                 self.note_held(partition, retained.held_bytes);
             }
             // The directory told it once, when it went offline.
@@ -221,7 +220,7 @@ impl Round<'_> {
             Err(error) => self.failed(partition, &error),
         }
         if partition.is_leader() {
-            self.warn_ahead(partition, outlook, log.log_start_offset(), committed);
+            self.warn_ahead(partition, outlook, log.log_start_offset(), &committed);
         }
     }
 

@@ -151,7 +151,7 @@ fn write_one(
             partition.flusher().queue().try_wait(|| partition.append_blocking(records, None, now_ms, &mut results))
         })
         .ok_or(ResponseError::RequestTimedOut)?;
-    let appended = results.pop().ok_or(ResponseError::UnknownServerError)?;
+    let appended = results.pop().ok_or_else(|| errors::unexpected(&"the append of a marker has no result"))?;
     let end = appended.map_err(|error| errors::append(&error).error)?.last_offset + 1;
     let durable = partition.durable(end, epoch);
     Ok(Outcome::Later(Box::pin(async move { durable.await.map_err(|error| errors::not_durable(&error).error) })))

@@ -133,6 +133,7 @@ tagged_fields! {
     }
     DescribeNodeRequest in DescribeNode Request {
         WANTS_SCHEMA_AUDIT: () = 11, "Requests `SCHEMA_AUDIT`.";
+        WANTS_FULL_BUDGETS: () = 18, "Requests `FULL_BUDGETS`.";
     }
     DescribeNodeResponse in DescribeNode Response {
         DELETION_HOLD: i64 = 1, "The time until which a restored cluster deletes nothing, in milliseconds.";
@@ -150,6 +151,7 @@ tagged_fields! {
         DEGRADED_DIRS: Json = 15, "The degraded log directories of all brokers (a list of `DegradedDirectory`).";
         DISCARDED_ACKS: u64 = 16, "The acknowledged records of `acks=1` that were discarded since startup, if some were in the last day.";
         RECOVERED_DIRS: Json = 17, "This broker's log directories that were degraded in the last day (a list of `DegradedDirectory`).";
+        FULL_BUDGETS: Json = 18, "The memory budgets that are nearly full (a list of `BudgetReport`).";
     }
     Tags in InitializeShareGroupState Request.topics.partitions, in ReadShareGroupState Request.topics.partitions,
         in ReadShareGroupState Response.results.partitions {

@@ -16,6 +16,7 @@ mod log_dirs;
 mod long_poll;
 mod mirror_format;
 mod moves;
+mod old_state;
 mod pages;
 mod read_errors;
 mod rebalance;

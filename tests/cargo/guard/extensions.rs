@@ -11,6 +11,7 @@ use jackdaw_broker_core::controller::log_election::{LogEnd, Report, decode_repor
 use jackdaw_broker_core::controller::registration::Extras;
 use jackdaw_broker_core::metadata::write_times::DirTimes;
 use jackdaw_protocol::PartitionId;
+use jackdaw_protocol::budget_report::BudgetReport;
 use jackdaw_protocol::delay_report::{DegradedDirectory, DelayReport};
 use jackdaw_protocol::extensions::fields::{self, Declaration, Extended, Field, Json, Packed, StructurePath};
 use jackdaw_protocol::extensions::values::*;
@@ -81,7 +82,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         SUSPECTS, SUSPEND, OFFLINE, FULL, HUNG, DEGRADED, WANTS_COMMITTED_ENDS, SUSPENDED, MISSING_LOGS, WANTS_LOCAL_LOGS,
             CATCHING_UP => vec![P, Q];
         WANTS_ELECTIONS, WANTS_BALANCER, START_OVER, WANTS_STORE_REPORT, WANTS_LOG_FACTS, WANTS_SCHEMA_AUDIT, COPIED => ();
-        UNDELETION_OFF, HEALING_OFF, IS_DEGRADED, WANTS_DELETED_TOPIC_BYTES => ();
+        UNDELETION_OFF, HEALING_OFF, IS_DEGRADED, WANTS_DELETED_TOPIC_BYTES, WANTS_FULL_BUDGETS => ();
         METADATA_END, REPLICATED_OFFSET, REMOVAL_OFFSET, LOCAL_START, OLD_METADATA_VERSION, METADATA_VERSION, LOG_REPORTS_TERM,
             COPY_IDS_BASE, COPY_IDS_VERSION, REPLICA_COUNT, DELETION_HOLD, UNENFORCED_ACLS, ROLLED_BACK, POSSIBLE_LOSSES,
             CORRUPT_PARTITIONS, DELETED_TOPIC_BYTES, DISCARDED_ACKS => 4711;
@@ -114,6 +115,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         LOAD_REPORT => reencoded::<loads::Report, _>("LOAD_REPORT");
         SCHEMA_AUDIT => reencoded::<Box<RawValue>, _>("SCHEMA_AUDIT");
         FAILED_TASKS => reencoded::<Vec<TaskReport>, _>("FAILED_TASKS");
+        FULL_BUDGETS => reencoded::<Vec<BudgetReport>, _>("FULL_BUDGETS");
         DELAYS => reencoded::<DelayReport, _>("DELAYS");
         CLUSTER_DELAYS => reencoded::<DelayReport, _>("CLUSTER_DELAYS");
         DEGRADED_DIRS => reencoded::<Vec<DegradedDirectory>, _>("DEGRADED_DIRS");

@@ -53,6 +53,14 @@ const RULES: &[Rule] = &[
         example: ("storage/src/log/read.rs", "use jackdaw_protocol::messages::FetchRequest;"),
     },
     Rule {
+        rule: "UNKNOWN_SERVER_ERROR comes from errors::unexpected, which logs its cause",
+        words: &["UnknownServerError"],
+        within: &["broker/src/"],
+        except: &["broker/src/errors/unexpected.rs"],
+        tests_too: false,
+        example: ("broker/src/api/fetch.rs", "Err(ResponseError::UnknownServerError)"),
+    },
+    Rule {
         rule: "the message codec is reached through jackdaw_protocol, whose guard stands before it",
         words: &["kafka_protocol"],
         within: &["storage/", "broker/", "tools/"],

@@ -54,6 +54,7 @@ const LAYERS: &[&[&str]] = &[
         "errors",
         "http",
         "balancer",
+        "budgets",
         "mirror",
         "replication",
         "schemas",

@@ -24,20 +24,25 @@ fn set(client: &mut Client, key: &str, value: &str) {
 /// A broker that requests the metrics `app.` of the software `shop`, and a connection of that software.
 fn start() -> (Broker, Client) {
     let broker = Options::new().set(LISTENER.0, LISTENER.1).set("telemetry.max.bytes", 200).start();
-    let mut client = connect(&broker);
     for (key, value) in [("match", "client_software_name=sh.*"), ("metrics", "app."), ("interval.ms", "120000")] {
-        set(&mut client, key, value);
+        set(&mut broker.client(), key, value);
     }
+    let client = connect(&broker);
     (broker, client)
 }
 
 /// A connection of the software `shop`.
 fn connect(broker: &Broker) -> Client {
     let mut client = broker.client();
+    assert_eq!(advertised_apis(&mut client), 2);
+    client
+}
+
+/// How many of the two APIs the broker advertises.
+fn advertised_apis(client: &mut Client) -> usize {
     let hello = ApiVersionsRequest::default().with_client_software_name(text("shop"));
     let apis = client.call(4, &hello.with_client_software_version(text("1"))).api_keys;
-    assert_eq!(apis.iter().filter(|api| [71, 72].contains(&api.api_key)).count(), 2);
-    client
+    apis.iter().filter(|api| [71, 72].contains(&api.api_key)).count()
 }
 
 fn subscribe(client: &mut Client, instance: Uuid) -> GetTelemetrySubscriptionsResponse {
@@ -123,4 +128,15 @@ fn a_changed_subscription_rejects_the_next_push_and_can_be_fetched_at_once() {
     let changed = subscribe(&mut client, request.client_instance_id);
     assert_eq!((changed.client_instance_id, changed.requested_metrics), (request.client_instance_id, vec![text("*")]));
     assert_eq!(client.call(0, &request.with_subscription_id(changed.subscription_id)).error_code, 0);
+}
+
+#[test]
+fn the_apis_are_advertised_only_while_a_subscription_exists() {
+    let broker = Options::new().set(LISTENER.0, LISTENER.1).start();
+    let mut client = broker.client();
+    assert_eq!(advertised_apis(&mut client), 0);
+    set(&mut client, "metrics", "app.");
+    assert_eq!(advertised_apis(&mut client), 2);
+    assert_eq!(requests::alter(&mut client, &requests::alter_request(CLIENT_METRICS, "apps", "metrics", 1, None)).0, 0);
+    assert_eq!(advertised_apis(&mut client), 0);
 }

@@ -22,6 +22,7 @@ mod tiering;
 use jackdaw_client::{Client, ClientError};
 
 use facts::{Facts, Source};
+use finding::Severity;
 pub use finding::{Diagnosis, Finding, Outcome};
 
 type Run = fn(&Facts) -> Vec<Finding>;
@@ -46,7 +47,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("ACL enforcement", safeguards::acl_enforcement, &[Source::Stats]),
     ("racks", balancer::racks, &[Source::Configs]),
     ("balancer", balancer::findings, &[Source::Controller, Source::Balancer]),
-    (finding::MEMORY_CHECK, memory::budgets, &[Source::Stats, Source::Budgets]),
+    (finding::MEMORY_CHECK, memory::budgets, &[Source::Stats, Source::Budgets, Source::SelfReports]),
     ("stored schemas", |facts| schemas::findings(&facts.schemas), &[Source::Stats, Source::Schemas]),
     ("background tasks", self_reports::failed_tasks, &[Source::Stats, Source::SelfReports]),
     ("slow disks and nodes", self_reports::degraded_dirs, &[Source::Stats, Source::SelfReports]),
@@ -69,7 +70,8 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis, ClientError> {
 fn examine(facts: &Facts) -> Diagnosis {
     let mut diagnosis = Diagnosis::default();
     for &(name, run, sources) in CHECKS {
-        let findings = run(facts);
+        let (advice, findings): (Vec<_>, Vec<_>) =
+            run(facts).into_iter().partition(|it| it.severity == Severity::Advice);
         let lacking = facts.unknown.iter().filter(|(source, _)| sources.contains(source));
         let unknown: Vec<_> = lacking.map(|(_, unknown)| unknown.clone()).collect();
         let outcome = match (findings.is_empty(), unknown.is_empty()) {
@@ -78,6 +80,7 @@ fn examine(facts: &Facts) -> Diagnosis {
             (true, true) => Outcome::Passed,
         };
         diagnosis.findings.extend(findings);
+        diagnosis.advice.extend(advice);
         diagnosis.checks.push(finding::Check { name, outcome, unknown });
     }
     diagnosis.findings.sort_by_key(|finding| finding.severity);

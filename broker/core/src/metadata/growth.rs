@@ -65,6 +65,18 @@ enum EntryType {
 }
 
 impl EntryType {
+    const ALL: [EntryType; 9] = [
+        EntryType::Acl,
+        EntryType::Credential,
+        EntryType::Quota,
+        EntryType::Token,
+        EntryType::TopicConfig,
+        EntryType::BrokerConfig,
+        EntryType::GroupConfig,
+        EntryType::ClientMetrics,
+        EntryType::Mirror,
+    ];
+
     fn plural(self) -> &'static str {
         match self {
             EntryType::Acl => "ACLs",
@@ -96,6 +108,12 @@ impl EntryType {
             EntryType::Mirror => image.mirrors.by_name.summary().0,
         }
     }
+}
+
+/// The name of each type of entry that `metadata.max.bytes.per.type` limits, and the bytes that it uses.
+#[doc(hidden)]
+pub fn usage_by_type(image: &Image) -> [(&'static str, usize); 9] {
+    EntryType::ALL.map(|entry_type| (entry_type.plural(), entry_type.total(image)))
 }
 
 /// A limit that principals without cluster permissions can fill, with their own topics or groups.

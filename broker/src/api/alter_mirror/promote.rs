@@ -98,9 +98,10 @@ pub(super) async fn forward(
 ) -> Result<AlterMirrorResponse, Failure> {
     let response = call_controller(broker, request, Duration::from_millis(broker.config().request_timeout_ms)).await;
     let response = response.map_err(|error| Failure::with(ResponseError::RequestTimedOut, error.to_string()))?;
-    let error = ResponseError::try_from_code(response.error_code).unwrap_or(ResponseError::UnknownServerError);
+    let error = ResponseError::try_from_code(response.error_code);
+    let error = || error.unwrap_or_else(|| crate::errors::unexpected(&"the controller's response is unreadable"));
     let decoded = response.response_data.and_then(|data| read_answer::<AlterMirrorRequest>(version, &data));
-    decoded.ok_or_else(|| Failure::with(error, "the controller did not accept the request"))
+    decoded.ok_or_else(|| Failure::with(error(), "the controller did not accept the request"))
 }
 
 /// Adds to the response of a promotion, and stores with its topics, that the source has moved or may have.

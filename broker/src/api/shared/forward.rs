@@ -165,7 +165,7 @@ fn send_envelope(broker: Arc<Broker>, mut envelope: EnvelopeRequest, api_key: i1
         match (response.response_data, ResponseError::try_from_code(response.error_code)) {
             (Some(data), None) => Ok(data),
             (_, error) => {
-                let error = error.unwrap_or(ResponseError::UnknownServerError);
+                let error = error.unwrap_or_else(|| crate::errors::unexpected(&"the controller's response is empty"));
                 Err((error, "The controller did not accept the request.".to_owned()))
             }
         }

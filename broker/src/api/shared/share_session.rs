@@ -146,7 +146,7 @@ pub(crate) fn failure(error: ShareError) -> Failure {
             let code = match error {
                 StateError::FencedLeaderEpoch | StateError::FencedStateEpoch => NotLeaderOrFollower,
                 StateError::Uninitialized | StateError::UnknownPartition => UnknownTopicOrPartition,
-                _ => UnknownServerError,
+                _ => errors::unexpected(&error),
             };
             Failure::with(code, error.to_string())
         }
@@ -155,12 +155,12 @@ pub(crate) fn failure(error: ShareError) -> Failure {
         }
         ShareError::Ack(error) => Failure::with(InvalidRequest, error.to_string()),
         ShareError::Unloaded => NotLeaderOrFollower.into(),
-        ShareError::TooManyPartitions => Failure::with(
-            UnknownServerError,
-            format!(
+        ShareError::TooManyPartitions => {
+            let message = format!(
                 "The principal has used its share of this broker's {MAX_SHARE_PARTITIONS} share partitions: add brokers."
-            ),
-        ),
+            );
+            Failure::with(errors::unexpected(&message), message)
+        }
     }
 }
 

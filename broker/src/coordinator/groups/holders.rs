@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::budget::Largest;
+use jackdaw_broker_core::budget::{Largest, Part};
 use jackdaw_broker_core::group::{GroupError, GroupId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -40,6 +40,20 @@ impl Groups {
             drop(spawn::blocking(move || groups.log_holders_for(&group, &error)));
             tokio::time::sleep(PAUSE).await;
         }
+    }
+
+    /// Names what fills a part of the budget. It visits all groups.
+    pub(crate) fn holders(&self, part: Part) -> String {
+        let (mut largest, mut groups, mut empty) = (Largest::default(), 0, 0);
+        self.shards.each_available(|shard| {
+            shard.usage_by_group().for_each(|(id, usage)| largest.offer(id, part.of(usage)));
+            for (_, _, members, _) in shard.summaries() {
+                groups += 1;
+                empty += usize::from(members == 0);
+            }
+        });
+        let principals = self.budget().holders_of(part);
+        format!("{empty} of its {groups} groups have no members; largest groups in bytes: {largest}; {principals}")
     }
 
     fn log_holders_for(&self, group: &str, error: &GroupError) {

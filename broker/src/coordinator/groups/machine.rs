@@ -73,6 +73,7 @@ pub(super) fn log_if_limit(outside: &Outside, group: &str, error: &GroupError) {
     match error {
         GroupError::TooManyGroups => outside.full.tell(group, error),
         GroupError::OverBudget(error) => outside.full.log_over_budget(group, error),
+        GroupError::RecordTooLarge { .. } => return outside.full.log_too_large(group, error),
         _ => return,
     }
     outside.rejections.report(group, error);

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use jackdaw_broker_core::config::Roles;
 
 use crate::broker::Broker;
+use crate::budgets::{self, BudgetUsage};
 use crate::cleaner::CleanerStats;
 use crate::metrics::scrape::{Labels, Scrape};
 use crate::net::tls::Certificate;
@@ -65,6 +66,10 @@ fn collect_budgets(scrape: &mut Scrape, broker: &Broker) {
         for (part, bytes) in [("stored", usage.stored), ("active", usage.active)] {
             series.add(&Labels::new(&[("setting", &setting), ("part", &part)]), bytes);
         }
+    }
+    let mut series = scrape.gauges("jackdaw_budget_used_ratio", "The share of a memory budget that is in use");
+    for BudgetUsage { setting, contents, ratio, .. } in budgets::usage(broker) {
+        series.add(&Labels::new(&[("setting", &setting), ("contents", &contents)]), ratio);
     }
 }
 

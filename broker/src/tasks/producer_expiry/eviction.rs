@@ -13,6 +13,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_storage::Log;
 
 use crate::broker::Broker;
+use crate::budgets::NEARLY_FULL;
 use crate::partition::new_producers::Capacity;
 use crate::tasks::disk_round;
 
@@ -23,6 +24,8 @@ const ACTIVE_MS: i64 = 300_000;
 /// No producer counts as idle for this long after startup, when retries are likely and only record timestamps are known. It is
 /// shorter than clients retry, because new producers may be rejected meanwhile.
 const STARTUP_MS: u64 = 60_000;
+/// The interval of scans while the budget is nearly full.
+const NEARLY_FULL_SCAN_MS: u64 = 60_000;
 
 static EVICTED_IDLE: LogThrottle = LogThrottle::new();
 static EVICTED_ACTIVE: LogThrottle = LogThrottle::new();
@@ -37,6 +40,8 @@ struct Scan {
     added: usize,
     /// The number of admitted producers at which half of the free capacity is used.
     half_full_at: usize,
+    /// By the coarse clock.
+    at_ms: u64,
 }
 
 /// Runs until its task is dropped. It scans the logs at startup, and then only when the limit may have been reached.
@@ -47,10 +52,15 @@ pub(super) async fn run(broker: &Arc<Broker>) {
     loop {
         let limit = broker.config().memory.producer_bytes / ENTRY_BYTES;
         let is_starting = broker.clock.coarse_ms() < started_at_ms;
+        let (active, _) = broker.new_producers.usage();
         let is_current = |scan: &Scan| {
+            // Only a scan finds that producers have become idle, and so ends the report of a nearly full budget.
+            let is_report_stale = active as f64 >= limit as f64 * NEARLY_FULL
+                && broker.clock.coarse_ms() > scan.at_ms + NEARLY_FULL_SCAN_MS;
             (scan.limit, scan.is_starting) == (limit, is_starting)
                 && scan.entries + Log::producers_added().wrapping_sub(scan.added) <= limit
                 && broker.new_producers.admitted() < scan.half_full_at
+                && !is_report_stale
         };
         if !last.as_ref().is_some_and(is_current) {
             let scanned = broker.clone();
@@ -74,7 +84,8 @@ fn scan(broker: &Broker, limit: usize, is_starting: bool) -> Scan {
     }
     broker.new_producers.update(admitted, usage.capacity, &by_topic);
     report(broker, &usage, &by_topic);
-    Scan { limit, is_starting, entries: usage.entries, added, half_full_at: admitted + usage.capacity.free / 2 }
+    let (half_full_at, at_ms) = (admitted + usage.capacity.free / 2, broker.clock.coarse_ms());
+    Scan { limit, is_starting, entries: usage.entries, added, half_full_at, at_ms }
 }
 
 fn accepts_writes(broker: &Broker, log: &Log) -> bool {
@@ -123,6 +134,7 @@ fn enforce(led: &[&Log], copied: &[&Log], limit: usize, now_ms: i64, is_starting
         free: target.saturating_sub(led_active.iter().sum::<usize>() + copied_active),
         with_reserve: (limit - limit / 16).saturating_sub(unreserved + copied_active),
         reserved_per_log,
+        limit,
     };
     Usage { entries: left, led_active, capacity, evicted_idle, evicted_active: entries - evicted_idle - left }
 }

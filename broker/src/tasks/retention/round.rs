@@ -120,6 +120,14 @@ pub(crate) async fn committed_offsets(broker: &Arc<Broker>, partitions: &[Arc<Pa
     Some(committed)
 }
 
+/// The offset of the first local record from `offset` on that is not a transaction marker, or else the high watermark. `None` after
+/// an error. Waits for the disk.
+pub(crate) fn next_local_record(partition: &Partition, offset: i64) -> Option<i64> {
+    let log = partition.log();
+    let high_watermark = log.high_watermark();
+    Some(log.first_record_from(offset).ok()?.map_or(high_watermark, |record| record.offset.min(high_watermark)))
+}
+
 fn log_warning(partition: &Partition, loss: &Loss, outlook: Outlook, now_ms: i64, is_held: bool) {
     let Loss { group, is_active, from, until, records } = loss;
     let in_seconds = outlook.goes_at_ms.map(|at_ms| at_ms.saturating_sub(now_ms).max(0) / 1000);

@@ -1,9 +1,11 @@
 //! Computes how many unconsumed records each group loses to retention, from the deleted or expiring offsets and the
 //! committed offsets. No I/O. Each loss is reported once in advance and once when it happens.
 //!
-//! Record counts are offset differences, so they include records that were compacted away or aborted.
+//! Record counts are offset differences, so they include records that were compacted away or aborted. But a group's offset is
+//! first advanced over the transaction markers that follow it: a consumer that commits each record never commits after those.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -32,6 +34,24 @@ pub(super) fn losses(committed: &[CommittedOffset], from: i64, until: i64) -> im
             |records| Loss { group: committed.group.clone(), is_active: committed.is_active, from, until, records };
         (from < until).then(|| loss(until - from))
     })
+}
+
+/// The distinct offsets in `expiring` at which groups will continue.
+pub(crate) fn positions_in(committed: &[CommittedOffset], expiring: Range<i64>) -> BTreeSet<i64> {
+    committed.iter().map(|it| it.offset.max(expiring.start)).filter(|offset| *offset < expiring.end).collect()
+}
+
+/// The offsets, each advanced to the next record, which `next_records` has for some of the results of [`positions_in`].
+pub(crate) fn skip_markers(
+    committed: &[CommittedOffset],
+    log_start: i64,
+    next_records: &HashMap<i64, i64>,
+) -> Vec<CommittedOffset> {
+    let advanced = |it: &CommittedOffset| {
+        let offset = next_records.get(&it.offset.max(log_start)).map_or(it.offset, |next| it.offset.max(*next));
+        CommittedOffset { offset, ..it.clone() }
+    };
+    committed.iter().map(advanced).collect()
 }
 
 /// What groups have been warned of. Groups that catch up are forgotten.

@@ -20,9 +20,10 @@ use uuid::Uuid;
 
 use super::bucket;
 use crate::broker::Broker;
-use crate::coordinator::CommittedOffsets;
+use crate::coordinator::{CommittedOffset, CommittedOffsets};
 use crate::partition::Partition;
-use crate::tasks::retention::round::{Round, committed_offsets, hold};
+use crate::tasks::retention::round::{Round, committed_offsets, hold, next_local_record};
+use crate::tasks::retention::unread_loss::{positions_in, skip_markers};
 use crate::tiering::heads;
 use crate::tiering::{self, Tiering};
 use oldest::Oldest;
@@ -103,8 +104,14 @@ pub(crate) async fn run(round: &mut Round<'_>, tiering: &Tiering, idle: &mut Idl
         }
     }
     let near: Vec<_> = found.iter().filter(|it| it.is_near()).map(|it| it.led.partition.clone()).collect();
-    let committed = committed_offsets(broker, &near).await;
-    if let Some(committed) = &committed {
+    let mut committed = committed_offsets(broker, &near).await;
+    if let Some(committed) = &mut committed {
+        let advanced: Vec<_> =
+            stream::iter(Vec::from_iter(found.iter().map(|it| after_markers(tiering, it, committed))))
+                .buffer_unordered(CONCURRENT_LOOKUPS)
+                .collect()
+                .await;
+        *committed = advanced.into_iter().flatten().collect();
         failures.extend(expire(round, tiering, &found, committed).await);
     }
     found.into_iter().for_each(|checked| idle.keep(checked.led, i64::MIN));
@@ -204,6 +211,35 @@ fn add_local(partition: &Partition, state: &State, history: &mut History) -> Res
         history.later_bytes = later_bytes;
     }
     Ok(())
+}
+
+/// The partition's entry of `committed`, with each offset that retention nears advanced over the markers that follow it.
+async fn after_markers(
+    tiering: &Tiering,
+    checked: &Checked,
+    committed: &CommittedOffsets,
+) -> Option<((Arc<str>, i32), Vec<CommittedOffset>)> {
+    let (partition, log_start) = (&checked.led.partition, checked.history.log_start);
+    let (key, committed) = committed.get_key_value(&(partition.topic().clone(), partition.index()))?;
+    let mut next_records = HashMap::new();
+    for offset in positions_in(committed, log_start..checked.outlook.near_until) {
+        next_records.extend(next_record(tiering, &checked.led, offset).await.map(|next| (offset, next)));
+    }
+    Some((key.clone(), skip_markers(committed, log_start, &next_records)))
+}
+
+/// [`next_local_record`] over both tiers.
+async fn next_record(tiering: &Tiering, Led { partition, state, .. }: &Led, offset: i64) -> Option<i64> {
+    if offset < partition.log().local_start_offset() {
+        let view = tiering::view(partition.topic_id(), partition.index(), &state.head)?;
+        if let Some(record) = tiering.remote.first_record_from(view, offset).await.ok()? {
+            return Some(record.offset);
+        }
+    }
+    // If the objects end before the local log starts, the records in between are unknown.
+    let from = offset.max(state.head.end.min(partition.log().local_start_offset()));
+    let is_local = || from >= partition.log().local_start_offset();
+    partition.on_disk_thread(|| next_local_record(partition, from).filter(|_| is_local())).await
 }
 
 /// Commits the new log start offsets, reports what groups lose, and returns the failures.

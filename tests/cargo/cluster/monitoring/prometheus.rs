@@ -213,6 +213,17 @@ fn a_failed_task_fires_an_alert_even_if_it_failed_before_the_first_scrape() {
     assert_rules_yield(&series, r#"count by (alertname, job) (ALERTS{alertstate="firing"})"#, &expected);
 }
 
+#[test]
+fn a_nearly_full_budget_fires_one_alert_for_all_brokers() {
+    let series = [("a", "ACLs", 0.85), ("b", "ACLs", 0.85), ("a", "quotas", 0.7)].map(|(instance, contents, ratio)| {
+        let series = format!("jackdaw_budget_used_ratio{{instance={instance:?},contents={contents:?}}}");
+        serde_json::json!({ "series": series, "values": format!("{ratio}+0x15") })
+    });
+    let expected =
+        serde_json::json!({ "labels": r#"{alertname="JackdawBudgetNearlyFull",contents="ACLs"}"#, "value": 1 });
+    assert_rules_yield(&series, r#"count by (alertname, contents) (ALERTS{alertstate="firing"})"#, &[expected]);
+}
+
 /// Evaluates the alert rules over series with a value for every minute, and checks the query's result after 15 minutes.
 fn assert_rules_yield(series: &[Value], query: &str, expected: &[Value]) {
     let test = serde_json::json!({

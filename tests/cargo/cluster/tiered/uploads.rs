@@ -2,6 +2,7 @@
 
 use jackdaw_protocol::messages::{DescribeTieringRequest, FindCoordinatorRequest};
 use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::producer::{Producer, Protocol};
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Broker, Client, Options, requests, transactions};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
@@ -160,6 +161,23 @@ fn a_hold_keeps_tiered_records_and_other_groups_are_warned_of_their_loss() {
     assert_history(&mut client, "t", 0, 35..60);
     assert_eq!(requests::commit(&mut client, "held", "t", 60, ""), 0);
     wait_log_start(&mut client, 45);
+}
+
+#[test]
+fn a_commit_marker_that_is_only_in_the_store_holds_nothing() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().set("offsets.topic.num.partitions", 1).start();
+    let mut client = broker.client();
+    requests::create_topic_with(&mut client, "t", 1, TIERED);
+    let mut producer = Producer::begin(&mut client, "writer", Protocol::New, 60_000);
+    assert_eq!((producer.write(&mut client, "t", "only"), producer.end(&mut client, true)), (0, 0));
+    broker.wait_for("the marker", || requests::list_offset(&mut client, "t", 0, -1) == 2);
+    requests::coordinator(&mut client, "held");
+    assert_eq!(requests::commit(&mut client, "held", "t", 1, ""), 0);
+    requests::alter_topic(&mut client, "t", &[("local.retention.ms", "1")]);
+    wait_local_start(&mut client, "t", 0, 2);
+    requests::alter_topic(&mut client, "t", &[("retention.ms", "1"), ("retention.hold.groups", "held")]);
+    assert_eq!(wait_log_start(&mut client, 2), 2);
 }
 
 #[test]

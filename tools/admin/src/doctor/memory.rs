@@ -1,8 +1,10 @@
-//! Checks that a broker's memory budgets fit into its container or machine.
+//! Checks that a broker's memory budgets fit into its container or machine, and that none is nearly full.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use indicatif::HumanBytes;
+use jackdaw_protocol::budget_report::BudgetReport;
 
 use super::facts::{BUDGETS, Facts};
 use super::finding::{Finding, Severity};
@@ -12,7 +14,37 @@ use crate::status::Node;
 const BUILT_IN_REQUEST_BYTES: u64 = 512 << 20;
 
 pub(super) fn budgets(facts: &Facts) -> Vec<Finding> {
-    facts.status.nodes.iter().filter_map(|node| excess(facts, node)).collect()
+    // All brokers have the same metadata, and similar groups, so each budget gets one finding.
+    let mut full = BTreeMap::<_, Vec<_>>::new();
+    for (id, report) in &facts.self_reports {
+        for budget in &report.full_budgets {
+            full.entry((&budget.setting, &budget.contents)).or_default().push((*id, budget));
+        }
+    }
+    let excesses = facts.status.nodes.iter().filter_map(|node| excess(facts, node));
+    excesses.chain(full.values().filter_map(|reports| nearly_full(reports))).collect()
+}
+
+/// `reports` are those of one budget, by broker.
+fn nearly_full(reports: &[(i32, &BudgetReport)]) -> Option<Finding> {
+    let (id, BudgetReport { setting, contents, used_percent, holders }) =
+        reports.iter().max_by_key(|(_, budget)| budget.used_percent)?;
+    let remedy = match setting.as_str() {
+        "group.state.max.bytes" => {
+            "Delete unused groups, give each application a fixed group.id, or lower offsets.retention.minutes"
+        }
+        "transaction.state.max.bytes" => "Reuse transactional ids, or lower transactional.id.expiration.ms",
+        "producer.state.max.bytes" => "Reuse producers",
+        _ => "Delete those that are unused",
+    };
+    let brokers = Vec::from_iter(reports.iter().map(|(id, _)| id.to_string())).join(", ");
+    let holders = if holders.is_empty() { String::new() } else { format!("; on broker {id}, {holders}") };
+    let summary = format!("{contents} use {used_percent} % of their budget on broker {id}");
+    let finding = Finding::new(Severity::Warning, "budget-nearly-full", summary)
+        .with_evidence(format!("{setting} is nearly reached on these brokers: {brokers}{holders}"))
+        .with_consequence("From about 88 % on, the brokers may reject new ones.")
+        .with_fix(format!("{remedy}. Otherwise raise {setting}, which needs no restart."));
+    Some(finding)
 }
 
 fn excess(facts: &Facts, node: &Node) -> Option<Finding> {

@@ -90,6 +90,8 @@ fn finding(reports: &[&Misused]) -> Option<Finding> {
         it.broker,
         human::time_text(it.last_seen_ms / 1000 * 1000)
     );
-    let finding = Finding::new(Severity::Warning, &it.kind, format!("client {client} {behavior}"));
+    // A client with default settings reaches that limit.
+    let severity = if it.kind == AnyMisuse::InFlightLimit.name() { Severity::Advice } else { Severity::Warning };
+    let finding = Finding::new(severity, &it.kind, format!("client {client} {behavior}"));
     Some(finding.with_evidence(evidence).with_consequence(consequence).with_fix(fix))
 }

@@ -1,9 +1,10 @@
 //! What brokers report about themselves only for the doctor: failed background tasks, degraded log directories, discarded records of acks=1,
-//! and features that are off by default.
+//! nearly full budgets, and features that are off by default.
 
 use std::collections::BTreeMap;
 
 use jackdaw_client::{ClientError, human};
+use jackdaw_protocol::budget_report::BudgetReport;
 use jackdaw_protocol::delay_report::DegradedDirectory;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
@@ -26,6 +27,7 @@ pub(super) struct SelfReport {
     pub(super) degraded_dirs: Vec<DegradedDirectory>,
     /// The records that it has acknowledged with acks=1, and discarded.
     pub(super) discarded_acks: u64,
+    pub(super) full_budgets: Vec<BudgetReport>,
     pub(super) is_undeletion_off: bool,
     pub(super) is_healing_off: bool,
 }
@@ -37,6 +39,7 @@ impl SelfReport {
             failed_tasks: response.field(fields::FAILED_TASKS).and_then(|json| json.parse().ok()).unwrap_or_default(),
             degraded_dirs: [dirs(fields::DEGRADED_DIRS), dirs(fields::RECOVERED_DIRS)].concat(),
             discarded_acks: response.field(fields::DISCARDED_ACKS).unwrap_or(0),
+            full_budgets: response.field(fields::FULL_BUDGETS).and_then(|json| json.parse().ok()).unwrap_or_default(),
             is_undeletion_off: response.has_field(fields::UNDELETION_OFF),
             is_healing_off: response.has_field(fields::HEALING_OFF),
         }
@@ -45,7 +48,8 @@ impl SelfReport {
 
 pub(super) async fn gather(survey: &Survey<'_>, brokers: &[i32]) -> BTreeMap<i32, SelfReport> {
     let mut reports = BTreeMap::new();
-    for (broker, response) in survey.send_to_each(brokers, &DescribeNodeRequest::default().with_max_topics(0)).await {
+    let request = DescribeNodeRequest::default().with_max_topics(0).with_field(fields::WANTS_FULL_BUDGETS, ());
+    for (broker, response) in survey.send_to_each(brokers, &request).await {
         let checked = response.and_then(|response| {
             ClientError::check("background tasks", response.error_code, response.error_message.as_deref())?;
             Ok(SelfReport::of(&response))

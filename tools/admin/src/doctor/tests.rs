@@ -339,7 +339,10 @@ fn a_group_name_is_quoted_for_the_shell() {
 fn misuse_on_several_brokers_is_one_finding() {
     for kind in AnyMisuse::all().map(AnyMisuse::name).chain(["of-a-later-release"]) {
         let report = |broker| Misused { broker, kind: kind.to_owned(), ..Misused::default() };
-        assert_eq!(kinds(&Facts { misuse: vec![report(1), report(2)], ..healthy() }), [kind]);
+        let Diagnosis { findings, advice, .. } = examine(&Facts { misuse: vec![report(1), report(2)], ..healthy() });
+        // A client's defaults fail no check.
+        let (reported, other) = if kind == "in-flight-limit" { (advice, findings) } else { (findings, advice) };
+        assert_eq!((Vec::from_iter(reported.iter().map(|it| it.kind.as_str())), other.len()), (vec![kind], 0));
     }
 }
 
@@ -434,8 +437,9 @@ fn recovered_directory_is_advice_that_names_the_catch_up_and_the_load_instead_of
         ..Default::default()
     };
     let report = SelfReport::of(&DescribeNodeResponse::default().with_field(fields::RECOVERED_DIRS, Json::of(&[dir])));
-    let findings = examine(&Facts { self_reports: [(0, report)].into(), ..healthy() }).findings;
-    let text = format!("{findings:?}");
+    let diagnosis = examine(&Facts { self_reports: [(0, report)].into(), ..healthy() });
+    assert!(diagnosis.checks.iter().all(|check| check.outcome == Outcome::Passed));
+    let text = format!("{:?}", diagnosis.advice);
     assert!(["Advice", "until 2h ago", "a catch-up", "90 MiB/s"].iter().all(|it| text.contains(it)), "{text}");
     assert!(!text.contains("replace the disk"), "{text}");
 }

@@ -70,7 +70,7 @@ fn a_principal_regains_the_reserve_when_its_producers_become_idle() {
     let producers = crate::partition::new_producers::NewProducers::default();
     let admit = || producers.admit(Some(&jackdaw_security::Principal::anonymous()), &"t".into(), 1);
     assert!((0..100).all(|_| admit()));
-    let full = Capacity { free: 0, with_reserve: 10, reserved_per_log: 0 };
+    let full = Capacity { free: 0, with_reserve: 10, reserved_per_log: 0, limit: 100 };
     producers.update(100, full, &[("t", 100)].into());
     assert!(!admit());
     producers.update(100, full, &[("t", 2), ("other", 98)].into());
