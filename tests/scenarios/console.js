@@ -3,6 +3,7 @@
 const assert = require("node:assert/strict");
 const { execFileSync, spawn } = require("node:child_process");
 const { once } = require("node:events");
+const { readFileSync } = require("node:fs");
 const { chromium } = require("playwright-core");
 
 const { JACKDAW_BIN, CHROMIUM, CONSOLE_SCREENSHOTS } = process.env;
@@ -174,6 +175,53 @@ async function main() {
   });
   await check("decode", () => click("link", "Open the record").then(() => see(`"stars": 5`)));
   await check("decoded-list", () => click("link", "notes").then(() => see(`"stars":5`)));
+  const marks = () => page.locator("mark").allTextContents();
+  const search = async (fields) => {
+    await fill(fields);
+    await Promise.all([page.waitForNavigation(), click("button", "Search")]);
+  };
+  const lastRecord = (topic) => JSON.parse(run(["consume", topic, "--json", "--exit"]).trim().split("\n").sort(byTime).at(-1));
+  const byTime = (one, other) => JSON.parse(one).ts - JSON.parse(other).ts;
+  await check("filter-avro", async () => {
+    await search({ filter: "value.stars > 4", columns: "value.text" });
+    assert.deepEqual([await marks(), await page.locator(".record .columns").allTextContents()], [["5"], [MARKUP]]);
+  });
+  run(["topic", "create", "copies", "nested", "-p", "1"]);
+  await check("produce-again", async () => {
+    await page.locator(".record summary").click();
+    await click("link", "Produce again");
+    await page.getByLabel(/^Topic/).and(page.locator("input")).fill("copies");
+  });
+  await check("produced-again", async () => {
+    await click("button", "Produce record");
+    await see("Produced to partition 0 at offset 0");
+    const [copy, original] = ["copies", "notes"].map(lastRecord).map((it) => it.payload_base64 ?? it.payload);
+    assert.equal(copy, original);
+  });
+  await check("filter-nested", async () => {
+    const value = (id) => ({ id, [MARKUP]: `field ${id}`, history: "event ".repeat(300), customer: { address: { city: `Köln ${id}` } } });
+    const binary = { key_base64: "AP8=", value_base64: "AAEC/w0K", headers_base64: ["trace", "gA=="] };
+    run(["produce", "nested", "--json"], [binary, ...[1, 2, 3].map((id) => ({ value: value(id) }))].map((it) => JSON.stringify(it)).join("\n"));
+    await page.goto("/topics/nested/messages");
+    await page.getByText("Add a column").click();
+    await page.getByRole("link", { name: "window.injected" }).click();
+    await page.waitForURL(/columns=value/);
+    await search({ term: "köln", filter: "value..city contains 2 and value.id != 1" });
+    await page.goto(page.url());
+    assert.deepEqual([await marks(), await page.locator(".record .columns").allTextContents()], [["2", "2", "Köln"], ["field 2"]]);
+    const [download] = await Promise.all([page.waitForEvent("download"), click("link", "Download")]);
+    run(["produce", "copies", "--json"], readFileSync(await download.path()));
+    assert.equal(JSON.parse(run(["consume", "copies", "-o1", "--exit"])).id, 2);
+  });
+  await check("invalid-filter", () => search({ filter: "value.id 5" }).then(() => see("at character 10")));
+  await check("produce-binary-again", async () => {
+    await page.goto("/topics/nested/messages/0/0");
+    await click("link", "Produce again");
+    await click("button", "Produce record");
+    await see("at offset 4");
+    const { key_base64, payload_base64, headers_base64 } = lastRecord("nested");
+    assert.deepEqual([key_base64, payload_base64, headers_base64], ["AP8=", "AAEC/w0K", ["trace", "gA=="]]);
+  });
   await check("groups", async () => {
     await click("link", "Groups");
     await see("billing");

@@ -13,6 +13,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use jackdaw_client::consumer::range;
 use jackdaw_client::consumer::start::Start;
+use jackdaw_client::filter::Excerpt;
 use jackdaw_client::partitioner::partition_of_key;
 use jackdaw_client::{Client, ClientError, READ_COMMITTED, human, topic_name};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -42,6 +43,17 @@ pub type Positions = BTreeMap<i32, i64>;
 pub trait Filter: Sync {
     /// Subtracts the bytes that it decodes from `budget`.
     fn matches<'a>(&'a self, record: &'a records::Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, bool>;
+
+    /// Called for a matching record that may be on the page, before its fields are truncated.
+    fn extract<'a>(&'a self, record: &'a records::Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, Extracts>;
+}
+
+/// What a page shows of a record's complete contents.
+#[derive(Debug, Clone, Default)]
+pub struct Extracts {
+    pub matches: Vec<Excerpt>,
+    /// `None` for a missing field.
+    pub columns: Vec<Option<String>>,
 }
 
 /// Which records to read.
@@ -80,6 +92,9 @@ pub struct Record {
     pub headers: Vec<(Field, Option<Field>)>,
     /// Headers beyond the size limit.
     pub omitted_headers: usize,
+    pub is_log_append_time: bool,
+    #[serde(skip)]
+    pub extracts: Extracts,
 }
 
 /// The result of a scan.
@@ -268,7 +283,7 @@ pub struct NewRecord {
     pub partition: Option<i32>,
     pub key: Option<Vec<u8>>,
     pub value: Option<Vec<u8>>,
-    pub headers: Vec<(String, String)>,
+    pub headers: Vec<(String, Option<Vec<u8>>)>,
 }
 
 /// Produces one record to an existing topic with acks=all, and returns its partition and offset. It does not retry,
@@ -278,7 +293,7 @@ pub async fn produce(client: &Client, name: &str, record: &NewRecord) -> Result<
     let count = (topic.partitions.len() as i32).max(1);
     let by_key = record.key.as_deref().map(|key| partition_of_key(key, count));
     let partition = record.partition.or(by_key).unwrap_or_else(|| rand::random_range(0..count));
-    let headers: Vec<_> = record.headers.iter().map(|(name, value)| (name.as_str(), Some(value.as_bytes()))).collect();
+    let headers: Vec<_> = record.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref())).collect();
     let mut batch = BatchBuilder::new(Codec::None);
     batch.push(human::now_ms(), record.key.as_deref(), record.value.as_deref(), &headers);
     let data = PartitionProduceData::default().with_index(partition).with_records(Some(batch.build()));

@@ -2,7 +2,7 @@
 //!
 //! Reading order: `connection` (one broker), `security` (TLS and SASL), [`Client`] (the cluster), `error`;
 //! then the calls: `topics`, `configs`, `offsets`, `consumer`, `share`, `partitioner`. `properties` reads a client's settings, and
-//! `escape`, `human` and `pattern` format and parse text. `registry` is the client of a Schema Registry.
+//! `escape`, `human` and `pattern` format and parse text. `filter` selects records by their fields. `registry` is the client of a Schema Registry.
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
@@ -17,6 +17,7 @@ mod coordinator;
 mod dial;
 mod error;
 pub mod escape;
+pub mod filter;
 pub mod human;
 mod offsets;
 pub mod partitioner;

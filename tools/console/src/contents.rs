@@ -1,9 +1,10 @@
 //! The search in the keys, values and headers of records. A field is searched as the page shows it: decoded, if it has a schema.
 
-use std::pin::Pin;
 use std::sync::OnceLock;
 
-use jackdaw_admin::records::Filter;
+use futures_util::future::BoxFuture;
+use jackdaw_admin::records::{Extracts, Filter};
+use jackdaw_client::filter::{Excerpt, FieldFilter, FieldPath, Fields, Root, find_lowercase};
 use jackdaw_client::registry::Part;
 use jackdaw_protocol::records::Record;
 use jackdaw_schemas::framing::Framed;
@@ -14,8 +15,13 @@ use crate::decoding::Decoding;
 use crate::payload::{self, Encoding};
 
 const MAX_TERM_BYTES: usize = 1024;
-/// The largest field that is decoded, as on a record's own page.
+/// The largest key or value that is decoded, as on a record's own page, or parsed for a filter or a column.
 const MAX_DECODED_BYTES: usize = 1 << 20;
+/// What a header adds to that size beyond its bytes, so that many empty ones are bounded too.
+const HEADER_BYTES: usize = 64;
+const MAX_COLUMN_BYTES: usize = 400;
+/// The bytes on each side of a match in hex. They are more than an excerpt shows, so that it marks the omission.
+const HEX_CONTEXT_BYTES: usize = 24;
 
 /// A complete key to search for.
 struct Key {
@@ -69,18 +75,37 @@ impl Term {
         Ok((!text.is_empty()).then_some(Term::Text(spellings)))
     }
 
-    fn is_in(&self, data: &[u8]) -> bool {
+    /// The first match in `data`.
+    fn find(&self, label: &str, data: &[u8]) -> Option<Excerpt> {
         match self {
-            Term::Bytes(bytes) => data.windows(bytes.len()).any(|window| window == bytes),
+            Term::Bytes(bytes) => {
+                let start = data.windows(bytes.len()).position(|window| window == bytes)?;
+                let (first, end) = (start.saturating_sub(HEX_CONTEXT_BYTES), start + bytes.len());
+                let text = payload::hex(&data[first..data.len().min(end + HEX_CONTEXT_BYTES)]);
+                Some(Excerpt::new(label, &text, 3 * (start - first)..3 * (end - first) - 1))
+            }
             Term::Text(spellings) => {
-                let has_spelling = |text: &str| {
-                    let text = text.to_lowercase();
-                    spellings.iter().any(|spelling| text.contains(spelling))
+                let find_in = |text: &str| {
+                    let range = spellings.iter().find_map(|spelling| find_lowercase(text, spelling))?;
+                    Some(Excerpt::new(label, text, range))
                 };
                 let mut texts = data.utf8_chunks().map(|chunk| chunk.valid());
-                texts.any(|text| has_spelling(text) || unescaped(text).is_some_and(|text| has_spelling(&text)))
+                texts.find_map(|text| find_in(text).or_else(|| find_in(&unescaped(text)?)))
             }
         }
+    }
+
+    /// The first match in a record's value, which is `json` if it was decoded, or else in its headers.
+    fn find_in_record(&self, record: &Record<'_>, json: Option<&str>, view: Encoding) -> Option<Excerpt> {
+        let find = |label: &str, data: &[u8]| {
+            self.find(label, payload::integer(data, view).as_ref().map_or(data, |it| it.as_bytes()))
+        };
+        json.map(str::as_bytes).or(record.value).and_then(|value| find("value", value)).or_else(|| {
+            record.headers().find_map(|header| {
+                let label = || format!("header {}", payload::text(header.key));
+                find("header", header.key).or_else(|| find(&label(), header.value?))
+            })
+        })
     }
 }
 
@@ -102,15 +127,31 @@ fn unescaped(json: &str) -> Option<String> {
 pub(crate) struct Wanted {
     key: Option<Key>,
     term: Option<Term>,
+    filter: Option<FieldFilter>,
+    pub(crate) columns: Vec<FieldPath>,
     view: Encoding,
 }
 
 impl Wanted {
-    /// `None` if both fields are empty. The error is a sentence that names the field.
-    pub(crate) fn parse(key: &str, term: &str, view: Encoding) -> Result<Option<Wanted>, String> {
-        let key = Key::parse(key, view).map_err(|error| format!("Key: {error}."))?;
-        let term = Term::parse(term, view).map_err(|error| format!("Value or header: {error}."))?;
-        Ok((key.is_some() || term.is_some()).then_some(Wanted { key, term, view }))
+    /// The error is a sentence that names the field.
+    pub(crate) fn parse(key: &str, term: &str, filter: &str, columns: &str, view: Encoding) -> Result<Wanted, String> {
+        let filter = (!filter.trim().is_empty()).then(|| filter.parse());
+        Ok(Wanted {
+            key: Key::parse(key, view).map_err(|error| format!("Key: {error}."))?,
+            term: Term::parse(term, view).map_err(|error| format!("Value or header: {error}."))?,
+            filter: filter.transpose().map_err(|error| format!("Filter, {error}."))?,
+            columns: FieldPath::parse_list(columns).map_err(|error| format!("Columns, {error}."))?,
+            view,
+        })
+    }
+
+    /// Whether it rejects any record.
+    pub(crate) fn is_search(&self) -> bool {
+        self.key.is_some() || self.term.is_some() || self.filter.is_some()
+    }
+
+    fn filter_reads(&self, root: Root) -> bool {
+        self.filter.as_ref().is_some_and(|filter| filter.reads(root))
     }
 }
 
@@ -127,7 +168,7 @@ impl<'a> Contents<'a> {
         Contents { wanted, decoding: Mutex::new(decoding), undecoded: OnceLock::new() }
     }
 
-    /// Returns the decoding with its schemas, and why only the bytes of some fields were searched.
+    /// Returns the decoding with its schemas, and why some keys or values could not be searched as the page shows them.
     pub(crate) fn finish(self) -> (Option<Decoding<'a>>, Option<String>) {
         (self.decoding.into_inner(), self.undecoded.into_inner())
     }
@@ -150,28 +191,83 @@ impl<'a> Contents<'a> {
         *budget = budget.saturating_sub(json.len());
         Some(json)
     }
+
+    /// Calls `read` with the record's fields, unless a part that it `reads` is too large to parse. `json` has the key and the
+    /// value, where they were decoded.
+    fn with_fields<T>(
+        &self,
+        record: &Record<'_>,
+        json: &[Option<String>; 2],
+        reads: impl Fn(Root) -> bool,
+        read: impl FnOnce(&Fields<'_>) -> T,
+    ) -> Option<T> {
+        let [key, value] = [(&json[0], record.key), (&json[1], record.value)]
+            .map(|(json, data)| json.as_ref().map(String::as_bytes).or(data));
+        let header_bytes =
+            || record.headers().map(|it| HEADER_BYTES + it.key.len() + it.value.map_or(0, <[u8]>::len)).sum();
+        let size = |root| match root {
+            Root::Key => key.map_or(0, <[u8]>::len),
+            Root::Value => value.map_or(0, <[u8]>::len),
+            Root::Headers => header_bytes(),
+        };
+        if [Root::Key, Root::Value, Root::Headers].into_iter().any(|root| reads(root) && size(root) > MAX_DECODED_BYTES)
+        {
+            self.undecoded
+                .get_or_init(|| "a record is too large to parse; `jackdaw consume --filter` has no limit".to_owned());
+            return None;
+        }
+        let headers =
+            Vec::from_iter(record.headers().take_while(|_| reads(Root::Headers)).map(|it| (it.key, it.value)));
+        Some(read(&Fields::new(key, value, &headers)))
+    }
 }
 
 impl Filter for Contents<'_> {
-    fn matches<'a>(
-        &'a self,
-        record: &'a Record<'_>,
-        budget: &'a mut usize,
-    ) -> Pin<Box<dyn Future<Output = bool> + Send + 'a>> {
+    fn matches<'a>(&'a self, record: &'a Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let Wanted { key, term, view } = &self.wanted;
-            if let Some(wanted) = key {
-                let json = self.decoded(record, Part::Key, budget).await;
-                if !record.key.is_some_and(|key| wanted.matches(key, json.as_deref(), *view)) {
-                    return false;
-                }
+            let Wanted { key, term, filter, view, .. } = &self.wanted;
+            let mut json = [None, None];
+            if key.is_some() || self.wanted.filter_reads(Root::Key) {
+                json[0] = self.decoded(record, Part::Key, budget).await;
             }
-            let Some(term) = term else { return true };
-            let json = self.decoded(record, Part::Value, budget).await;
-            let has_term =
-                |data: &[u8]| term.is_in(payload::integer(data, *view).as_ref().map_or(data, |it| it.as_bytes()));
-            json.as_ref().map(String::as_bytes).or(record.value).is_some_and(has_term)
-                || record.headers().any(|header| has_term(header.key) || header.value.is_some_and(has_term))
+            if key
+                .as_ref()
+                .is_some_and(|wanted| !record.key.is_some_and(|key| wanted.matches(key, json[0].as_deref(), *view)))
+            {
+                return false;
+            }
+            if term.is_some() || self.wanted.filter_reads(Root::Value) {
+                json[1] = self.decoded(record, Part::Value, budget).await;
+            }
+            term.as_ref().is_none_or(|term| term.find_in_record(record, json[1].as_deref(), *view).is_some())
+                && filter.as_ref().is_none_or(|filter| {
+                    self.with_fields(record, &json, |root| filter.reads(root), |fields| filter.matches(fields))
+                        == Some(true)
+                })
+        })
+    }
+
+    fn extract<'a>(&'a self, record: &'a Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, Extracts> {
+        Box::pin(async move {
+            let Wanted { term, filter, columns, view, .. } = &self.wanted;
+            let reads = |root| self.wanted.filter_reads(root) || columns.iter().any(|column| column.root == root);
+            let mut json = [None, None];
+            if reads(Root::Key) {
+                json[0] = self.decoded(record, Part::Key, budget).await;
+            }
+            if term.is_some() || reads(Root::Value) {
+                json[1] = self.decoded(record, Part::Value, budget).await;
+            }
+            let of_fields = self.with_fields(record, &json, reads, |fields| Extracts {
+                matches: filter.as_ref().map(|filter| filter.excerpts(fields)).unwrap_or_default(),
+                columns: columns.iter().map(|column| fields.text(column, MAX_COLUMN_BYTES)).collect(),
+            });
+            let mut extracts =
+                of_fields.unwrap_or_else(|| Extracts { matches: Vec::new(), columns: vec![None; columns.len()] });
+            extracts
+                .matches
+                .extend(term.as_ref().and_then(|term| term.find_in_record(record, json[1].as_deref(), *view)));
+            extracts
         })
     }
 }

@@ -55,6 +55,7 @@ pub(crate) fn router(gate: Arc<Gate>) -> Router {
         .route("/topics/{topic}", get(topics::detail))
         .route("/topics/{topic}/settings", get(topics::settings))
         .route("/topics/{topic}/messages", get(messages::browse))
+        .route("/topics/{topic}/messages.jsonl", get(messages::export::download))
         .route("/topics/{topic}/messages/{partition}/{offset}", get(messages::one))
         .route("/topics/{topic}/messages/{partition}/{offset}/value", get(messages::download))
         .route("/topics/{topic}/produce", get(produce::form).post(produce::submit))

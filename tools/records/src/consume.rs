@@ -19,6 +19,7 @@ use std::sync::Arc;
 use clap::{Args, ValueEnum};
 use jackdaw_client::consumer::start::{self, Start};
 use jackdaw_client::consumer::subscription::{self, Matcher, Subscription, TopicPartition};
+use jackdaw_client::filter::FieldFilter;
 use jackdaw_client::share::AcknowledgeType;
 use jackdaw_client::{Client, READ_COMMITTED, READ_UNCOMMITTED, Topic, pattern};
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, Tally};
@@ -80,6 +81,10 @@ pub struct ConsumeArgs {
     /// Print only the records with exactly this key; may be repeated
     #[arg(short, long, allow_hyphen_values = true, conflicts_with_all = ["group", "share_group"])]
     key: Vec<String>,
+    /// Print only the records whose fields match, such as 'value.total > 10 and headers.region = eu'. A field is key, value
+    /// or headers with a JSONPath; the operators are =, !=, <, >, <=, >=, contains and exists. With --decode, it reads the JSON
+    #[arg(long, value_name = "CONDITIONS", conflicts_with_all = ["group", "share_group"])]
+    filter: Option<FieldFilter>,
     /// Exit after this many records
     #[arg(short = 'n', long, value_name = "COUNT")]
     max_messages: Option<u64>,
@@ -147,7 +152,8 @@ async fn execute(args: ConsumeArgs, undecodable: &mut Tally) -> Result<(), CliEr
         () = stop.asked() => return Ok(()),
     };
     let mut out = StandardOutput::new(printer(&args));
-    let sink = Sink::new(&mut out, args.max_messages).with_keys(&args.key).with_decoding(decoding);
+    let sink =
+        Sink::new(&mut out, args.max_messages).with_filters(&args.key, args.filter.as_ref()).with_decoding(decoding);
     if let Some(group) = &args.share_group
         && let Some((_, topic)) = topics.pop_first()
     {

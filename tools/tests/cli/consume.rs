@@ -91,3 +91,20 @@ fn a_wrong_json_field_is_reported_with_its_line_and_value() {
     assert!(ended.err.contains(r#"line 3 not written: field "partition" with value "first""#), "{}", ended.err);
     assert_eq!(cli.ok(&["consume", "mistyped", "--exit"]), "1\n");
 }
+
+#[test]
+fn a_filter_selects_records_by_their_fields() {
+    let cli = Cli::new();
+    cli.ok(&["topic", "create", "by-fields", "-p", "1"]);
+    let line = |id: u32| {
+        format!(
+            "{}\n",
+            json!({"key": id, "value": {"order": {"total": id * 5}}, "headers": {"odd": (id % 2).to_string()}})
+        )
+    };
+    cli.write(&["produce", "by-fields", "--json"], &(0..8).map(line).collect::<String>());
+    let consume = |filter| ["consume", "by-fields", "--exit", "-f", "%k", "-n", "2", "--filter", filter];
+    assert_eq!(cli.ok(&consume("value.order.total > 5 and headers.odd = 1")), "35");
+    let invalid = cli.run(&consume("value.order.total 5"));
+    assert!(invalid.code == 2 && invalid.err.contains("at character 19: expected ="), "{}", invalid.err);
+}

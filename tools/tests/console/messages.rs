@@ -191,3 +191,80 @@ fn the_integer_view_shows_and_finds_numbers_and_keeps_text() {
     assert_eq!(found(&console, "console-counts", "integer", "key", "-2"), "1");
     assert_eq!(found(&console, "console-counts", "integer", "term", "123"), "0");
 }
+
+/// The body of a chunked response.
+fn joined(mut chunks: &str) -> String {
+    let mut body = String::new();
+    loop {
+        let (size, rest) = chunks.split_once("\r\n").expect("the response is complete");
+        let (chunk, rest) = rest.split_at(usize::from_str_radix(size, 16).unwrap());
+        if chunk.is_empty() {
+            return body;
+        }
+        body += chunk;
+        chunks = &rest[2..];
+    }
+}
+
+#[test]
+fn a_match_and_a_column_are_shown_from_beyond_the_listed_part_of_a_value() {
+    let broker = Broker::shared();
+    let line = |id: usize| {
+        format!("{{\"padding\":\"{}\",\"<i>\":{{\"id\":{id},\"city\":\"Bad Köln {id}\"}}}}\n", "x".repeat(9000))
+    };
+    run(&broker, &["produce", "console-deep", "-p", "0"], &(0..3).map(line).collect::<String>());
+    let console = Console::start(&broker, &[]);
+    let page = |query: &[(&str, &str)]| {
+        let query = Vec::from_iter(query.iter().map(|(name, value)| format!("{name}={}", encoded(value))));
+        console.page(&format!("/topics/console-deep/messages?{}", query.join("&")))
+    };
+    assert_eq!(between(&page(&[("term", "köln 1")]), "Bad <mark>", "</mark>"), ["Köln 1"]);
+    assert_eq!(between(&page(&[("term", "6e 20 32"), ("view", "hex")]), "6c <mark>", "</mark>"), ["6e 20 32"]);
+    let found = page(&[("filter", "value['<i>'].id > 0"), ("columns", "value['<i>'].city, key.id")]);
+    assert_eq!(between(&found, "<mark>", "</mark>"), ["2", "1"]);
+    assert_eq!(between(&found, ".city\">Bad ", "<"), ["Köln 2", "Köln 1"]);
+    assert!(
+        found.contains("Searched 3 of 3 offsets") && found.contains("key.id\">–") && !found.contains("<i>"),
+        "{found}"
+    );
+    assert!(page(&[("filter", "value.id 5")]).contains("Filter, at character 10: expected"));
+}
+
+#[test]
+fn a_download_has_all_matches_in_order_and_can_be_produced_again() {
+    let broker = Broker::shared();
+    let line = |id: usize| {
+        format!("{{\"key_base64\":\"/w==\",\"value\":{{\"id\":{id}}},\"headers\":{{\"h\":null}},\"partition\":0}}\n")
+    };
+    run(&broker, &["produce", "console-export", "--json"], &(0..300).map(line).collect::<String>());
+    let console = Console::start(&broker, &["--read-only"]);
+    let page = console.page(&format!("/topics/console-export/messages?filter={}", encoded("value.id >= 100")));
+    let query = between(&page, "messages.jsonl", "\"")[0].replace("&#38;", "&");
+    let lines = joined(&console.page(&format!("/topics/console-export/messages.jsonl{query}")));
+    run(&broker, &["produce", "console-import", "--json"], &lines);
+    let read = |topic, offset| run(&broker, &["consume", topic, "-e", "-o", offset, "-f", "%K %s %h %T\\n"], "").out;
+    assert_eq!((lines.lines().count(), read("console-import", "0")), (200, read("console-export", "100")));
+    assert!(!page.contains("Produce again"));
+    assert_eq!(console.get("/topics/console-export/messages.jsonl?filter=id").status, 400);
+}
+
+#[test]
+fn a_record_that_is_produced_again_keeps_the_bytes_of_each_unedited_part() {
+    let broker = Broker::shared();
+    let record = r#"{"key":"","value":"a\r\nb","headers_base64":["a:b","AP8=","n",null],"partition":0}"#;
+    run(&broker, &["produce", "console-again", "--json"], record);
+    run(&broker, &["topic", "create", "console-other", "-p", "1"], "");
+    let console = Console::start(&broker, &[]);
+    let form = console.page("/topics/console-again/produce?source=console-again/0/0");
+    assert!(form.contains("\na&#10;b</textarea>") && form.contains("a:b: 00 ff&#10;n: null<"), "{form}");
+    let produce = |value, headers| {
+        let form = [("source", "console-again/0/0"), ("topic", "console-other"), ("encoding", "text")];
+        let form = [&form[..], &[("value", value), ("headers", headers)]].concat();
+        assert_eq!(console.post("/topics/console-again/produce", &form).status, 303);
+        run(&broker, &["consume", "console-other", "-o-1", "-n1", "--json"], "").out
+    };
+    let unedited = produce("a\r\nb", "a:b: 00 ff\r\nn: null");
+    assert!(unedited.contains(r#"["a:b","AP8=","n",null],"key":"","payload":"a\r\nb""#), "{unedited}");
+    let edited = produce("c", "new: 1\r\na:b: 00 ff");
+    assert!(edited.contains(r#"["new","MQ==","a:b","AP8="],"key":"","payload":"c""#), "{edited}");
+}

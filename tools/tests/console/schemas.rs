@@ -123,7 +123,7 @@ fn records_and_the_produce_form_work_while_the_registry_does_not_respond() {
     run(&broker, &["produce", "console-outage"], &"\0\0\0\0\x01tea\n".repeat(20));
     let console = Console::start(&broker, &["--schema-registry", &format!("http://{}", silent.local_addr().unwrap())]);
     let page = console.page("/topics/console-outage/messages?term=tea");
-    assert!(page.contains("searched without their schema") && page.matches("<h3>Value").count() == 20, "{page}");
+    assert!(page.contains("not searched completely") && page.matches("<h3>Value").count() == 20, "{page}");
     console.get("/topics/console-outage/produce").assert(200, "Cannot check whether this topic has a schema");
 }
 

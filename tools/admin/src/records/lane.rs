@@ -12,7 +12,7 @@ use jackdaw_client::{ClientError, Committed};
 use jackdaw_protocol::records::{self, Batch};
 
 use super::shortlist::{Rank, Shortlist};
-use super::{Field, Record, Scan};
+use super::{Extracts, Field, Record, Scan};
 
 /// The decompressed size limit of one batch.
 const MAX_DECOMPRESSED: usize = 64 << 20;
@@ -230,11 +230,28 @@ impl Lane {
             let (timestamp, limit) = (decoded.timestamp(&record), scan.max_field_bytes);
             self.time = self.time.max(if self.is_backward { timestamp.saturating_neg() } else { timestamp });
             let partition = self.partition;
-            shortlist.offer(Rank { time: self.time, partition, index: self.found.len() }, || {
+            let rank = Rank { time: self.time, partition, index: self.found.len() };
+            if shortlist.accepts(rank) {
+                let extracts = match scan.filter {
+                    Some(filter) => filter.extract(&record, budget).await,
+                    None => Extracts::default(),
+                };
                 let (headers, omitted_headers) = headers(&record, limit.min(MAX_HEADER_BYTES));
                 let [key, value] = [record.key, record.value].map(|bytes| bytes.map(|bytes| field(bytes, limit)));
-                Record { partition, offset, timestamp, key, value, headers, omitted_headers }
-            });
+                let is_log_append_time = batch.header().is_log_append_time();
+                let record = Record {
+                    partition,
+                    offset,
+                    timestamp,
+                    key,
+                    value,
+                    headers,
+                    omitted_headers,
+                    is_log_append_time,
+                    extracts,
+                };
+                shortlist.insert(rank, record);
+            }
             self.found.push_back(offset);
         }
         Ok(())

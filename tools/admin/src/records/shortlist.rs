@@ -25,18 +25,22 @@ impl Shortlist {
         Shortlist { records: BTreeMap::new(), limit }
     }
 
-    /// Calls `copy` only if the record is kept, which may evict another.
-    pub(super) fn offer(&mut self, rank: Rank, copy: impl FnOnce() -> Record) {
-        if self.records.len() >= self.limit {
-            let Some(last) = self.records.last_entry().filter(|last| rank < *last.key()) else { return };
-            last.remove();
+    /// Whether a record of this rank would be kept.
+    pub(super) fn accepts(&self, rank: Rank) -> bool {
+        self.records.len() < self.limit || self.records.last_key_value().is_some_and(|(last, _)| rank < *last)
+    }
+
+    /// Evicts the record with the highest rank, if there are too many.
+    pub(super) fn insert(&mut self, rank: Rank, record: Record) {
+        self.records.insert(rank, record);
+        if self.records.len() > self.limit {
+            self.records.pop_last();
         }
-        self.records.insert(rank, copy());
     }
 
     pub(super) fn merge(&mut self, other: Shortlist) {
         for (rank, record) in other.records {
-            self.offer(rank, || record);
+            self.insert(rank, record);
         }
     }
 

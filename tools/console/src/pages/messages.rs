@@ -1,5 +1,7 @@
 //! The message browser, its live tail, and the page of one record.
 
+pub(super) mod export;
+
 use std::sync::Arc;
 
 use askama::Template;
@@ -8,8 +10,9 @@ use axum::extract::{Path, Query};
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use bytes::Bytes;
-use jackdaw_admin::records::{self, Field, Filter, MAX_PARTITIONS, Page, Positions, Record, Scan};
+use jackdaw_admin::records::{self, Extracts, Field, Filter, MAX_PARTITIONS, Page, Positions, Record, Scan};
 use jackdaw_client::consumer::start::{self, Start};
+use jackdaw_client::filter::Fields;
 use jackdaw_client::registry::Part;
 use jackdaw_terminal::timestamp;
 use serde::Deserialize;
@@ -28,6 +31,7 @@ const LISTED_BYTES: usize = 4 << 10;
 const DETAILED_BYTES: usize = 256 << 10;
 /// Only a complete field can be decoded, so this many times more is read than shown.
 const DECODED_FACTOR: usize = 4;
+const SUGGESTED_COLUMNS: usize = 30;
 const ENCODINGS: [(Encoding, &str); 6] = [
     (Encoding::Auto, "Automatic"),
     (Encoding::Text, "Text"),
@@ -48,6 +52,10 @@ pub(super) struct Search {
     key: String,
     /// A part of the value or of a header.
     term: String,
+    /// Conditions on fields.
+    filter: String,
+    /// Fields, which the list shows in place of the value.
+    columns: String,
     view: Encoding,
     /// The continuation of the previous page.
     resume: String,
@@ -70,6 +78,11 @@ struct Browser<'a> {
     search: &'a Search,
     views: Vec<Choice>,
     records: Vec<Shown>,
+    columns: Vec<String>,
+    /// The other fields of the first record, each with the link that adds it as a column.
+    suggestions: Vec<(String, String)>,
+    /// The link to all matches as JSON lines.
+    export: String,
     /// CSS class and text.
     notices: Vec<(&'static str, String)>,
     ends: String,
@@ -90,6 +103,7 @@ struct Detail<'a> {
     topic: &'a str,
     record: Shown,
     views: Vec<Choice>,
+    can_change: bool,
 }
 
 struct Choice {
@@ -111,6 +125,9 @@ struct Shown {
     /// Names and values, each on one line.
     headers: Vec<(String, Option<String>)>,
     omitted_headers: usize,
+    extracts: Extracts,
+    /// The link to the produce form, filled with this record.
+    produce_again: String,
 }
 
 impl Shown {
@@ -136,11 +153,24 @@ impl Shown {
             value,
             headers: record.headers.iter().map(header).collect(),
             omitted_headers: record.omitted_headers,
+            extracts: record.extracts.clone(),
+            produce_again: format!(
+                "/topics/{0}/produce?source={0}/{1}/{2}",
+                topic.url(),
+                record.partition,
+                record.offset
+            ),
         }
     }
 
     fn fields(&self) -> [(&'static str, &Payload); 2] {
         [("Key", &self.key), ("Value", &self.value)]
+    }
+
+    /// The paths of the fields that are shown. Truncated JSON has none.
+    fn paths(&self) -> Vec<String> {
+        let headers = Vec::from_iter(self.headers.iter().map(|(name, _)| (name.as_bytes(), None)));
+        Fields::new(Some(self.key.text.as_bytes()), Some(self.value.text.as_bytes()), &headers).paths(SUGGESTED_COLUMNS)
     }
 }
 
@@ -187,6 +217,10 @@ pub(super) fn parse_positions(text: &str) -> Result<Positions, String> {
 }
 
 impl Search {
+    fn wanted(&self) -> Result<Wanted, String> {
+        Wanted::parse(&self.key, &self.term, &self.filter, &self.columns, self.view)
+    }
+
     fn scan(&self, max_field_bytes: usize) -> Result<Scan<'static>, String> {
         Ok(Scan {
             partition: parse_partition(&self.partition)?,
@@ -204,7 +238,7 @@ fn bytes_to_read(decoding: Option<&Decoding<'_>>, shown: usize) -> usize {
     if decoding.is_some() { shown * DECODED_FACTOR } else { shown }
 }
 
-fn decoding(visit: &Visit, view: Encoding, shown: usize) -> Result<Option<Decoding<'_>>, Problem> {
+pub(super) fn decoding(visit: &Visit, view: Encoding, shown: usize) -> Result<Option<Decoding<'_>>, Problem> {
     let decodes =
         view == Encoding::Schema || matches!(view, Encoding::Auto | Encoding::Integer) && visit.has_registry();
     decodes.then(|| Ok(Decoding::new(visit.registry()?, view, shown))).transpose()
@@ -224,7 +258,7 @@ async fn read(visit: &Visit, topic: &str, scan: &Scan<'_>) -> Result<Page, Probl
     Ok(records::read(&client, topic, scan).await?)
 }
 
-fn notices(page: &Page, scan: &Scan<'_>) -> Vec<(&'static str, String)> {
+fn notices(page: &Page, scan: &Scan<'_>, is_search: bool) -> Vec<(&'static str, String)> {
     let mut notices: Vec<_> =
         page.errors.iter().take(3).map(|error| ("warn", format!("Records are missing: {error}"))).collect();
     if scan.partition.is_none() && page.partitions > MAX_PARTITIONS {
@@ -238,7 +272,7 @@ fn notices(page: &Page, scan: &Scan<'_>) -> Vec<(&'static str, String)> {
     }
     if scan.after.is_some() && page.next.is_some() {
         notices.push(("", "Records arrive faster than the live tail can show them, so it skips some.".to_owned()));
-    } else if page.is_partial && scan.filter.is_none() {
+    } else if page.is_partial && !is_search {
         notices.push((
             "",
             "The scan reached its limit before it had searched everything. The next page continues it.".to_owned(),
@@ -253,26 +287,27 @@ pub(super) async fn browse(
     Query(search): Query<Search>,
 ) -> Outcome {
     let mut decoding = decoding(&visit, search.view, LISTED_BYTES)?;
-    let (scan, contents) = match Wanted::parse(&search.key, &search.term, search.view) {
+    let wanted = search.wanted();
+    let is_search = wanted.as_ref().is_ok_and(Wanted::is_search);
+    let columns = Vec::from_iter(wanted.iter().flat_map(|it| &it.columns).map(|column| column.text.clone()));
+    let (scan, contents) = match wanted {
         Ok(wanted) => (
             search.scan(bytes_to_read(decoding.as_ref(), LISTED_BYTES)),
-            wanted.map(|wanted| Contents::new(wanted, decoding.take())),
+            (is_search || !columns.is_empty()).then(|| Contents::new(wanted, decoding.take())),
         ),
         Err(error) => (Err(error), None),
     };
-    let is_search = contents.is_some();
     let (page, mut notices) = match &scan {
         Ok(scan) => {
             let scan = Scan { filter: contents.as_ref().map(|it| it as &dyn Filter), ..scan.clone() };
             let page = read(&visit, &topic, &scan).await?;
-            let notices = notices(&page, &scan);
+            let notices = notices(&page, &scan, is_search);
             (page, notices)
         }
         Err(error) => (Page::default(), vec![("bad", error.clone())]),
     };
     let (mut decoding, undecoded) = contents.map_or((decoding, None), Contents::finish);
-    notices
-        .extend(undecoded.map(|reason| ("warn", format!("Some records were searched without their schema: {reason}"))));
+    notices.extend(undecoded.map(|reason| ("warn", format!("Some records were not searched completely: {reason}"))));
     let mut records = Vec::new();
     for record in &page.records {
         records.push(Shown::new(&topic, record, search.view, &mut decoding).await);
@@ -282,7 +317,19 @@ pub(super) async fn browse(
     }
     let (scan, scanned) = (scan.ok(), search.scanned.max(0).saturating_add(page.offsets_scanned));
     let link = |next| visit.link_with_all(&[("resume", &positions_text(next)), ("scanned", &scanned.to_string())]);
+    let suggest = |path: String| {
+        let link = visit.link_with("columns", &[&columns[..], std::slice::from_ref(&path)].concat().join(", "));
+        (path, link)
+    };
+    let paths = records.first().map(Shown::paths).unwrap_or_default();
     let browser = Browser {
+        suggestions: paths.into_iter().filter(|path| !columns.contains(path)).map(suggest).collect(),
+        export: format!(
+            "/topics/{}/messages.jsonl{}",
+            topic.url(),
+            visit.link_with_all(&[("resume", ""), ("scanned", "0")])
+        ),
+        columns,
         heading: Heading::new(&visit, &topic, "messages"),
         views: views(&visit, search.view),
         records,
@@ -304,7 +351,7 @@ pub(super) async fn browse(
     visit.page(&topic, &browser)
 }
 
-async fn read_one(
+pub(super) async fn read_one(
     visit: &Visit,
     (topic, partition, offset): &(String, i32, i64),
     max_field_bytes: usize,
@@ -331,7 +378,10 @@ pub(super) async fn one(
     let record = read_one(&visit, &path, max_field_bytes).await?;
     let record = Shown::new(&path.0, &record, view, &mut decoding).await;
     let views = views(&visit, view);
-    visit.page(&format!("Offset {} of {}", path.2, path.0), &Detail { topic: &path.0, record, views })
+    visit.page(
+        &format!("Offset {} of {}", path.2, path.0),
+        &Detail { topic: &path.0, record, views, can_change: !visit.gate.read_only },
+    )
 }
 
 /// A response body that keeps its permit until it has been sent.

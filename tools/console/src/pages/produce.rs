@@ -1,13 +1,16 @@
 //! The form that produces one record.
 
+mod original;
+
 use askama::Template;
 use axum::Extension;
 use axum::extract::{Form, Path, Query};
 use axum::response::{IntoResponse, Redirect};
 use jackdaw_admin::records::{self, NewRecord};
-use jackdaw_client::registry::optional;
+use jackdaw_client::registry::{Part, optional};
 use serde::Deserialize;
 
+use self::original::Original;
 use super::messages::{self, parse_partition};
 use super::topics::Heading;
 use crate::decoding::{OPTIONAL_TIMEOUT, no_response};
@@ -31,6 +34,10 @@ pub(super) struct Draft {
     /// If it is empty, the subject is `TOPIC-value`.
     value_schema: String,
     value_message: String,
+    /// `TOPIC/PARTITION/OFFSET` of the record that has filled the form, if any.
+    source: String,
+    /// The destination of such a record. If it is empty, that is the topic of the page.
+    topic: String,
 }
 
 #[derive(Template)]
@@ -64,36 +71,43 @@ impl Draft {
     async fn encode(&self, visit: &Visit, topic: &str, record: &mut NewRecord) -> Result<(), Problem> {
         let default = format!("{topic}-value");
         let parts = [
-            ("Key", &mut record.key, given(&self.key_schema), &self.key_message),
-            ("Value", &mut record.value, given(&self.value_schema).or(Some(&default)), &self.value_message),
+            ("Key", Part::Key, &mut record.key, given(&self.key_schema), &self.key_message),
+            (
+                "Value",
+                Part::Value,
+                &mut record.value,
+                given(&self.value_schema).or(Some(&default)),
+                &self.value_message,
+            ),
         ];
-        for (label, data, selector, message) in parts {
+        for (label, part, data, selector, message) in parts {
             let (Some(data), Some(selector)) = (data, selector) else { continue };
             let invalid = |reason: String| Problem::invalid(format!("{label}: {reason}."));
             let codec = visit.registry()?.codec(&selector.parse().map_err(invalid)?, given(message)).await?;
             *data = codec.encode(data).map_err(invalid)?;
+            // The header of a copied record would override the new schema id.
+            record.headers.retain(|(name, _)| name != part.header());
         }
         Ok(())
     }
 
-    fn record(&self) -> Result<NewRecord, String> {
+    /// The record, before any schema is applied. It lacks the parts for which `original` has the bytes.
+    fn record(&self, original: Option<&Original>) -> Result<NewRecord, String> {
         let header = |line: &str| {
             let (name, value) = line.split_once(':').ok_or_else(|| format!("Headers: {line:?} is not NAME: VALUE."))?;
-            Ok::<_, String>((name.trim().to_owned(), value.trim().to_owned()))
+            Ok::<_, String>((name.trim().to_owned(), Some(value.trim().into())))
         };
+        let lines = self.headers.lines().filter(|line| !line.trim().is_empty());
+        let headers = lines.map(|line| original.and_then(|it| it.header(line)).map_or_else(|| header(line), Ok));
+        let is_edited = |part| original.is_none_or(|it| it.unedited(self, part).is_none());
         let key_encoding = if self.encoding == Encoding::Hex { Encoding::Hex } else { Encoding::Text };
-        let key = (!self.key.is_empty()).then(|| payload::parse(&self.key, key_encoding));
-        let value = (!self.tombstone).then(|| payload::parse(&self.value, self.encoding));
+        let key = (!self.key.is_empty() && is_edited(Part::Key)).then(|| payload::parse(&self.key, key_encoding));
+        let value = (!self.tombstone && is_edited(Part::Value)).then(|| payload::parse(&self.value, self.encoding));
         Ok(NewRecord {
             partition: parse_partition(&self.partition)?,
             key: key.transpose().map_err(|error| format!("Key: {error}."))?,
             value: value.transpose().map_err(|error| format!("Value: {error}."))?,
-            headers: self
-                .headers
-                .lines()
-                .filter(|line| !line.trim().is_empty())
-                .map(header)
-                .collect::<Result<_, _>>()?,
+            headers: original.and_then(|it| it.unedited_headers(self)).map_or_else(|| headers.collect(), Ok)?,
         })
     }
 }
@@ -103,7 +117,8 @@ fn given(text: &str) -> Option<&str> {
 }
 
 #[derive(Debug, Default, Deserialize)]
-pub(super) struct Written {
+pub(super) struct Parameters {
+    source: Option<String>,
     encoding: Option<Encoding>,
     partition: Option<i32>,
     offset: Option<i64>,
@@ -112,7 +127,7 @@ pub(super) struct Written {
 pub(super) async fn form(
     Extension(visit): Extension<Visit>,
     Path(topic): Path<String>,
-    Query(Written { encoding, partition, offset }): Query<Written>,
+    Query(Parameters { source, encoding, partition, offset }): Query<Parameters>,
 ) -> Outcome {
     if visit.gate.read_only {
         return Err(Problem::read_only());
@@ -121,9 +136,16 @@ pub(super) async fn form(
     let written = partition.zip(offset).map(|(index, offset)| (messages::link(&topic, index, offset), index, offset));
     let heading = Heading::new(&visit, &topic, "produce");
     let (mut draft, has_registry) = (Draft::default(), visit.has_registry());
-    let unknown_schema = draft.select_schemas(&visit, &topic).await.err();
-    let default = if draft.value_schema.is_empty() { Encoding::Text } else { Encoding::Schema };
-    draft.encoding = encoding.unwrap_or(default);
+    let unknown_schema = if let Some(source) = source {
+        let original = Original::read(&visit, &source).await?;
+        draft = Draft { source, topic: topic.clone(), ..original.draft };
+        original.undecoded
+    } else {
+        let unknown_schema = draft.select_schemas(&visit, &topic).await.err();
+        let default = if draft.value_schema.is_empty() { Encoding::Text } else { Encoding::Schema };
+        draft.encoding = encoding.unwrap_or(default);
+        unknown_schema
+    };
     visit.page(&topic, &Produce { heading, draft: &draft, has_registry, unknown_schema, error: None, written })
 }
 
@@ -135,11 +157,12 @@ pub(super) async fn submit(
     // Browsers submit every line break as CRLF.
     draft.value = draft.value.replace("\r\n", "\n");
     draft.headers = draft.headers.replace("\r\n", "\n");
-    match produce(&visit, &topic, &draft).await {
+    let destination = given(&draft.topic).unwrap_or(&topic);
+    match produce(&visit, destination, &draft).await {
         // A redirect, so that reloading the page does not produce the record again.
         Ok((partition, offset)) => {
             let encoding = if draft.encoding == Encoding::Schema { "&encoding=schema" } else { "" };
-            let next = format!("/topics/{}/produce?partition={partition}&offset={offset}{encoding}", topic.url());
+            let next = format!("/topics/{}/produce?partition={partition}&offset={offset}{encoding}", destination.url());
             Ok(Redirect::to(&next).into_response())
         }
         Err(problem) => {
@@ -152,9 +175,18 @@ pub(super) async fn submit(
 }
 
 async fn produce(visit: &Visit, topic: &str, draft: &Draft) -> Result<(i32, i64), Problem> {
-    let mut record = draft.record().map_err(Problem::invalid)?;
+    let original = match given(&draft.source) {
+        Some(source) => Some(Original::read(visit, source).await?),
+        None => None,
+    };
+    let mut record = draft.record(original.as_ref()).map_err(Problem::invalid)?;
     if draft.encoding == Encoding::Schema {
         draft.encode(visit, topic, &mut record).await?;
+    }
+    for (part, data) in [(Part::Key, &mut record.key), (Part::Value, &mut record.value)] {
+        if let Some(unedited) = original.as_ref().and_then(|it| it.unedited(draft, part)) {
+            *data = unedited.map(<[u8]>::to_vec);
+        }
     }
     let client = visit.viewer.record_client().await?;
     records::produce(&client, topic, &record).await.map_err(|error| {

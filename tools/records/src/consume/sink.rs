@@ -3,6 +3,7 @@
 use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 use std::time::Duration;
 
+use jackdaw_client::filter::{FieldFilter, Fields};
 use jackdaw_protocol::records::{Batch, records};
 use jackdaw_terminal::output::{self, CliError};
 
@@ -85,6 +86,7 @@ pub struct Sink<'a> {
     destination: &'a mut dyn Destination,
     /// If not empty, records with other keys are skipped.
     keys: &'a [String],
+    filter: Option<&'a FieldFilter>,
     decoding: Option<Decoding<'a>>,
     /// The number of records still to print, if there is a limit.
     pub(crate) left: Option<u64>,
@@ -92,11 +94,11 @@ pub struct Sink<'a> {
 
 impl<'a> Sink<'a> {
     pub fn new(destination: &'a mut dyn Destination, limit: Option<u64>) -> Sink<'a> {
-        Sink { destination, keys: &[], decoding: None, left: limit }
+        Sink { destination, keys: &[], filter: None, decoding: None, left: limit }
     }
 
-    pub(super) fn with_keys(self, keys: &'a [String]) -> Sink<'a> {
-        Sink { keys, ..self }
+    pub(super) fn with_filters(self, keys: &'a [String], filter: Option<&'a FieldFilter>) -> Sink<'a> {
+        Sink { keys, filter, ..self }
     }
 
     pub(super) fn with_decoding(self, decoding: Option<Decoding<'a>>) -> Sink<'a> {
@@ -165,12 +167,21 @@ impl<'a> Sink<'a> {
                 headers: record.headers().map(|header| (header.key, header.value)).collect(),
                 contents: Default::default(),
             };
-            if let Some(decoding) = &mut self.decoding {
-                let Some(json) = decoding.decode(&message, self.keys).await? else { continue };
-                self.destination.write(&json.apply(message))?;
+            let json;
+            let message = if let Some(decoding) = &mut self.decoding {
+                let Some(decoded) = decoding.decode(&message, self.keys).await? else { continue };
+                json = decoded;
+                json.apply(message)
             } else {
-                self.destination.write(&message)?;
+                message
+            };
+            if self
+                .filter
+                .is_some_and(|filter| !filter.matches(&Fields::new(message.key, message.value, &message.headers)))
+            {
+                continue;
             }
+            self.destination.write(&message)?;
             self.left = self.left.map(|left| left - 1);
             on_printed(offset);
         }
