@@ -166,6 +166,19 @@ impl Authentication {
         spawn::in_place(|| jackdaw_kerberos::server::check(&service.keytab))
     }
 
+    /// Warns of each listener that has only SCRAM, if the cluster has no SCRAM user.
+    pub(crate) fn warn_of_missing_users(&self, access: &Access) {
+        let has_only_scram = |door: &Door| door.names().all(|name| name.starts_with("SCRAM-"));
+        for (listener, _) in self.doors.iter().filter(|(_, door)| has_only_scram(door) && self.users(access).is_empty())
+        {
+            tracing::warn!(
+                %listener,
+                "no client can authenticate, because no SCRAM user exists: restart with --add-scram \
+                 'SCRAM-SHA-512=[name=admin,password=...]', or run `jackdaw user add` on another listener"
+            );
+        }
+    }
+
     fn metadata_state(&self) -> MetadataState {
         *self.metadata_state.lock()
     }

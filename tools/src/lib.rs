@@ -1,7 +1,7 @@
 //! The command line of the `jackdaw` binary: the list of its commands, and those that need the broker's code.
 //!
 //! Reading order: this file, `serve`, `dev`; then `cluster`, `log` and `kafka_tools`, which add the commands that work on a
-//! node's metadata. `spellings` rewrites a command line, `profile` completes it, and `rpk` explains one that fails to parse.
+//! node's metadata. `spellings` rewrites a command line, `profile` completes it, and `hints` explains one that fails to parse.
 //! `help` groups the commands. All other commands are in the internal crates under `tools/`.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
@@ -9,10 +9,10 @@
 mod cluster;
 mod dev;
 mod help;
+mod hints;
 mod kafka_tools;
 mod log;
 mod profile;
-mod rpk;
 mod serve;
 mod shell;
 mod spellings;
@@ -90,7 +90,7 @@ fn parse(arguments: Vec<OsString>) -> Result<Command, output::CliError> {
     let mut arguments = spellings::normalize(&root, arguments);
     let mut matches = root.try_get_matches_from_mut(&arguments).unwrap_or_else(|error| {
         let words: Vec<&str> = arguments.iter().skip(1).filter_map(|word| word.to_str()).collect();
-        rpk::with_hint(error, &command(), &words).exit()
+        hints::with_hint(error, &command(), &words).exit()
     });
     let named = matches.subcommand().and_then(|(name, own)| Some((root.find_subcommand(name)?, own)));
     let options = named.map(|(command, own)| profile::select::apply(command, own)).transpose()?.unwrap_or_default();

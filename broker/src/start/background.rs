@@ -18,6 +18,7 @@ use crate::topics::log_dirs;
 use crate::{balancer, diskless, mirror, replication, schemas, spawn};
 
 pub(super) fn start(broker: &Arc<Broker>) -> Vec<JoinHandle<()>> {
+    broker.authentication.warn_of_missing_users(&broker.topics.image().access);
     let mut tasks = vec![
         broker.supervise("housekeeping", Restart, housekeeping::run),
         broker.supervise("heap-trimming", Restart, |_| heap::run()),

@@ -180,6 +180,14 @@ fn unknown_requests_before_a_login_are_logged_once_and_hide_no_client_with_wrong
     assert_eq!(said.matches("the peer sent a TLS handshake").count(), 1, "{said}");
 }
 
+#[test]
+fn a_scram_listener_without_a_user_logs_how_to_add_the_first() {
+    let options = options(&["PLAINTEXT", LISTENER], &[("sasl.enabled.mechanisms", "SCRAM-SHA-256")]);
+    options.clone().start().wait_for_log("restart with --add-scram");
+    let said = options.environment("JACKDAW_ADD_SCRAM", ADMIN).start().said();
+    assert!(!said.contains("no SCRAM user"), "{said}");
+}
+
 const AUDIENCE: (&str, &str) = ("sasl.oauthbearer.expected.audience", "kafka");
 
 #[test]

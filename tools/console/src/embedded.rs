@@ -122,9 +122,17 @@ impl Embedded {
         }
         let protocol = protocol_of(&access);
         let Some(listener) = find(protocol).cloned() else {
+            let fix = match options.kafka_auth {
+                true if find("SASL_SSL").is_some() => {
+                    "pass --console-command-config FILE with security.protocol=SASL_SSL"
+                }
+                true => {
+                    "signing in with a password needs a listener with SASL, so add one or remove --console-kafka-auth"
+                }
+                false => "pass --console-command-config FILE with the security.protocol of a listener",
+            };
             return Err(CliError::Usage(format!(
-                "the console would connect with {protocol}, but this node has no such listener for clients; pass \
-                 --console-command-config FILE with the security.protocol of a listener, or --console-kafka-auth"
+                "the console would connect with {protocol}, but this node has no such listener for clients; {fix}"
             )));
         };
         if inputs.registry_urls.is_none() {

@@ -23,6 +23,8 @@ const MAX_COLUMN_WIDTH: usize = 300;
 const MAX_FRAMED_CELL_BYTES: usize = 2_000;
 /// A longer run of digits is a name, and may be wrapped.
 const MAX_NUMBER_WIDTH: usize = 24;
+/// The length of the id of a topic, a cluster or a directory, which users copy.
+const ID_WIDTH: usize = 22;
 
 /// Options for connecting to the cluster.
 #[derive(Debug, Clone, Args)]
@@ -213,8 +215,8 @@ pub fn column_width(cells: impl Iterator<Item = impl AsRef<str>>) -> usize {
     cells.map(|cell| cell.as_ref().chars().count()).filter(|&width| width <= MAX_COLUMN_WIDTH).max().unwrap_or(0)
 }
 
-/// With lines around it, as wide as the terminal or as told. Text is wrapped where it must be, numbers never, and headings only where
-/// not all have room.
+/// A table with borders, of that width or else the terminal's. Text wraps where necessary, numbers and ids never, and headings only
+/// if not all of them fit.
 fn framed(headings: &[&str], rows: &[Vec<String>], width: Option<u16>) -> String {
     let mut table = Table::new();
     table.load_style(UTF8_BORDERS_ONLY).set_content_arrangement(ContentArrangement::Dynamic);
@@ -225,25 +227,27 @@ fn framed(headings: &[&str], rows: &[Vec<String>], width: Option<u16>) -> String
     if let Some(width) = width {
         table.set_width(width);
     }
-    let is_number = |row: &Vec<String>, column: usize| {
+    let is_unbreakable = |row: &Vec<String>, column: usize| {
         row.get(column).is_none_or(|cell| {
-            cell.len() <= MAX_NUMBER_WIDTH
-                && cell.chars().all(|letter| letter.is_ascii_digit() || "-.%".contains(letter))
+            let has_only =
+                |others: &str, test: fn(&char) -> bool| cell.chars().all(|it| test(&it) || others.contains(it));
+            cell.len() <= MAX_NUMBER_WIDTH && has_only("-.%", char::is_ascii_digit)
+                || cell.len() == ID_WIDTH && has_only("-_", char::is_ascii_alphanumeric)
         })
     };
     let length = |row: &Vec<String>, column: usize| row.get(column).map_or(0, |cell| cell.chars().count());
-    // Of each column: whether it is one of numbers, and the least width that keeps what shall be whole.
+    // For each column: whether it must not wrap, and the width that keeps its heading and such cells whole.
     let column = |(column, heading): (usize, &&str)| {
-        let numbers = rows.iter().all(|row| is_number(row, column));
-        let longest = rows.iter().map(|row| length(row, column)).max().filter(|_| numbers);
-        (numbers, longest.unwrap_or(0).max(heading.len()))
+        let is_whole = rows.iter().all(|row| is_unbreakable(row, column));
+        let longest = rows.iter().map(|row| length(row, column)).max().filter(|_| is_whole);
+        (is_whole, longest.unwrap_or(0).max(heading.len()))
     };
     let least: Vec<(bool, usize)> = headings.iter().enumerate().map(column).collect();
     // A blank on both sides, and a line or another blank between two columns.
     let has_room =
         table.width().is_none_or(|width| least.iter().map(|(_, least)| least + 3).sum::<usize>() < usize::from(width));
-    for (column, (numbers, least)) in table.column_iter_mut().zip(least) {
-        if numbers {
+    for (column, (is_whole, least)) in table.column_iter_mut().zip(least) {
+        if is_whole {
             column.set_constraint(ColumnConstraint::ContentWidth);
         } else if has_room {
             column.set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(least as u16 + 2)));

@@ -124,3 +124,13 @@ fn a_consumer_on_a_terminal_reports_that_it_waits_at_the_end() {
         assert!(!cli.on_terminal(&format!("consume waiting {options}"), "").expect(0).out.contains("waiting"));
     }
 }
+
+#[test]
+fn options_of_kubectl_kcat_and_kafka_get_a_hint() {
+    let cli = Cli::new();
+    cli.fails("apply -f topics.yaml", 2, "'jackdaw apply FILE'");
+    cli.fails("consume -t orders", 2, "'jackdaw consume TOPIC'");
+    cli.fails("produce -t orders", 2, "'jackdaw produce TOPIC'");
+    cli.fails("consume orders -c 5", 2, "'--max-messages'");
+    cli.fails("group reset billing --to-earliest", 2, "'--offset beginning'");
+}

@@ -21,6 +21,15 @@ fn numbers_stay_whole_on_a_narrow_terminal() {
 }
 
 #[test]
+fn an_id_stays_whole_at_80_columns() {
+    let row =
+        ["customer-orders-of-europe", "q1Sh-9_ISia_zwGINzRvyQ", "12", "2026-01-31T12:00:00Z", "2026-02-01T12:00:00Z"];
+    let shown =
+        framed(&["TOPIC", "ID", "PARTITIONS", "DELETED", "EXPIRES"], &[row.map(str::to_owned).to_vec()], Some(80));
+    assert!(shown.contains(row[1]) && shown.lines().all(|line| line.chars().count() <= 80), "{shown}");
+}
+
+#[test]
 fn headings_stay_whole_where_all_of_them_have_room() {
     let headings = ["RESOURCE", "NAME", "PATTERN", "PERMISSION", "OPERATION", "PRINCIPAL", "HOST"];
     let row = ["TOPIC", "orders-of-the-last-year", "LITERAL", "ALLOW", "READ", "User:CN=alice,OU=shop,O=Example", "*"];

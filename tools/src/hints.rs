@@ -1,4 +1,4 @@
-//! Hints for commands and options that are spelled as in Redpanda's `rpk`.
+//! Hints for commands and options that are spelled as in Redpanda's `rpk`, kcat, kubectl or Kafka's tools.
 
 use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 
@@ -46,7 +46,20 @@ const OPTIONS: &[(&str, &[&str])] = &[
     ("--use-schema-registry", &["decode"]),
 ];
 
-/// Replaces clap's guesses if the error is about one of rpk's spellings. `words` are the arguments after the program's name.
+/// A command, an option of another tool, and what to write instead.
+const OTHER_OPTIONS: &[(&str, &[&str], &str)] = &[
+    ("apply", &["-f", "--filename"], "name the files without an option: 'jackdaw apply FILE'"),
+    ("consume", &["-t", "--topic"], "name the topic without an option: 'jackdaw consume TOPIC'"),
+    ("produce", &["-t", "--topic"], "name the topic without an option: 'jackdaw produce TOPIC'"),
+    ("consume", &["-c"], "use '-n' or '--max-messages'"),
+    ("produce", &["-c"], "limit the input instead, such as with 'head -n COUNT'"),
+    ("group", &["--to-earliest"], "use '--offset beginning'"),
+    ("group", &["--to-latest"], "use '--offset end'"),
+    ("group", &["--to-offset"], "use '--offset N'"),
+    ("group", &["--to-datetime"], "use '--timestamp TIME'"),
+];
+
+/// Replaces clap's guesses if the error is about one of these spellings. `words` are the arguments after the program's name.
 pub(crate) fn with_hint(mut error: Error, root: &clap::Command, words: &[&str]) -> Error {
     if let Some(hint) = hint(&error, root, words) {
         error.remove(ContextKind::SuggestedSubcommand);
@@ -69,8 +82,12 @@ fn hint(error: &Error, root: &clap::Command, words: &[&str]) -> Option<String> {
         }
         ErrorKind::UnknownArgument => {
             let spelling = error.get(ContextKind::InvalidArg)?.to_string();
-            let (_, options) = OPTIONS.iter().find(|(name, _)| *name == spelling)?;
             let group = root.find_subcommand(words.first()?)?;
+            let mut others = OTHER_OPTIONS.iter().filter(|(command, ..)| *command == group.get_name());
+            if let Some((.., hint)) = others.find(|(_, options, _)| options.contains(&spelling.as_str())) {
+                return Some((*hint).to_owned());
+            }
+            let (_, options) = OPTIONS.iter().find(|(name, _)| *name == spelling)?;
             let subcommand = words[1..].iter().find_map(|word| group.find_subcommand(word));
             let arguments = [group].into_iter().chain(subcommand).flat_map(clap::Command::get_arguments);
             let names = arguments.filter_map(clap::Arg::get_long).filter(|name| options.iter().any(|it| it == name));
