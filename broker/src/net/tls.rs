@@ -33,9 +33,9 @@ use crate::spawn;
 use endpoint::Endpoint;
 use handshake_limit::LimitExceeded;
 
-/// A certificate that ends within this time is warned of, once an hour.
+/// A certificate that expires within this time causes a warning once an hour.
 const ENDS_SOON: Duration = Duration::from_secs(14 * 24 * 3600);
-/// Looks at the files from one such warning to the next.
+/// The number of polls of the certificate files between two expiry warnings.
 const ROUNDS_AN_HOUR: u32 = (3600 / limits::CERTIFICATE_CHECK.as_secs()) as u32;
 
 /// Why a connection ends while this node waits for its dynamic TLS settings.
@@ -45,9 +45,9 @@ const NOT_LOADED: &str = "the TLS settings of this node are not loaded yet";
 #[derive(Debug, thiserror::Error)]
 #[error("listener {listener}: {error}")]
 pub struct NoTls {
-    /// Its name.
+    /// The listener's name.
     pub listener: String,
-    /// What is wrong with its settings or files.
+    /// The error in the listener's TLS settings or files.
     pub error: TlsError,
 }
 
@@ -59,15 +59,15 @@ pub(crate) struct Certificate {
     pub(crate) expires_s: u64,
 }
 
-/// All of it.
+/// The TLS state of a node: its listeners, and its connections to other nodes.
 pub struct Tls {
-    /// By listener name: those that this node opens, and those that it connects to.
+    /// By listener name: the listeners that this node opens, and those of other nodes to which it connects.
     endpoints: HashMap<Arc<str>, Arc<Endpoint>>,
-    /// None where their listeners have no TLS.
+    /// The settings for connecting to brokers and to controllers; `None` if that listener has no TLS.
     brokers: Option<Arc<Dial>>,
     controllers: Option<Arc<Dial>>,
     complaints: Arc<LoggedFailures>,
-    /// None where no listener has TLS.
+    /// `None` if no listener has TLS.
     greeters: Option<HandshakeThreads>,
     /// Empty during startup, when [`Tls::restore`] applies the settings.
     watched: OnceLock<Watched>,
@@ -104,7 +104,7 @@ impl fmt::Debug for Dial {
     }
 }
 
-/// A connection that may begin, and whose it is, if its certificate says so.
+/// An accepted connection, and the principal of its client certificate, if that authenticates it.
 pub(crate) type Admitted = (Stream, Option<Principal>);
 
 /// The deadline of a step of authentication that begins now, if all steps must end by `deadline`.
@@ -112,11 +112,11 @@ pub(crate) fn step_deadline(deadline: Instant) -> Instant {
     tokio::time::sleep(limits::LOGIN).deadline().min(deadline)
 }
 
-/// Why there is no TLS with the other side.
+/// Why a TLS handshake has failed.
 pub(crate) enum Failure {
     /// The connection ended.
     Ended(String),
-    /// One side does not take the other: the reason, with what to do about it.
+    /// One side has rejected the other. The text has the cause and the fix.
     Refused(String),
 }
 
@@ -130,7 +130,7 @@ impl Failure {
     }
 }
 
-/// What was said of whom: the log has each thing once for each peer, however often it tries.
+/// The peers and reasons of the handshake failures that were logged, so that a retry is not logged again.
 #[derive(Default)]
 struct LoggedFailures(Mutex<HashSet<(String, String)>>);
 
@@ -150,7 +150,7 @@ impl Tls {
         Tls::load_with(config, |_| true)
     }
 
-    /// The same, but a listener that is not `required` may be unusable for now: see [`Tls::restore`].
+    /// Like [`Tls::load`], but a listener that is not `required` may be unusable for now: see [`Tls::restore`].
     pub(crate) fn load_with(config: &Config, required: impl Fn(&str) -> bool) -> Result<Tls, NoTls> {
         let complaints = Arc::new(LoggedFailures::default());
         let dialled = [config.inter_broker_listener_name.clone(), config.controller_listener_name()];
@@ -224,17 +224,17 @@ impl Tls {
         Ok(())
     }
 
-    /// How other brokers are called.
+    /// The TLS settings for connections to other brokers.
     pub fn to_brokers(&self) -> Option<Arc<Dial>> {
         self.brokers.clone()
     }
 
-    /// How controllers are called.
+    /// The TLS settings for connections to controllers.
     pub fn to_controllers(&self) -> Option<Arc<Dial>> {
         self.controllers.clone()
     }
 
-    /// Reads settings and files again.
+    /// Reloads the TLS settings and certificate files of all listeners.
     fn renew(&self, config: &Config, now_s: u64) {
         for (listener, endpoint) in &self.endpoints {
             if let Some(settings) = config.tls_of(listener) {
@@ -270,7 +270,7 @@ impl Tls {
         *applied = current;
     }
 
-    /// Looks again and again at settings and files, until the task is dropped.
+    /// Polls the TLS settings and certificate files for changes, until the task is dropped.
     pub async fn watch(self: Arc<Tls>, config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) {
         if self.endpoints.is_empty() {
             return;
@@ -287,7 +287,7 @@ impl Tls {
                     tls.remind(now_s);
                 }
             };
-            // A panic in there has been reported by the panic hook.
+            // The only error is a panic of the job, which the panic hook has reported.
             let _ = spawn::blocking(look).await;
             tokio::time::sleep(limits::CERTIFICATE_CHECK).await;
         }
@@ -313,10 +313,10 @@ impl Tls {
         }
     }
 
-    /// Takes a connection to a listener: shakes hands, if the listener has TLS, and learns from the certificate whose it is.
+    /// Runs the TLS handshake of a new connection, if its listener has TLS, and maps the client certificate to a principal.
     ///
     /// # Errors
-    /// What the log is to say.
+    /// The handshake has failed or timed out, or the certificate maps to no principal.
     async fn take(&self, stream: TcpStream, listener: &str, deadline: Instant) -> Result<Admitted, Failure> {
         let Some(endpoint) = self.endpoints.get(listener) else { return Ok((Stream::Plain(stream), None)) };
         if timeout_at(step_deadline(deadline), self.apply_dynamic()).await.is_err() {
@@ -337,7 +337,7 @@ impl Tls {
         Ok((Stream::taken(stream, endpoint.login), principal))
     }
 
-    /// The same for a client, who is refused if that fails.
+    /// Runs the TLS handshake of a new connection, if its listener has TLS. Logs a failure, and returns `None` for it.
     pub(crate) async fn admit(
         &self,
         stream: TcpStream,
@@ -365,10 +365,10 @@ impl Dial {
         Dial(Target::OtherCluster(dialer))
     }
 
-    /// Shakes hands with the listener of another node.
+    /// Runs the TLS handshake with the listener of another node.
     ///
     /// # Errors
-    /// Why it does not trust this node, or this node it.
+    /// One of the two nodes does not trust the other's certificate, or the connection has ended.
     pub(crate) async fn connect(&self, host: &str, stream: TcpStream) -> Result<Stream, Failure> {
         let unnamed = |_| Failure::Refused(format!("{host:?} is not a valid host name"));
         let name = ServerName::try_from(host.to_owned()).map_err(unnamed)?;
@@ -382,7 +382,7 @@ impl Dial {
         connected.map(|stream| Stream::Tls(Box::new(TlsStream::Client(stream)))).map_err(|error| Failure::of(&error))
     }
 
-    /// Says once what keeps this node from another one.
+    /// Logs a failed handshake with another node, once for each address and reason.
     pub(crate) fn complain(&self, address: &str, reason: &str) {
         if matches!(&self.0, Target::Node { complaints, .. } if complaints.is_new(address, reason)) {
             tracing::warn!(address, reason, "TLS handshake with another node failed");
@@ -390,8 +390,8 @@ impl Dial {
     }
 }
 
-/// Threads of their own for handshakes. The arithmetic of each takes as long as many requests, and a worker looks for what has arrived on
-/// other connections only after dozens of tasks: a crowd at the door would hold up everybody inside.
+/// Dedicated threads for TLS handshakes. One handshake takes as much CPU time as many requests, and a request worker polls its
+/// sockets only after dozens of tasks, so a burst of new connections would delay all established ones.
 struct HandshakeThreads(Option<Runtime>);
 
 impl HandshakeThreads {
@@ -408,7 +408,7 @@ impl HandshakeThreads {
             let config = server.config_for(&hello.client_hello());
             hello.into_stream_with(config, |session| session.set_buffer_limit(Some(limits::LOGIN_ANSWER_BYTES))).await
         };
-        // It ends with whoever waits for it.
+        // Dropping the set aborts the handshake, so it cannot outlive its connection.
         let mut task = JoinSet::new();
         task.spawn_on(shaking, self.0.as_ref().ok_or_else(stopping)?.handle());
         task.join_next().await.ok_or_else(stopping)?.map_err(io::Error::other)?
@@ -417,15 +417,15 @@ impl HandshakeThreads {
 
 impl Drop for HandshakeThreads {
     fn drop(&mut self) {
-        // Where tasks run, nobody may wait for threads to end.
+        // This may run on an async worker, which must not block until the threads end.
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
         }
     }
 }
 
-/// Waits for the first byte, and looks whether TLS begins so. A client without TLS would take an alert for the length of an answer, and
-/// reserve 350 MB for it: it gets none.
+/// Waits for the first byte, and checks that it begins a TLS handshake. A client without TLS gets no alert, because it would read
+/// the alert as the length of a response, and allocate 350 MB.
 async fn check_hello(stream: &TcpStream) -> io::Result<()> {
     const HANDSHAKE: u8 = 22;
     let mut first = [0];

@@ -60,14 +60,14 @@ enum Closing {
     Barred(#[from] Barred),
     #[error("this broker's metadata is stale")]
     StaleMetadata,
-    /// Only suspends the connection. As an error, it costs other requests no check.
+    /// Suspends the connection while a Kerberos ticket is verified. It is an error variant so that other requests need no check.
     #[error("a Kerberos ticket awaits verification")]
     Ticket(Bytes),
 }
 
 impl Closing {
-    /// Of what is said before a login, each kind is logged once. A client with the wrong settings is to be found among
-    /// those that say anything.
+    /// The kind of invalid input. Before authentication each kind is logged once for each address, so that a misconfigured
+    /// client is visible among port scanners.
     fn kind(&self) -> &'static str {
         match self {
             Closing::Frame(FrameError::TlsHello) => "TLS instead of a request",
@@ -81,39 +81,39 @@ struct Connection {
     stream: Stream,
     info: Arc<ConnectionInfo>,
     vitals: Arc<Vitals>,
-    /// It is known whether it is a client's or another node's.
+    /// Whether the connection has been classified as a client's or another node's.
     is_known: bool,
     broker: Arc<Broker>,
     splitter: Splitter,
     input: BytesMut,
     /// Started by the latest read, which completed every whole frame in `input`.
     since_read: Stopwatch,
-    /// Bytes that the frame now arriving needs in all; 0 between frames.
+    /// The total size of the incomplete frame in `input`; 0 between frames.
     frame_bytes: usize,
-    /// The memory of a frame larger than a read buffer, while it arrives and is worked on.
+    /// The part of the request budget that a frame larger than a read buffer holds, while it arrives and is handled.
     share: Share,
-    /// The bytes of that frame that had arrived when it last made progress.
+    /// The bytes of the large frame that had arrived when its progress was last recorded.
     frame_mark: usize,
-    /// The size of that frame's buffer.
+    /// The size of the large frame's buffer.
     share_bytes: usize,
-    /// Frames are left in `input` because there was no room to work on them.
+    /// Whether `input` may have unhandled frames, because backpressure has stopped their processing.
     held_back: bool,
     run: ProduceRun,
-    /// A request that waits: for the run before it to reach a disk, for earlier responses, or for the verification of its
+    /// A request that waits: for earlier Produce requests to be appended, for earlier responses, or for the verification of its
     /// Kerberos ticket.
     postponed: Option<Box<(&'static api::Row, Frame, InFlight)>>,
     answers: Answers,
     /// The memory of unread responses that the registry has counted.
     backlog: usize,
-    /// On a listener that speaks SASL, until somebody has logged in.
+    /// The deadlines for authentication. Set on a SASL listener until the client has authenticated.
     entry: Option<LoginDeadlines>,
-    /// Until then nothing is read, and no frame worked on: its client has used more than its quota.
+    /// The throttle of a client that has exceeded its quota. Until it ends, the connection reads and handles no request.
     pause: Option<Pin<Box<Sleep>>>,
-    /// It has produced, fetched or committed while this broker was isolated.
+    /// Whether the client has produced, fetched or committed while this broker was isolated.
     has_used_partition: bool,
 }
 
-/// Serves a connection until either side closes it. Where somebody has to log in, that is done by the `deadline`.
+/// Serves a connection until either side closes it. On a SASL listener, the client must authenticate by `deadline`.
 pub(crate) async fn run(
     stream: Stream,
     info: Arc<ConnectionInfo>,
@@ -150,14 +150,14 @@ pub(crate) async fn run(
         pause: None,
         has_used_partition: false,
     };
-    // Declared after the connection, so it is dropped first.
+    // The guard is declared after the connection, so that it is dropped before the socket closes.
     let _lent = shared.socket.lend(connection.stream.descriptor());
     let closing = connection.serve_timed().await;
     connection.report(&closing);
 }
 
 impl Connection {
-    /// Where there are quotas, all time that a thread spends on the connection is noted.
+    /// Serves the connection. If quotas exist, it records the thread time that this takes, for the request quota.
     async fn serve_timed(&mut self) -> Closing {
         let (broker, info) = (self.broker.clone(), self.info.clone());
         let mut serving = std::pin::pin!(self.serve());
@@ -194,7 +194,7 @@ impl Connection {
         let is_barred = matches!(closing, Closing::Barred(_));
         if is_barred {
             self.broker.authentication.refused.inc();
-            // A client that guesses passwords has to wait for each answer.
+            // The delay of each rejection slows down the guessing of passwords.
             pre_auth::until(end, sleep(delay)).await;
         }
         if self.may_owe_answers(&closing) {
@@ -206,8 +206,8 @@ impl Connection {
         closing
     }
 
-    /// Whether there may be answers that the client does not have yet: here, in what encrypts them, or in the socket. That drops them if
-    /// more has come than was read, which is the rule behind a request that nobody can read.
+    /// Whether responses may still be in the queue, the TLS buffer or the socket. Closing a socket that has unread input discards
+    /// its unsent output, and unread input is usual after an invalid request.
     fn may_owe_answers(&self, closing: &Closing) -> bool {
         match closing {
             _ if self.vitals.is_evicted.load(Ordering::Relaxed) => false,
@@ -217,8 +217,8 @@ impl Connection {
         }
     }
 
-    /// Sends the answers to what was done, as far as they come soon. A client that `may_go_first` gets some time for it: some look at
-    /// the end of a connection before the answer in front of it, and would not know why they are refused.
+    /// Sends the responses that become ready soon, and closes the connection. With `may_go_first`, the client gets time to close
+    /// first: some clients notice a closed connection before its last response, and would miss the reason for their rejection.
     async fn take_leave(&mut self, may_go_first: bool) {
         let answered = |connection: &mut Self, cx: &mut TaskContext<'_>| match connection.poll_answers(cx) {
             Ok(()) if !connection.answers.is_empty() => Poll::Pending,
@@ -233,7 +233,7 @@ impl Connection {
         }
     }
 
-    /// Closed with bytes unread, a socket drops what is still on its way out.
+    /// Ends the output and drains the input, because closing a socket with unread input discards its unsent output.
     async fn shut_down(&mut self) {
         if self.stream.shutdown().await.is_ok() {
             self.read_to_end().await;
@@ -247,7 +247,7 @@ impl Connection {
         }
     }
 
-    /// Works on every complete frame, as far as the bounds allow.
+    /// Handles every complete frame, until backpressure stops it.
     fn work(&mut self) -> Result<(), Closing> {
         self.vitals.active_ms.store(BUSY, Ordering::Relaxed);
         let outcome = self.work_on_frames();
@@ -260,7 +260,7 @@ impl Connection {
 
     /// Notes the progress of a large frame, or releases its memory once it is handled.
     fn follow_large_frame(&mut self) {
-        // A large frame is read to its own end only: the rest would be the frame itself.
+        // Reads stop at the end of a large frame, so an empty input means that the frame has been taken for handling.
         if self.input.is_empty() && !self.run.waits_for_disk() {
             if self.share_bytes > limits::POOLED_BUFFER_BYTES {
                 // The first byte of another frame would keep this buffer, outside the budget.
@@ -309,7 +309,8 @@ impl Connection {
             && !self.postponed.as_ref().is_some_and(|postponed| self.awaits_responses(postponed.0, &postponed.1))
     }
 
-    /// A large frame does not wait, because its client could then hold that memory for as long as it likes.
+    /// Whether a request must wait for earlier responses. A large frame never does, because its client could then hold that
+    /// memory indefinitely.
     fn awaits_responses(&self, row: &api::Row, frame: &Frame) -> bool {
         self.answers.waiting() > 0 && row.follows_responses() && frame.size <= limits::READ_BUFFER_BYTES
     }
@@ -427,14 +428,14 @@ impl Connection {
         if self.postponed.is_some() { Ok(()) } else { self.take_raw_token(&token) }
     }
 
-    /// A token that comes after SaslHandshake version 0, or without a handshake.
+    /// Handles a SASL token without a request header, as sent after SaslHandshake version 0 or without a handshake.
     fn take_raw_token(&mut self, token: &Bytes) -> Result<(), Closing> {
         let Some(login) = &self.info.login else { return Ok(()) };
         if login.awaits_ticket() {
             return Err(Closing::Ticket(token.clone()));
         }
         let image = self.broker.topics.image();
-        // A refused client gets no answer: there is no form for one.
+        // A rejected client gets no response, because raw tokens cannot carry an error.
         if let Ok(answer) = login.take(token, &self.broker.authentication, &image.access, &self.info.authenticated) {
             // GSSAPI ends with the client's token.
             let is_over = login.has_been_open() && login.mechanism() == Some(GSSAPI);
@@ -445,7 +446,7 @@ impl Connection {
         self.follow_login()
     }
 
-    /// After each step of a login: somebody is in, or out.
+    /// Applies the result of a step of authentication: fails after a rejection, and lifts the limits after a success.
     fn follow_login(&mut self) -> Result<(), Closing> {
         let Some(login) = &self.info.login else { return Ok(()) };
         if let Some(entry) = &mut self.entry {
@@ -474,7 +475,7 @@ impl Connection {
         }
     }
 
-    /// ApiVersions above our range is answered with error 35 in version 0 (KIP-511); any other API has no answer for it.
+    /// An unsupported version of ApiVersions gets UNSUPPORTED_VERSION in version 0 (KIP-511). Any other API closes the connection.
     fn refuse_version(&mut self, row: &api::Row, frame: &Frame, request: InFlight) -> Result<(), Closing> {
         if row.key != api::api_versions::KEY || frame.api_version < 0 {
             return Err(Closing::Request(format!(
@@ -509,7 +510,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Does what the answers say that are on their way.
+    /// Throttles the connection for the time that its queued responses report to the client.
     fn take_pause(&mut self) {
         let ms = self.answers.out().take_pause();
         self.pause(ms);
@@ -531,7 +532,7 @@ impl Connection {
         }
     }
 
-    /// Appends the Produce requests collected so far and queues their answers.
+    /// Appends the Produce requests collected so far and queues their responses.
     fn finish_run(&mut self) -> Result<(), Closing> {
         if self.run.is_empty() {
             return Ok(());
@@ -539,7 +540,7 @@ impl Connection {
         self.run.finish(&self.broker, &self.info, &mut self.answers).map_err(Closing::Request)
     }
 
-    /// Writes, takes in what became ready, reads: returns after any progress that may make work.
+    /// Writes the responses that are ready, and reads. Ready when there may be a request to handle.
     fn poll_progress(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Closing>> {
         self.vitals.waker.register(cx.waker());
         if let Some(reason) = self.vitals.closing() {
@@ -556,7 +557,7 @@ impl Connection {
         }
         if self.pause.as_mut().is_some_and(|pause| pause.as_mut().poll(cx).is_ready()) {
             self.pause = None;
-            // Only from now on can anything come of it.
+            // The idle and progress timeouts restart when the throttle ends.
             self.vitals.active_ms.store(self.broker.clock.coarse_ms(), Ordering::Relaxed);
             self.note_frame_progress();
             self.vitals.is_paused.store(false, Ordering::Relaxed);
@@ -568,7 +569,7 @@ impl Connection {
             true if self.held_back => Poll::Ready(Ok(())),
             true => self.poll_read(cx),
             false => {
-                // A client that has to wait for longer than it may be idle is disconnected: it may have left long ago.
+                // A connection that is blocked for longer than the idle timeout is closed, because its client may be gone.
                 // Unread responses do not suspend the deadlines of an incomplete frame, whose memory others may need.
                 if self.pause.is_none() && (self.share.is_empty() || self.input.is_empty()) {
                     self.vitals.active_ms.store(HELD_UP, Ordering::Relaxed);
@@ -580,7 +581,7 @@ impl Connection {
         }
     }
 
-    /// Writes answers until none is ready, or the peer takes no more.
+    /// Writes responses until none is ready, or the socket is full.
     fn poll_answers(&mut self, cx: &mut TaskContext<'_>) -> Result<(), Closing> {
         loop {
             let is_all = self.answers.poll_ready(cx, limits::OUTGOING_BYTES).map_err(Closing::Request)?;
@@ -602,7 +603,7 @@ impl Connection {
         // A connection that is already closing can be evicted too.
         self.vitals.waker.register(cx.waker());
         self.report_backlog()?;
-        // A single backlog is never evicted for its size, so it must stop growing. The rest is encoded in its turn.
+        // A single backlog is never evicted for its size, so it must stop growing. Later responses are encoded when they are sent.
         let is_full =
             self.backlog > limits::OUTGOING_BYTES && self.backlog > self.broker.config().memory.response_bytes;
         Ok(!is_full && self.answers.poll_eager(cx))
@@ -682,7 +683,7 @@ impl Connection {
         }
     }
 
-    /// Ready once the frame that arrives may have a buffer of that size.
+    /// Ready once the request budget allows a buffer of `size` bytes for the incoming frame.
     fn poll_memory(&mut self, cx: &mut TaskContext<'_>, size: usize) -> Poll<()> {
         if size <= limits::READ_BUFFER_BYTES {
             return Poll::Ready(());
@@ -701,7 +702,7 @@ impl Connection {
 
     fn report(&self, closing: &Closing) {
         let peer = self.info.peer;
-        // Each try comes from another port: without it, equal lines are counted instead of written.
+        // Each attempt has another source port. The log omits the port, so that repeated lines are suppressed.
         let address = peer.ip();
         match closing {
             Closing::ByPeer | Closing::Io(_) | Closing::StaleMetadata | Closing::Ticket(_) => {
@@ -715,7 +716,7 @@ impl Connection {
             Closing::Barred(barred) => {
                 tracing::warn!(%peer, listener = %self.info.listener, reason = %barred, "authentication failed; repeats of this kind from this address are not logged for ten minutes");
             }
-            // Before a login somebody may say anything, each time something else.
+            // An unauthenticated client can vary its input, so repeats are recognized by their kind.
             Closing::Frame(_) | Closing::Request(_)
                 if self.entry.is_some() && !self.broker.authentication.is_news(address, closing.kind()) =>
             {

@@ -9,7 +9,7 @@ use crate::clients::activity::{Activity, Identity, bounded};
 use crate::cluster::channel::is_node_client_id;
 use crate::loggers;
 
-/// A connection without a client id in so many requests is taken to have none.
+/// After this many requests without a client id, a connection counts as having none.
 const ANONYMOUS_REQUESTS: u64 = 8;
 
 /// Identifies the client by a request's header, and logs that header. The body is never logged: it may contain secrets.
@@ -20,7 +20,7 @@ pub(super) fn record_header(activity: &Activity, info: &ConnectionInfo, broker: 
         identify(activity, info, broker, client_id);
     }
     if loggers::logs_requests() {
-        // A change of the level sets this flag only on the connections that are open then.
+        // A change of the request logger's level marks only existing connections as logged, so a new one marks itself.
         activity.set_logged(true);
         tracing::debug!(
             target: loggers::REQUESTS,

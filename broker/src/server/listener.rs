@@ -22,12 +22,12 @@ use crate::net::connections::{Comers, Most, Origin, Refused};
 use crate::net::is_at;
 use crate::spawn::{self, OnFailure};
 
-/// A listener has one task that accepts connections for so many request workers.
+/// A listener has one accepting task for each this many request workers.
 const WORKERS_PER_ACCEPTOR: usize = 8;
 
 /// Accepts connections until the task is dropped.
 pub async fn serve(bound: Bound, broker: Arc<Broker>) {
-    // The system takes another length of the queue of a socket that listens already.
+    // Calling `listen` again changes the backlog of a listening socket.
     let backlog = i32::try_from(broker.config().socket_listen_backlog_size).unwrap_or(i32::MAX);
     if let Err(error) = SockRef::from(&bound.listener).listen(backlog) {
         tracing::warn!(listener = %bound.name, backlog, %error, "cannot apply socket.listen.backlog.size");
@@ -51,14 +51,14 @@ async fn accept(bound: Arc<Bound>, broker: Arc<Broker>, turned_away: Arc<Semapho
             Ok((stream, peer)) => match door(&bound.name, plain(peer), &broker) {
                 Door::Open => admit(stream, peer, &bound.name, &broker),
                 Door::Wait(ms) => {
-                    // Clients that come meanwhile wait in the backlog.
+                    // During this throttle, further connections wait in the listen backlog.
                     tokio::time::sleep(Duration::from_millis(ms)).await;
                     admit(stream, peer, &bound.name, &broker);
                 }
                 Door::Closed(ms) => turn_away(stream, ms, &turned_away),
             },
             Err(error) => {
-                // Out of descriptors, most often: the connections that are open go on, new ones wait in the backlog.
+                // The usual cause is a lack of file descriptors. Open connections continue, and new ones wait in the backlog.
                 tracing::warn!(listener = %bound.name, %error, "cannot accept a connection; retrying");
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
@@ -66,7 +66,7 @@ async fn accept(bound: Arc<Bound>, broker: Arc<Broker>, turned_away: Arc<Semapho
     }
 }
 
-/// Whether the quotas let one more connection in. As in Kafka, the inter-broker listener is exempt from the broker's rate, but
+/// Applies the quotas on the rate of new connections. As in Kafka, the inter-broker listener is exempt from the broker's rate, but
 /// not from the quota of an address: clients may use it too.
 fn door(listener: &str, peer: SocketAddr, broker: &Broker) -> Door {
     let (config, address) = (broker.config(), peer.ip());
@@ -80,7 +80,7 @@ fn door(listener: &str, peer: SocketAddr, broker: &Broker) -> Door {
     broker.quotas.connected(listener, address, rates, broker.clock.monotonic().as_millis() as u64)
 }
 
-/// Closes a connection late: a client that is closed at once comes again at once.
+/// Closes a connection after a delay, because its client would otherwise reconnect at once.
 fn turn_away(stream: TcpStream, ms: u64, places: &Arc<Semaphore>) {
     tracing::debug!(peer = ?stream.peer_addr(), ms, "connection refused: its address has reached its connection_creation_rate");
     if let Ok(place) = places.clone().try_acquire_owned() {
@@ -107,14 +107,14 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
         Ok(entered) => entered,
         Err(Refused::Stopping) => return,
         Err(refused) => {
-            // Without the port, equal lines are counted instead of written.
+            // The log omits the source port, so that repeated lines are suppressed.
             tracing::warn!(peer = %peer.ip(), %refused, "connection refused");
             return;
         }
     };
     let registration = Registration { broker: broker.clone(), id };
     let Ok(local) = stream.local_addr() else { return };
-    // Answers are small and complete: waiting for more to fill a packet only delays them.
+    // Responses are written whole, so Nagle's algorithm would only delay them.
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
     }
@@ -133,7 +133,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
             if let Some(principal) = principal.as_ref().filter(|_| broker.authorizer.is_some()) {
                 authorizer::log_authenticated(principal, peer.ip(), &info.listener, "a certificate");
             }
-            // Nobody has said before whose the connection is.
+            // A new connection has no principal yet, so setting it cannot fail.
             let _ = principal.map(|principal| info.authenticated.set(Authenticated { principal, by_token: false }));
             let locality = racks::locate(&broker.config(), peer.ip());
             let monitor = Box::new(Monitor::new(id, vitals.clone(), broker.clients.clone(), locality).into());

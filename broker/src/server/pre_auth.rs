@@ -50,7 +50,7 @@ impl LoginDeadlines {
     }
 }
 
-/// Does something until the `end`, if there is one. What needs no waiting is done even then.
+/// Runs `work` until the deadline `end`, if there is one. After the deadline, `work` is still polled once.
 pub(crate) async fn until(end: Option<Instant>, work: impl Future<Output = ()>) {
     match end {
         Some(end) => {
@@ -75,7 +75,7 @@ pub(crate) fn ticket_in(login: &Login, frame: &Frame) -> Option<Bytes> {
     api::decode::<SaslAuthenticateRequest>(frame.api_version, frame.body.clone()).ok().map(|request| request.auth_bytes)
 }
 
-/// Lets a request in if somebody has logged in, and that still holds, or if a login needs it.
+/// Accepts a request if the client's SASL session is valid, or if the request is a step of authentication.
 pub(crate) fn check(login: &Login, row: &Row, coarse_ms: u64) -> Result<(), Barred> {
     if login.is_open(coarse_ms) || is_of_login(row) {
         return Ok(());
@@ -95,7 +95,7 @@ pub(crate) fn check(login: &Login, row: &Row, coarse_ms: u64) -> Result<(), Barr
     })
 }
 
-/// A request longer than any login needs.
+/// The error for a request that exceeds the size limit before authentication.
 pub(crate) fn too_large(size: u32, limit: usize) -> Barred {
     let why = format!("a request of {size} bytes before authentication exceeds sasl.server.max.receive.size={limit}");
     Barred { kind: "request too large", why }

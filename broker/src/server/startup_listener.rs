@@ -24,26 +24,26 @@ use crate::net::stream::Stream;
 use crate::net::tls::{Admitted, Tls};
 use crate::spawn;
 
-/// How long one connection may take.
+/// The time limit for one connection during startup.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Connections that one listener serves at a time.
 const MAX_CONNECTIONS: usize = 256;
 
-/// What is answered.
+/// The one request that a listener serves during startup, and its security settings.
 pub struct Early {
     /// Key and version of the only API.
     pub api: (i16, i16),
-    /// The answer.
+    /// The encoded body of the response.
     pub answer: Bytes,
-    /// Who may ask.
+    /// Authenticates clients, and decides which principals are served during startup.
     pub authentication: Arc<Authentication>,
-    /// The longest request of a login.
+    /// The size limit for a request during authentication.
     pub longest_login: usize,
-    /// How the listeners are secured.
+    /// The TLS settings of the listeners.
     pub tls: Arc<Tls>,
 }
 
-/// Answers until the task is dropped; a client that asks anything else is disconnected.
+/// Serves the one API until the task is dropped. Any other request closes its connection.
 pub async fn serve_early(bound: &Bound, early: Arc<Early>) {
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     // Further connections wait in the listener's backlog.
@@ -60,7 +60,7 @@ pub async fn serve_early(bound: &Bound, early: Arc<Early>) {
                     answer_one(admitted, peer, &listener, &early).await;
                 }
             };
-            // Whoever asked asks again.
+            // After a timeout, the client retries with a new connection.
             let _ = tokio::time::timeout(PATIENCE, answered).await;
             drop(slot);
         });
@@ -83,7 +83,7 @@ async fn answer_one((mut stream, principal): Admitted, peer: SocketAddr, listene
                 log_rejection(authentication, peer, listener, barred);
                 tokio::time::sleep(authentication.failure_delay()).await;
             }
-            // Who asked may be gone.
+            // The write fails if the client has disconnected.
             if send(&mut stream, &answer).await.is_err() || barred.is_some() {
                 return;
             }
@@ -135,7 +135,7 @@ async fn next_request(stream: &mut Stream, input: &mut BytesMut, splitter: Split
     }
 }
 
-/// The answer to a step of a login. The metadata is not loaded yet: only the bootstrap users can use SCRAM.
+/// The response to a step of authentication. The metadata is not loaded yet: only the bootstrap users can use SCRAM.
 fn take_login(
     login: &Login,
     request: Frame,

@@ -94,7 +94,7 @@ impl Scene {
     /// Makes `operation` hang from now on, and waits until the first of the clients' requests has run into it.
     fn hang<R: Request>(&self, operation: Operation, partition: &'static str, request: &R) -> Vec<Client> {
         let mut clients: Vec<_> = (0..CLIENTS).map(|_| self.connect()).collect();
-        // The first request then finds the other workers asleep.
+        // After this pause, the other request workers are parked when the first request arrives.
         self.connect().api_versions();
         *self.disk.what.lock() = Some((operation, partition));
         clients[0].send(request, VERSION);

@@ -14,15 +14,15 @@ use crate::api::Serving;
 use crate::authentication::{Authentication, Login};
 use crate::testing::TestBroker;
 
-/// ApiVersions 0, and SaslHandshake 1 for a mechanism that is not to be had.
+/// The frames of ApiVersions 0, and of SaslHandshake 1 for a mechanism that is not enabled.
 const API_VERSIONS: &[u8] = b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff";
 const BY_KERBEROS: &[u8] = b"\0\0\0\x12\0\x11\0\x01\0\0\0\x01\xff\xff\0\x06GSSAPI";
-/// An API that is none.
+/// A frame with an unknown API key.
 const UNKNOWN: &[u8] = b"\0\0\0\x0a\x03\xe7\0\0\0\0\0\x01\xff\xff";
-/// What a client has left of its time.
+/// The time that a test's client has left to authenticate.
 const LEFT: Duration = Duration::from_millis(50);
 
-/// The login of a connection to a listener that speaks SASL.
+/// The authentication state of a new connection to a SASL listener.
 fn login() -> Login {
     let settings = [
         ("listeners", "SASL_PLAINTEXT://:1"),
@@ -39,7 +39,7 @@ fn now() -> Instant {
     sleep(Duration::ZERO).deadline()
 }
 
-/// Serves a client that has sent `requests` and reads nothing, from when its time is nearly over; how long that takes, and the client.
+/// Serves a client that has sent `requests` and reads nothing, shortly before its deadline. Returns the duration and the client.
 async fn serve(broker: Arc<Broker>, requests: &[u8]) -> (Duration, TcpStream) {
     let door = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut client = TcpStream::connect(door.local_addr().unwrap()).await.unwrap();
@@ -47,7 +47,7 @@ async fn serve(broker: Arc<Broker>, requests: &[u8]) -> (Duration, TcpStream) {
     SockRef::from(&client).set_recv_buffer_size(4096).unwrap();
     SockRef::from(&stream).set_send_buffer_size(4096).unwrap();
     client.write_all(requests).await.unwrap();
-    // Time stands still only while something can be done at once.
+    // The paused clock advances whenever the runtime is idle, so all requests must arrive before the test begins.
     while stream.peek(&mut vec![0; requests.len()]).await.unwrap() < requests.len() {}
     let (info, begun) = (info(&stream, Some(login())), now());
     run(Stream::Plain(stream), info, Arc::default(), broker, begun + LEFT).await;
@@ -67,7 +67,7 @@ fn info(stream: &TcpStream, login: Option<Login>) -> Arc<ConnectionInfo> {
     })
 }
 
-/// A broker, and a runtime whose clock goes on by itself when there is nothing to do.
+/// A broker, and a runtime whose paused clock jumps to the next timer when it is idle.
 fn scene() -> (Runtime, TestBroker, Runtime) {
     let threads = Runtime::new().unwrap();
     let broker = threads.block_on(TestBroker::start(&[]));
@@ -104,9 +104,9 @@ fn answers_on_their_way_to_a_slow_client_outlast_a_request_that_nobody_can_read(
         let serving = run(Stream::Plain(stream), info, Arc::default(), broker.broker().clone(), now());
         let asking = async move {
             client.write_all(&API_VERSIONS.repeat(ASKED)).await.unwrap();
-            // The broker's socket has all answers by then, and this one has room for a few.
+            // When the client's socket is readable, all responses are in the broker's socket, and only a few fit into the client's.
             client.readable().await.unwrap();
-            // The broker may hang up before it has read all of that.
+            // The broker may close the connection before it has read all of these bytes.
             let _ = client.write_all(&[UNKNOWN, &API_VERSIONS.repeat(20_000)].concat()).await;
             let mut answers = Vec::new();
             let _ = client.read_to_end(&mut answers).await;

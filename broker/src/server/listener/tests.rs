@@ -11,13 +11,13 @@ use crate::testing::TestBroker;
 async fn no_more_clients_wait_to_be_accepted_than_are_set() {
     let settings = [
         ("socket.listen.backlog.size", "1"),
-        // After the first one, somebody is accepted once a second.
+        // After the first connection, the broker accepts one each second.
         ("max.connection.creation.rate", "1"),
         ("quota.window.num", "2"),
     ];
     let test = TestBroker::start(&settings).await;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, u16::try_from(test.port()).unwrap()));
-    // Once it is served, the setting is in force.
+    // Once a connection is served, the listener has applied the backlog setting.
     let mut served = TcpStream::connect(address).await.unwrap();
     served.write_all(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff").await.unwrap();
     served.read_u32().await.unwrap();
