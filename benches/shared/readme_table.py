@@ -1,15 +1,15 @@
-"""The README's table, from the saved results of `benches/run` and `benches/sustained`.
+"""The README's tables, from the saved results of `benches/run` and `benches/sustained`, and the published ones of `benches/keyed`.
 
-A row is left out unless both Jackdaw and Kafka have a result for it.
+A row is left out unless both of its sides have a result. Kafka has a column only for one broker, because three JVMs starve on two cores.
 """
 
 from __future__ import annotations
 
 import json
+import re
 from statistics import median
 
 import page
-from cpu_usage import IDLE_COMPILER_PERCENT
 from parts import Results
 from runner import PROGRAMS, ROOT
 
@@ -23,7 +23,13 @@ ONE_BROKER = [
     page.Row("startup", "ms", "start", "first_answer_ms"),
     page.Row("idle memory", "MiB", "start", "idle.anonymous_kib", 1 / 1024),
 ]
-WORKLOADS = {"franz-go": "no keys", "franz-go-keys": "keys"}
+KEYS = "franz-go-keys"
+# The titles of rows of `benches/keyed`, by their titles here.
+KEYED = {
+    "highest rate with 1,000 partitions": "highest rate with 1,000 partitions on own disks, against unsynced",
+    "median latency with 4,000 partitions": "4,000 partitions: p50 against unsynced",
+    "p99 latency with 4,000 partitions": "4,000 partitions: p99 against unsynced",
+}
 # The rate under which `--peak` saves its step.
 PEAK = 0
 
@@ -44,41 +50,25 @@ def one_broker(results: Results) -> list[str]:
     ]
 
 
-def comparable_steps(results: Results, workload: str, rate: int) -> list[dict[str, float]]:
-    """The medians of durable Jackdaw and of Kafka; empty unless both delivered this rate."""
-    suffix = "" if workload == results["workloads"][0] else f"/{workload}/{results['disks'][0]}"
-    steps = [results["equal"].get(system + suffix, {}).get(str(rate)) for system in ("durable", "kafka")]
-    if not all(step and median(step["delivered"]) >= 0.95 * rate for step in steps):
+def highest_rate(results: Results) -> list[str]:
+    suffix = "" if results["workloads"][0] == KEYS else f"/{KEYS}/{results['disks'][0]}"
+    durable, unsynced = (results.get("equal", {}).get(it + suffix, {}).get(str(PEAK)) for it in ("durable", "unsynced"))
+    if not (durable and unsynced):
         return []
-    return [{key: median(values) for key, values in step.items()} for step in steps]
+    ratio = median(durable["delivered"]) / median(unsynced["delivered"])
+    return [f"| highest rate with {results['partitions']:,} partitions | {ratio:.2f} |"]
 
 
-def three_replicas(results: Results) -> list[str]:
-    """Latency and CPU time are those of the lowest equal rate, at which Kafka is least short of CPU."""
-    rates = {int(rate) for steps in results.get("equal", {}).values() for rate in steps}
-    wanted = [(PEAK, "highest rate", "records/s", "delivered")] if rates else []
-    if lowest := min(rates - {PEAK}, default=None):
-        wanted.append((lowest, f"p99 latency at {lowest:,}/s", "ms", "p99_ms"))
-        wanted.append((lowest, f"CPU at {lowest:,}/s", "% of a core", "brokers_percent"))
-    lines, was_cold = [], False
-    for rate, title, unit, key in wanted:
-        for workload, name in WORKLOADS.items():
-            if steps := comparable_steps(results, workload, rate):
-                lines.append(row(f"{title} ({name})", unit, [step[key] for step in steps]))
-                was_cold |= steps[1]["compiler_percent"] >= IDLE_COMPILER_PERCENT
-    if not lines:
-        return []
-    disks = ", disks in memory" * results["in_memory"]
-    return [f"| **three replicas{disks}** | **fsync on each** | **no fsync{', not fully warm' * was_cold}** |", *lines]
-
-
-def table(broker: Results, cluster: Results) -> str:
-    head = ["| one broker | Jackdaw | Kafka 4.3.1 |", "|---|--:|--:|"]
-    return "\n".join([*head, *one_broker(broker), *three_replicas(cluster)]) + "\n"
+def many_partitions(published: str) -> list[str]:
+    found = {title: re.search(rf"^\| {re.escape(row)} \| ([\d.]+)", published, re.M) for title, row in KEYED.items()}
+    return [f"| {title} | {match[1]} |" for title, match in found.items() if match]
 
 
 def saved_table() -> str:
-    return table(json.loads(BROKER_RESULTS.read_text()), json.loads(CLUSTER_RESULTS.read_text()))
+    broker, cluster = (json.loads(path.read_text()) for path in (BROKER_RESULTS, CLUSTER_RESULTS))
+    first = ["| one warm broker | Jackdaw | Kafka 4.3.1 |", "|---|--:|--:|", *one_broker(broker)]
+    second = ["| three replicas, records with keys | durable against unsynced |", "|---|--:|"]
+    return "\n".join([*first, "", *second, *highest_rate(cluster), *many_partitions(page.PAGE.read_text())]) + "\n"
 
 
 def write() -> None:

@@ -103,15 +103,10 @@ class Sustained(unittest.TestCase):
         self.assertIn(report.IMAGE, report.section(results({1000: 10, 2000: 60}, 1)))
         self.assertNotIn(report.IMAGE, report.section(equal_results()))
 
-    def test_the_readme_omits_a_rate_that_was_not_measured_or_not_delivered(self):
-        lines = readme_table.three_replicas(equal_results())
-        self.assertIn("| p99 latency at 2,000/s (no keys), ms | 9.0 | 9.0 |", lines)
-        self.assertNotIn("(keys)", "".join(lines))
-        self.assertNotIn("2,000/s", "".join(readme_table.three_replicas(equal_results(delivered=[1500]))))
-
-    def test_the_readme_reports_a_cold_kafka(self):
-        self.assertNotIn("not fully warm", readme_table.three_replicas(equal_results())[0])
-        self.assertIn("not fully warm", readme_table.three_replicas(equal_results(compiler_percent=[30]))[0])
+    def test_the_readme_omits_a_ratio_that_was_not_measured(self):
+        self.assertEqual(readme_table.highest_rate(equal_results()), [])
+        lines = readme_table.many_partitions("| 4,000 partitions: p99 against unsynced | 1.25: met | at most 1.7 |")
+        self.assertEqual(lines, ["| p99 latency with 4,000 partitions | 1.25 |"])
 
 
 unittest.main()

@@ -135,21 +135,28 @@ fn no_page_claims_a_sustained_rate_above_one_that_missed_the_latency_limit() {
 fn the_readme_has_no_empty_cell_and_its_highest_rates_were_measured() {
     let saved: serde_json::Value = serde_json::from_str(&read("benches/sustained.json")).unwrap();
     let text = read("README.md");
-    for row in cells(&text, "| one broker | Jackdaw | Kafka") {
-        assert!(row.len() == 3 && row.iter().all(|cell| !cell.is_empty() && *cell != "-"), "{row:?}");
-        if !row[0].starts_with("highest rate") {
-            continue;
-        }
-        let workload = if row[0].contains("no keys") { "franz-go" } else { "franz-go-keys" };
-        let case = format!("/{workload}/{}", saved["disks"][0].as_str().unwrap());
-        let suffix = if saved["workloads"][0].as_str() == Some(workload) { "" } else { case.as_str() };
-        for (system, claim) in ["durable", "kafka"].into_iter().zip(&row[1..]) {
-            let claim: f64 = claim.replace(',', "").parse().unwrap();
-            let rounds = saved["equal"][format!("{system}{suffix}")]["0"]["delivered"].as_array().unwrap();
-            let misses = rounds.iter().filter(|rate| rate.as_f64().unwrap() + 0.5 < claim).count();
-            assert!(2 * misses <= rounds.len(), "the README claims {claim} for {system}, but it had {rounds:?}");
+    let (one_broker, ratios) =
+        (cells(&text, "| one warm broker |"), cells(&text, "| three replicas, records with keys |"));
+    for (rows, width) in [(&one_broker, 3), (&ratios, 2)] {
+        for row in rows {
+            assert!(row.len() == width && row.iter().all(|cell| !cell.is_empty() && *cell != "-"), "{row:?}");
         }
     }
+    let case = format!("/franz-go-keys/{}", saved["disks"][0].as_str().unwrap());
+    let suffix = if saved["workloads"][0] == "franz-go-keys" { "" } else { case.as_str() };
+    let median = |system: &str| {
+        let rounds = saved["equal"][format!("{system}{suffix}")]["0"]["delivered"].as_array().unwrap();
+        let mut rates: Vec<f64> = rounds.iter().map(|rate| rate.as_f64().unwrap()).collect();
+        rates.sort_by(f64::total_cmp);
+        rates[(rates.len() - 1) / 2].midpoint(rates[rates.len() / 2])
+    };
+    assert_eq!(
+        ratios[0],
+        ["highest rate with 100 partitions", &format!("{:.2}", median("durable") / median("unsynced"))]
+    );
+    let benchmarks = read("docs/benchmarks.md");
+    let published = format!("| {} on own disks, against unsynced | {}", ratios[1][0], ratios[1][1]);
+    assert!(benchmarks.contains(&published), "docs/benchmarks.md lacks {published:?}");
 }
 
 /// The settings that a page gives values to: in blocks of properties, and behind the options of commands.
