@@ -68,7 +68,7 @@ const KEPT_OUTCOMES: usize = 32;
 /// Clients with this id may write internal topics, as in Kafka.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 
-/// One request of a run.
+/// One produce request of a [`ProduceRun`].
 struct Pending {
     in_flight: Option<InFlight>,
     correlation_id: i32,
@@ -77,12 +77,12 @@ struct Pending {
     timeout_ms: i32,
     /// The throttle time for the response.
     throttle_ms: i32,
-    /// The number of this request's entries in the run's `topics` and `outcomes`.
+    /// The number of this request's entries in the `ProduceRun`'s `topics` and `outcomes`.
     topics: usize,
     outcomes: usize,
 }
 
-/// The target partition of one batch in a run, and the index of its result in `outcomes`.
+/// The target partition of one produced batch, and the index of its result in `outcomes`.
 struct Item {
     partition: Arc<Partition>,
     outcome: usize,
@@ -116,7 +116,7 @@ pub struct ProduceRun {
     /// The leader epoch in which each item's batch was appended.
     epochs: Vec<i32>,
     bytes: usize,
-    /// The time at which the run's first batch was validated; `None` after slow work that may have made it stale.
+    /// The time at which the first batch was validated; `None` after slow work that may have made it stale.
     now_ms: Option<i64>,
     /// The items whose transactions must be verified.
     transactions: Vec<InTransaction>,
@@ -137,22 +137,22 @@ impl ProduceRun {
         ProduceRun { rejections: Rejections::of_connection(connection), ..ProduceRun::default() }
     }
 
-    /// The number of requests in the run.
+    /// The number of requests that were added.
     pub fn len(&self) -> usize {
         self.requests.len()
     }
 
-    /// Whether the run has no requests.
+    /// Whether no request was added.
     pub fn is_empty(&self) -> bool {
         self.requests.is_empty()
     }
 
-    /// Whether the run must be finished before another request is added.
+    /// Whether these requests must be appended before another one is added.
     pub fn is_full(&self) -> bool {
         self.requests.len() >= limits::PRODUCE_RUN_REQUESTS || self.bytes >= limits::PRODUCE_RUN_BYTES
     }
 
-    /// Decodes and validates one request, and adds it to the run. Errors in a partition's records go into the response. Returns
+    /// Decodes and validates one request, and adds it. Errors in a partition's records go into the response. Returns
     /// the throttle time in milliseconds, during which the connection must not be read. An error is the reason to close the
     /// connection.
     pub fn add(&mut self, ctx: &Context<'_>, correlation_id: i32, body: Bytes) -> Result<i32, String> {
@@ -160,7 +160,7 @@ impl ProduceRun {
     }
 
     /// Like [`ProduceRun::add`], and records `in_flight` in the metrics when the response is ready. `waiting` is the number of
-    /// the connection's earlier requests, outside this run, that have no response yet.
+    /// the connection's earlier requests, outside this `ProduceRun`, that have no response yet.
     pub(crate) fn add_request(
         &mut self,
         in_flight: Option<InFlight>,

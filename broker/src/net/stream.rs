@@ -24,7 +24,8 @@ const AHEAD_BYTES: usize = 64 * 1024;
 /// The size of a socket read from an unauthenticated peer, unless a longer TLS record has begun. Most ClientHellos are shorter.
 const HELLO_BYTES: usize = 2048;
 
-// A truncation protects only slices of `SENDFILE_MIN` bytes and more from being overwritten while a socket refers to them.
+// After `sendfile`, a socket still refers to the file's pages, so a truncated log must not overwrite them. The log tracks such
+// readers only for slices of at least `SENDFILE_MIN` bytes, so smaller slices must be copied.
 const _: () = assert!(limits::SENT_FROM_FILE >= SENDFILE_MIN);
 
 /// The socket of one connection, with or without TLS.

@@ -31,7 +31,7 @@ pub enum IntakeError {
     Unpacked {
         /// The size limit, in bytes.
         max: usize,
-        /// Whether the limit is `max.message.bytes`, because the topic stores its batches uncompressed.
+        /// Whether the limit on the decompressed size is `max.message.bytes`, because the topic stores its batches uncompressed.
         uncompressed: bool,
     },
     /// After recompression with the topic's codec, the batch exceeds `max.message.bytes`.

@@ -114,7 +114,7 @@ pub struct View {
     has_isr_requests: Notify,
     role_tasks: Mutex<RoleTasks>,
     has_role_tasks: Notify,
-    /// The tiered partitions whose local logs must be reconciled with their heads, which describe their tiered records.
+    /// The tiered partitions whose local logs must be reconciled with the metadata of their records in the object store.
     tier_steps: Mutex<Vec<Weak<Partition>>>,
     has_tier_steps: Notify,
     /// Diskless partitions whose followers wait for an upload.

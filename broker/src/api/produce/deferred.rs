@@ -21,9 +21,9 @@ use crate::net::response_queue::Answers;
 use crate::partition::Records;
 use crate::spawn;
 
-/// A run whose records are not all appended yet.
+/// Pipelined produce requests of one connection whose records are not all appended yet.
 pub(super) struct Unfinished {
-    /// This channel closes once all records of the run are appended.
+    /// This channel closes once all records of these requests are appended.
     appended: oneshot::Receiver<()>,
     /// This run or an earlier one waits for a disk or for schema validation.
     waits_for_disk: bool,
@@ -50,7 +50,7 @@ impl ProduceRun {
         Poll::Ready(())
     }
 
-    /// Finishes the run on its own task, after the run `before` it.
+    /// Appends the remaining records on a separate task, after the connection's earlier requests, `before`.
     pub(super) fn finish_later(
         &mut self,
         before: Option<Unfinished>,

@@ -30,7 +30,8 @@ use crate::partition::new_producers::RecentMap;
 
 /// A connection remembers the last rejected batch for at least this many pairs of producer and partition.
 const REJECTED_BATCHES: usize = 2048;
-/// A connection forgets its rejections after this many runs without one. A client has at most five requests in flight.
+/// A connection forgets its rejected batches after this many `ProduceRun`s without a rejection. By then the producer has seen the
+/// error, because each `ProduceRun` has at least one request, and a client has at most five in flight.
 const REMEMBERED_RUNS: u32 = 1024;
 
 /// The `last_sequence` that marks an [`AppendError::OutOfOrderSequence`] as a postponed batch. A log never returns this value.
@@ -82,7 +83,7 @@ fn is_after(a: i32, b: i32) -> bool {
     (1..1 << 30).contains(&(a.wrapping_sub(b) & i32::MAX))
 }
 
-/// The lowest and highest base sequence numbers of the batches that a run has rejected for one producer and partition.
+/// The lowest and highest base sequence numbers of the batches that were rejected for one producer and partition.
 #[derive(Clone, Copy)]
 struct Rejected {
     epoch: i16,
@@ -109,7 +110,7 @@ pub(super) struct Rejections {
     in_run: BTreeMap<u64, Rejected>,
     /// This run has rejected a batch for an unknown topic id.
     has_unnamed: bool,
-    /// The rejections of earlier runs. The runs of a connection share them, and append one after the other.
+    /// The batches that were rejected in the connection's earlier requests. Its `ProduceRun`s share them, and append in order.
     earlier: Option<Arc<Mutex<EarlierRejections>>>,
     /// The connection whose principal is charged for the state of new producers.
     connection: Option<Arc<ConnectionInfo>>,
@@ -162,13 +163,13 @@ impl Rejections {
         }
     }
 
-    /// The rejections for the connection's next run, which may begin before this one ends.
+    /// The rejections for the connection's next `ProduceRun`, which may begin before this one ends.
     pub(super) fn for_next_run(&mut self) -> Rejections {
         let earlier = Some(self.earlier.get_or_insert_default().clone());
         Rejections { earlier, connection: self.connection.clone(), ..Rejections::default() }
     }
 
-    /// Makes this run's rejections visible to later runs. Called after the run's last append.
+    /// Makes these rejections visible to the connection's later requests. Called after a `ProduceRun`'s last append.
     #[inline]
     pub(super) fn end_run(&mut self) {
         if self.earlier.is_some() || !self.in_run.is_empty() || self.has_unnamed {

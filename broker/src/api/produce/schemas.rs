@@ -17,7 +17,7 @@ impl ProduceRun {
         self.unvalidated.is_empty()
     }
 
-    /// Validates the remaining items, and removes the rejected ones from the run.
+    /// Validates the remaining batches against their schemas, and removes the rejected ones, so that they are not appended.
     pub(super) async fn validate(&mut self, broker: &Broker) {
         let (mut validation, mut rejected) = (FullValidation::default(), Vec::new());
         for item in std::mem::take(&mut self.unvalidated) {

@@ -1,6 +1,6 @@
 //! Verifies a transaction with its coordinator before the transaction's first batch is appended to a partition.
 //!
-//! The run that contains such a batch is finished on its own task: see `deferred`.
+//! The `ProduceRun` that contains such a batch is finished on its own task: see `deferred`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ const ABORTABLE_SINCE: i16 = 11;
 
 /// A batch whose transaction must be open in its partition, or be verified by the coordinator.
 pub(super) struct InTransaction {
-    /// The index of the batch in the run's `items`.
+    /// The index of the batch in `ProduceRun::items`.
     pub(super) item: usize,
     pub(super) transactional_id: Arc<str>,
     /// The API version of the Produce request.
