@@ -14,9 +14,9 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use kafka_protocol::messages::{
-    AlterUserScramCredentialsRequest, ApiVersionsRequest, CreateDelegationTokenRequest, DescribeDelegationTokenRequest,
-    DescribeUserScramCredentialsRequest, ExpireDelegationTokenRequest, MetadataRequest, SaslAuthenticateRequest,
-    SaslAuthenticateResponse, SaslHandshakeRequest,
+    AlterUserScramCredentialsRequest, ApiVersionsRequest, CreateDelegationTokenRequest, DescribeAclsRequest,
+    DescribeDelegationTokenRequest, DescribeUserScramCredentialsRequest, ExpireDelegationTokenRequest, MetadataRequest,
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
 };
 
 use rustls::pki_types::pem::PemObject;
@@ -523,9 +523,10 @@ fn keep_records(nodes: ClusterOptions) {
     cluster.start_node(1);
     cluster.wait_isr("t", 0, &[1, 2, 3]);
     cluster.produce("t", 0, &batch);
-    let mut stranger = Client::connect(cluster.controller_address(2));
-    stranger.send(12, &MetadataRequest::default());
-    assert!(stranger.try_recv_frame().is_none());
+    // A controller serves this request, but only after authentication.
+    let mut unauthenticated = Client::connect(cluster.controller_address(2));
+    unauthenticated.send(3, &DescribeAclsRequest::default());
+    assert!(unauthenticated.try_recv_frame().is_none());
 }
 
 #[test]
