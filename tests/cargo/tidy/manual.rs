@@ -17,7 +17,7 @@ const BUDGETS: &[(usize, &[&str])] = &[
 ];
 
 const TASK_PAGES_TOTAL: usize = 34_000;
-const REFERENCE_TOTAL: usize = 30_000;
+const REFERENCE_TOTAL: usize = 28_000;
 /// The reference pages that list what the code defines. They count for no total.
 const GENERATED: &[&str] = &["commands.md", "metrics.md", "protocol-extensions.md", "settings.md"];
 const FIX: &str =
