@@ -49,17 +49,18 @@ def issue_certificate(directory, name, alternative_names=None):
 
 def collection(api_version, kind, namespace=None):
     prefix = "/api/v1" if api_version == "v1" else f"/apis/{api_version}"
-    plural = re.sub("ys$", "ies", f"{kind.lower()}s")
+    plural = re.sub("ys$", "ies", re.sub("sss$", "sses", f"{kind.lower()}s"))
     return f"{prefix}{f'/namespaces/{namespace}' if namespace else ''}/{plural}"
 
 
 class ControlPlane:
-    def __init__(self, directory):
+    def __init__(self, directory, address="192.0.2.1", kubelet_address="InternalIP", controllers=CONTROLLERS):
+        """Nodes reach it at `address`, and it reaches each of them at its address of the type `kubelet_address`."""
         directory.mkdir()
         self.directory = directory
         self.token = secrets.token_hex(16)
         issue_certificate(directory, "ca")
-        issue_certificate(directory, "server", "IP:127.0.0.1")
+        issue_certificate(directory, "server", f"IP:127.0.0.1,IP:{address}")
         self.tls = ssl.create_default_context(cafile=directory / "ca.crt")
         (directory / "tokens").write_text(f"{self.token},admin,admin,system:masters\n")
         self.write_kubeconfig()
@@ -75,7 +76,7 @@ class ControlPlane:
             "--etcd-servers=http://127.0.0.1:2379",
             "--bind-address=127.0.0.1",
             f"--secure-port={PORT}",
-            "--advertise-address=192.0.2.1",
+            f"--advertise-address={address}",
             "--endpoint-reconciler-type=none",
             "--service-cluster-ip-range=198.51.100.0/24",
             f"--tls-cert-file={directory}/server.crt",
@@ -84,7 +85,7 @@ class ControlPlane:
             "--service-account-issuer=test",
             f"--service-account-key-file={directory}/server.crt",
             f"--service-account-signing-key-file={directory}/server.key",
-            "--kubelet-preferred-address-types=InternalIP",
+            f"--kubelet-preferred-address-types={kubelet_address}",
             # No controller runs that would remove a new node's taint.
             "--disable-admission-plugins=TaintNodesByCondition",
             # It copies a node's zone to its pods, and is the default since Kubernetes 1.35.
@@ -92,12 +93,11 @@ class ControlPlane:
         )
         wait_for("the API server", self.is_ready)
         options = [f"--kubeconfig={os.environ['KUBECONFIG']}", "--leader-elect=false", "--secure-port=0"]
-        self.start("kube-controller-manager", *options, f"--controllers={CONTROLLERS}")
+        self.start("kube-controller-manager", *options, f"--controllers={controllers}")
         self.start("kube-scheduler", *options)
 
-    def write_kubeconfig(self):
-        cluster = {"server": f"https://127.0.0.1:{PORT}", "certificate-authority": str(self.directory / "ca.crt")}
-        config = {
+    def kubeconfig(self, cluster):
+        return {
             "apiVersion": "v1",
             "kind": "Config",
             "clusters": [{"name": "test", "cluster": cluster}],
@@ -105,8 +105,11 @@ class ControlPlane:
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
             "current-context": "test",
         }
+
+    def write_kubeconfig(self):
+        cluster = {"server": f"https://127.0.0.1:{PORT}", "certificate-authority": str(self.directory / "ca.crt")}
         with open(os.open(os.environ["KUBECONFIG"], os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
-            json.dump(config, file)
+            json.dump(self.kubeconfig(cluster), file)
 
     def start(self, program, *arguments):
         with open(self.directory / f"{program}.log", "w") as log:

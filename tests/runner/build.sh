@@ -11,7 +11,7 @@ given_binary=${JACKDAW_BIN:-}
 export JACKDAW_BIN=${given_binary:-$target/tested/debug/jackdaw}
 export JACKDAW_PROFILE='' # tests must not use the developer's profile
 release_binary=${given_binary:-$target/tested/release/jackdaw}
-release_parts=(instructions counts benchmarks chaos long-chaos short-chaos operator simulate packages kubernetes)
+release_parts=(instructions counts benchmarks chaos long-chaos short-chaos operator simulate packages kubernetes hosts)
 release_subsets=(idle memory secure-memory starvation) # they measure the broker's memory or speed
 
 # For commands that pause brokers with SIGSTOP. In an orphaned process group, as under nohup or CI, the exit of a process in another
@@ -32,10 +32,10 @@ compile_broker() { cargo build && link_binary debug; }
 compile_tests() { # NAME...
   local name programs=() options
   for name; do programs+=("$(program_of "$name")"); done
-  options=$(tests/runner/list_programs.py options "${programs[@]}") || return
+  options=$(tests/runner/list-programs options "${programs[@]}") || return
   # shellcheck disable=SC2086 # it has several words
   cargo test --no-run --message-format json-render-diagnostics -p jackdaw-tests $options |
-    tests/runner/list_programs.py executables >"$scratch/programs"
+    tests/runner/list-programs executables >"$scratch/programs"
 }
 compile_release() { cargo build --release -p jackdaw && link_binary release; }
 # With jackdaw, the libraries have the features of the release build, and are not compiled again.

@@ -2,7 +2,8 @@
 # Sourced by ../run. Installs whatever the parts need before any of them is judged: programs by apt, clients, suites and Kafka's jars
 # by the registries' own tools. What an installer prints is in $logs/install.log or beside what it installs, never in a test's output.
 
-need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwise names them and ends the run
+absent=() # the packages that the gate lacks, and cannot install
+need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwise ends the run, or skips parts of the gate
   local program wanted=(cc git ps flock setsid) missing=()
   local -A package=([node]=nodejs [go]=golang [javac]=default-jdk-headless [mvn]=maven [cc]=build-essential [make]=build-essential
     [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [flock]=util-linux [setsid]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2
@@ -32,7 +33,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   fi
   case $1 in
     gate) cargo fmt --version &>/dev/null || rustup component add rustfmt || cannot "rustfmt is missing. Add it to the Rust toolchain." ;;
-    extended | soak | packages) ((EUID == 0)) || cannot "tests/run $1 needs root, for loop devices, namespaces and chroot." ;;&
+    extended | soak | packages | hosts) ((EUID == 0)) || cannot "tests/run $1 needs root, for loop devices, namespaces and chroot." ;;&
     extended)
       wanted+=(shellcheck)
       cargo clippy --version &>/dev/null || rustup component add clippy || cannot "clippy is missing. Add it to the Rust toolchain." ;;&
@@ -45,10 +46,26 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
   ((${#missing[@]})) || return 0
   if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
+    # The Rust tests need none of these.
+    if [[ $1 == gate && -z ${JACKDAW_SKIP_NOTHING:-} && " ${missing[*]} " != *\ @(build-essential|git|procps|util-linux)\ * ]]; then
+      absent=("${missing[@]}")
+      return
+    fi
     cannot "tests/run $1 needs programs that it cannot install here. On Debian or Ubuntu: sudo apt-get install ${missing[*]}"
   fi
   say "installing ${missing[*]}"
   tests/runner/debian "${missing[@]}" || give_up
+}
+can_run() { # CHECK: of the gate, with the packages that are absent
+  local package packages
+  case $1 in
+    runner) packages=(python3) ;;
+    confluent-kafka) packages=(python3 python3-venv) ;;
+    java-*) packages=(python3 default-jdk-headless maven) ;;
+    kafkajs) packages=(python3 nodejs npm) ;;
+    *) return 0 ;;
+  esac
+  for package in "${packages[@]}"; do [[ " ${absent[*]} " != *" $package "* ]] || return 1; done
 }
 cannot() { echo "$1" >&2; give_up; }
 
@@ -82,6 +99,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
     examples)
       for name in ${*:-$(all_examples)}; do echo "tests/examples/run $name install"; done ;;
     *chaos) echo 'tests/clients/confluent-kafka/run install' ;;
+    hosts) printf '%s\n' tests/hosts/{install,'arm64 install'} 'tests/scenarios/released-build edad180f' ;;
     soak) for name; do soak_installers "$name"; done ;;
   esac
 }

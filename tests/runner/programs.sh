@@ -22,7 +22,7 @@ declare -gA threads=([cluster]=2 [failover]=2 [wire]=4 [behavior]=4 [secure]=4 [
 # Randomized tests run a range of seeds from this one, after their fixed seeds (tests/cargo/seeds).
 export JACKDAW_FRESH_SEED=${JACKDAW_FRESH_SEED:-$SRANDOM}
 
-all_programs() { tests/runner/list_programs.py names && printf '%s\n' "${!subsets[@]}"; }
+all_programs() { tests/runner/list-programs names && printf '%s\n' "${!subsets[@]}"; }
 program_of() { local words=${subsets[$1]:-$1}; echo "${words%% *}"; } # NAME
 is_one_of() { [[ " ${*:2} " == *" $1 "* ]]; } # WORD WORD...
 

@@ -3,6 +3,8 @@
 # a test that times out was not merely starved of CPU.
 
 : "${scratch:?}" "${subsets[*]:?}"
+# shellcheck source=install.sh
+declare -F can_run >/dev/null || source "$(dirname "${BASH_SOURCE[0]}")/install.sh"
 
 tables=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # These run after the lanes, because their clients or compilers need both cores. `counts` takes one from all other programs.
@@ -17,7 +19,7 @@ names_in() { table tiers | awk -v shard="$1" -v part="$2" '$1 == shard && $2 == 
 
 shard_of() { # COMMIT: the shard that CI runs besides the lints
   local candidates hash
-  mapfile -t candidates < <(shards | except lints)
+  mapfile -t candidates < <(shards | except lints hosts)
   hash=$(git rev-parse --verify "$1^{commit}") && echo "${candidates[16#${hash:0:8} % ${#candidates[@]}]}"
 }
 
@@ -104,5 +106,26 @@ run_checks() { # CHECK...
   ((${#selected[@]})) || return 0
   [[ ${selected[0]} != gate* ]] || need gate
   [[ ${selected[-1]} == gate* ]] || need extended
+  skip_what_cannot_run
   run_rows "${selected[@]}"
+}
+
+skipped=()
+skip_what_cannot_run() { # moves checks from the rows in `selected` to `skipped`
+  local row words name names kept=()
+  for row in "${selected[@]}"; do
+    read -ra words <<<"$row"
+    can_run "${words[1]}" || { skipped+=("${words[1]}"); continue; }
+    names=()
+    for name in "${words[@]:2}"; do
+      if can_run "$name"; then names+=("$name"); else skipped+=("$name"); fi
+    done
+    ((${#words[@]} > 2 && ${#names[@]} == 0)) || kept+=("${words[*]:0:2}${names[*]:+ ${names[*]}}")
+  done
+  selected=("${kept[@]}")
+}
+report_skipped() { # fails if any check was skipped
+  ((${#skipped[@]})) || return 0
+  printf '\nSkipped, because programs are missing: %s\nOn Debian or Ubuntu: sudo apt-get install %s\n' "${skipped[*]}" "${absent[*]}"
+  return 1
 }
