@@ -164,7 +164,8 @@ pub(crate) struct Writer {
     scratch: append::Scratch,
     /// Whether the log is in the checkpointer's queue of logs to flush.
     is_queued: bool,
-    /// The appended bytes not yet reported to the checkpointer, and the reported bytes since the last recovery snapshot.
+    /// The appended bytes not yet reported to the checkpointer, and the reported bytes since the last recovery snapshot (see
+    /// `writeback`).
     unreported_bytes: u32,
     bytes_since_snapshot: u32,
 }

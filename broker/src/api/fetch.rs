@@ -1,12 +1,12 @@
 //! The Fetch API, versions 0 to 18. [`legacy`] serves 0 to 3.
 //!
-//! Version notes: 5 adds the log start offset, 7 sessions (KIP-227), 9 leader epochs (KIP-320), 10 zstd, 11 the rack
-//! (KIP-392), 12 is flexible and finds divergence, 13 names topics by id, 15 moves the replica id to a tagged field,
-//! 16 names new leaders (KIP-951), 17 directory ids, 18 the follower's high watermark.
+//! Version notes: 5 adds the log start offset, 7 sessions (KIP-227), 9 leader epochs (KIP-320), 10 zstd, 11 the rack (KIP-392),
+//! 12 is flexible and reports diverging epochs, 13 names topics by id, 15 moves the replica id to a tagged field, 16 names new
+//! leaders (KIP-951), 17 directory ids, 18 the follower's high watermark.
 //!
-//! A request is merged into the [`FetchSet`] of its session, or of its connection. Each round reads the set's pending
-//! partitions, until [`fetch_wait`] decides to respond. The first partition with records always returns one whole batch,
-//! however small the limits (KIP-74).
+//! A request is merged into the [`FetchSet`] of its session, or of its connection. The handler reads the set's pending partitions
+//! (those that may have something new for the client) in rounds, until [`fetch_wait`] decides to respond. The first partition
+//! with records always returns one whole batch, however small the limits (KIP-74).
 //!
 //! A follower's request without a session and without partitions ends the preceding long poll on the same connection. The
 //! follower can then add partitions to its session immediately. On any connection, such a request also shows that the follower is
@@ -197,7 +197,8 @@ impl Fetch {
         if let Session::Resumed(session_id) = self.session
             && set.request != self.number
         {
-            // A later request has taken over the session. Pass the wakeup on, because it may have been meant for that request.
+            // A later request has taken over the session. Both requests use the same waiter, so wake it again: this wakeup may
+            // have been meant for the later request.
             set.waiter().wake();
             return ControlFlow::Break(Response::session_error(
                 self.version,
@@ -290,7 +291,7 @@ impl Fetch {
             Session::Requested | Session::None => {}
         }
         let retain = |set, size| broker.retained_fetches.put(self.connection.id, set, size, broker.clock.coarse_ms());
-        // Rejected partitions are resolved again for each request, so retaining them saves nothing.
+        // Do not retain a fetch set in which most partitions were rejected: those are looked up again for each request anyway.
         let is_retained = 2 * round.rejected() <= size && retain(self.set.clone(), size);
         if !is_retained && matches!(self.client.follower, Some(Ok(_))) {
             retain(Arc::new(FetchSet::after_dropped().into()), 0);

@@ -4,9 +4,9 @@
 //! KAFKA_STORAGE_ERROR, 5 the log start offset, 7 allows zstd, 8 adds error messages (KIP-467), 9 is flexible, 10 names the new
 //! leader (KIP-951), 13 names topics by id (KIP-516).
 //!
-//! Requests that arrived together on one connection form one [`ProduceRun`] (a *run*). A run appends to each partition once, with
-//! one write, however many requests it has. Batches are stored as received. Their records are validated in place, and are
-//! extracted only if the topic's settings require it.
+//! Requests that arrived together on one connection form one [`ProduceRun`], which appends to each partition once, with one
+//! write, however many requests it has. Batches are stored as received. Their records are validated in place, and are extracted
+//! only if the topic's settings require it.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -57,13 +57,13 @@ pub const ADVERTISED_MIN: i16 = 0;
 
 /// The value of `acks` for acks=all.
 const ALL: i16 = -1;
-/// The minimum timeout with acks=1. Kafka ignores the timeout then, so a client may send one that is too short for a leader
-/// handover or a diskless upload.
+/// The minimum timeout with acks=1. Kafka ignores the timeout of such requests, so a client may send one that is too short for a
+/// leader handover or a diskless upload.
 const MIN_DISKLESS_TIMEOUT: Duration = Duration::from_secs(30);
 const STORAGE_ERROR_SINCE: i16 = 4;
 const ZSTD_SINCE: i16 = 7;
 const TOPIC_ID_SINCE: i16 = 13;
-/// A connection keeps its vectors between runs only if they have capacity for at most this many partition responses.
+/// A `ProduceRun` keeps its vectors for reuse only if they have capacity for at most this many partition responses.
 const KEPT_OUTCOMES: usize = 32;
 /// Clients with this id may write internal topics, as in Kafka.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
@@ -126,13 +126,13 @@ pub struct ProduceRun {
     queued: Vec<AppendKey>,
     /// The items that still need validation against their topic's schema policy.
     unvalidated: Vec<usize>,
-    /// The previous run, while it waits for a disk, a transaction coordinator or schema validation.
+    /// The connection's previous `ProduceRun`, while it waits for a disk, a transaction coordinator or schema validation.
     before: Option<Unfinished>,
     rejections: Rejections,
 }
 
 impl ProduceRun {
-    /// Creates an empty run, whose new producers are charged to the principal of `connection`.
+    /// Creates an empty `ProduceRun`. The state of its new producers counts against the principal of `connection`.
     pub(crate) fn of_connection(connection: Arc<ConnectionInfo>) -> ProduceRun {
         ProduceRun { rejections: Rejections::of_connection(connection), ..ProduceRun::default() }
     }
@@ -387,15 +387,15 @@ impl ProduceRun {
         if self.transactions.is_empty() { TxnCheck::None } else { TxnCheck::Open(Ticket::NONE) }
     }
 
-    /// Appends the items and records their results. Those that must wait for a disk are left in `queued`, and those whose
-    /// transaction is not open in their partition in `unopened`.
+    /// Appends the batches in `items` and records their results. Those that must wait for a disk are left in `queued`, and those
+    /// whose transaction is not open in their partition in `unopened`.
     fn append(&mut self, broker: &Broker, now_ms: i64) {
         let check = self.txn_check();
         self.last_offsets.resize(self.items.len(), -1);
         self.epochs.resize(self.items.len(), -1);
         let mut order = std::mem::take(&mut self.order);
         order.extend(self.items.iter().enumerate().map(|(at, item)| (Arc::as_ptr(&item.partition).addr(), at)));
-        // Requests of one connection to one partition take effect in their order.
+        // Sort by partition and then by index, so that each partition's batches are appended in request order.
         order.sort_unstable();
         let _wakeups = Wakeups::delay();
         if broker.flushers().len() == 1 {
@@ -488,8 +488,8 @@ impl ProduceRun {
     }
 }
 
-/// Whether a write is acknowledged only when the ISR has it. This includes acks=1 on a diskless partition, whose followers lag by
-/// one upload, which every leader change would otherwise lose.
+/// Whether a write is acknowledged only when the ISR has it. This includes acks=1 on a diskless partition: its followers lag by
+/// one upload, so every leader change would otherwise lose the records of that upload.
 #[inline]
 fn waits_for_isr(acks: i16, partition: &Partition) -> bool {
     acks == ALL || (partition.is_diskless() && acks == 1 && partition.leads_others())

@@ -1,8 +1,8 @@
 //! Tracks the memory that each client holds in unread responses, and selects the connections to close when the total is too high.
 //!
-//! A connection reports its backlog after it has written what it can, and only above [`UNCOUNTED_BYTES`]. So the bound covers
-//! every API, and a response that the socket accepts immediately is never counted. The thresholds for the total, in multiples of
-//! `admin.response.max.bytes`:
+//! A connection's *backlog* is the memory of its unsent responses. The connection reports it after writing what it can, and only
+//! above [`UNCOUNTED_BYTES`]. So the limit on the total covers every API, and a response that the socket accepts immediately is
+//! never counted. The thresholds for the total, in multiples of `admin.response.max.bytes`:
 //!
 //! - Above one, connections that have stopped reading are closed, unless they hold little of the total.
 //! - At two, list requests are rejected and large Metadata responses wait (`unsent.rs`), but not because of the
@@ -10,7 +10,7 @@
 //! - Above three, the client that holds the most loses connections at once.
 //!
 //! Nodes of the cluster never lose a connection because of the memory that clients hold. But a client can pose as a node on a
-//! listener that both use, so that protection ends if nodes hold more than half of the bound.
+//! listener that both use, so that protection ends if nodes hold more than half of the highest threshold.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -23,9 +23,9 @@ pub(crate) const UNCOUNTED_BYTES: usize = 64 * 1024;
 /// While memory is short, a connection that holds memory must transfer this many bytes every [`PROGRESS_MS`].
 pub(crate) const PROGRESS_BYTES: usize = 64 * 1024;
 pub(super) const PROGRESS_MS: u64 = 5_000;
-/// The minimum of the bound, so that a low `admin.response.max.bytes` does not close the connections of other APIs.
+/// The lowest value of [`bound`], so that a low `admin.response.max.bytes` does not close the connections of other APIs.
 const MIN_TOTAL_BYTES: usize = 32 * 1024 * 1024;
-/// Connections without progress may always hold this fraction of the bound.
+/// Stalled connections are not closed while their backlogs total at most [`bound`] divided by this.
 const STALLED_DIVISOR: usize = 12;
 
 /// The maximum total size of all backlogs, in bytes.
@@ -94,7 +94,8 @@ impl Backlogs {
     /// backlog may exceed the bound, or a response of that size could never be sent.
     pub(super) fn evict_excess(&mut self, grown: u64, response_bytes: usize) -> Vec<Eviction> {
         let limit = bound(response_bytes);
-        // Evicted tasks release their memory only when they next run. If they lag, prefer to evict the caller's own connection.
+        // An evicted connection releases its memory only when its task next runs. If much memory is still held that way, prefer
+        // to evict `grown`, whose task is running now.
         let is_lagging = self.total > limit && self.evicted.values().sum::<usize>() > limit / 4;
         let mut evictions = Vec::new();
         while self.total > limit && self.open.len() > 1 {
@@ -126,7 +127,7 @@ impl Backlogs {
             }
         }
         stalled.sort_unstable();
-        // Consumers pause between polls. Closing them is useless if connections that do read hold nearly everything.
+        // A consumer may only be pausing between polls, so keep stalled connections if closing them would free little memory.
         let mut stalled_bytes: usize = stalled.iter().map(|(_, bytes, _)| bytes).sum();
         let mut evictions = Vec::new();
         while self.total >= response_bytes

@@ -79,9 +79,9 @@ impl Reserved {
     /// Starts listening for connections.
     pub(crate) fn listen(self) -> Result<Bound, ListenError> {
         let Reserved { name, address, host, socket } = self;
-        // Accepted sockets inherit it. As with Kafka, it keeps idle connections open through a load balancer or NAT.
+        // Accepted sockets inherit SO_KEEPALIVE. As in Kafka, it keeps idle connections open through a load balancer or NAT.
         let configured = socket.set_keepalive(true);
-        // `listen` checks the port again, and the connections of the previous process may still exist.
+        // Set SO_REUSEADDR, because `listen` checks the port again, and connections of the previous process may still exist.
         let listening = configured.and_then(|()| socket.set_reuseaddr(true)).and_then(|()| socket.listen(BACKLOG));
         let listener = listening.map_err(|source| listen_error(&name, &host, address.port(), source))?;
         Ok(Bound { name, address, listener })

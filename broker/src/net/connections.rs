@@ -284,7 +284,7 @@ impl Connections {
     }
 }
 
-/// A scan of all connections copies this many each time that it holds the registry's lock.
+/// How many connections a scan copies each time that it takes the registry's lock.
 const COPIED_AT_ONCE: usize = 256;
 
 const NOT_A_NODE: &str = "a connection limit is reached, and the peer did not identify itself as a broker";

@@ -30,7 +30,7 @@ pub struct Outgoing {
     broken: Option<String>,
     /// The throttle time: for how many milliseconds the broker must stop reading from the connection.
     pause_ms: i32,
-    /// The error codes of the latest response, until its request ends.
+    /// The error codes of the latest response, kept until its request is recorded in the metrics.
     pub(crate) errors: ErrorCounts,
 }
 
@@ -225,7 +225,7 @@ impl Outgoing {
             self.tail = BytesMut::new();
         } else {
             self.tail.clear();
-            // Reclaims the space in front of an advanced tail, if no written part still shares the buffer.
+            // Reclaim the already written space at the front of `tail`, unless a part still shares that buffer.
             self.tail.reserve(KEPT_BYTES / 4);
         }
     }

@@ -20,7 +20,7 @@ use super::backlogs::Client;
 
 /// The bytes per semaphore permit. Permits are coarser than bytes because one acquisition is limited to a `u32`.
 const PERMIT_BYTES: usize = 1024;
-/// The reserve is this fraction of the budget, in addition to it.
+/// The size of the reserve is the budget divided by this. The reserve is in addition to the budget.
 const RESERVE_DIVISOR: usize = 16;
 /// The number of clients that it takes to exhaust the reserve.
 const RESERVE_CLIENTS: usize = 4;

@@ -1,4 +1,4 @@
-//! Keeps the responses of a connection in request order, and ends each request when its response is ready.
+//! Keeps the responses of a connection in request order, and records each request in the metrics when its response is ready.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -154,7 +154,8 @@ impl Answers {
         self.out.memory() + self.slots.iter().map(Slot::memory).sum::<usize>()
     }
 
-    /// Whether later requests must wait: they would overtake an exclusive request, or add to a result of unknown size.
+    /// Whether later requests must wait for the last queued response, because its request may change state that they would see,
+    /// or its result has an unknown size that they would add to.
     pub(crate) fn blocks_requests(&self) -> bool {
         self.is_exclusive && matches!(self.slots.back(), Some(Slot::Later(..) | Slot::Eager(..)))
     }

@@ -146,7 +146,7 @@ fn poll_send_tls(
     let faults = *stream.get_mut().0.faults.get_or_insert_with(MapFaults::watch);
     slices.iter().try_for_each(|slice| check_records(slice)).map_err(io::Error::other)?;
     let written = poll_write_slices(stream, cx, slices);
-    // After a map fault the socket keeps checking, and so rejects the bytes that rustls has buffered.
+    // After a map fault, `faults` stays set, so that the socket rejects the invalid bytes that rustls has buffered.
     faults.check()?;
     stream.get_mut().0.faults = None;
     written

@@ -199,8 +199,8 @@ impl Tls {
         Ok(())
     }
 
-    /// Waits for truststores that [`Tls::restore`] could not use, while the node catches up, which it may need them for. It
-    /// never returns: the caller drops it.
+    /// Retries the truststores that [`Tls::restore`] could not use, because the node may need them to catch up with the metadata.
+    /// Never returns: the caller drops the future.
     pub(crate) async fn await_truststores(&self, config: &Config) -> Infallible {
         loop {
             tokio::time::sleep(limits::CERTIFICATE_CHECK).await;
@@ -258,13 +258,14 @@ impl Tls {
                 continue;
             }
             let (listener, endpoint, config) = (listener.clone(), endpoint.clone(), current.clone());
-            // An endpoint applies what two polls in a row have read. The request has validated the files.
+            // Poll twice, because an endpoint applies only settings that two polls in a row have read. The request that changed
+            // the settings has already validated the files.
             let poll_twice = move || {
                 for settings in (0..2).filter_map(|_| config.tls_of(&listener)) {
                     endpoint.poll(settings, now_s);
                 }
             };
-            // The panic hook reports a panic.
+            // Ignore the error: it can only be a panic, which the panic hook has logged.
             let _ = spawn::blocking(poll_twice).await;
         }
         *applied = current;
@@ -360,7 +361,7 @@ impl Tls {
 }
 
 impl Dial {
-    /// For the source of a mirror, which reports failed handshakes itself.
+    /// The TLS settings for connections to a mirror's source cluster. The mirror reports failed handshakes itself.
     pub(crate) fn to_other_cluster(dialer: Dialer) -> Dial {
         Dial(Target::OtherCluster(dialer))
     }

@@ -60,7 +60,8 @@ enum Closing {
     Barred(#[from] Barred),
     #[error("this broker's metadata is stale")]
     StaleMetadata,
-    /// Suspends the connection while a Kerberos ticket is verified. It is an error variant so that other requests need no check.
+    /// Not a failure: pauses request handling while a Kerberos ticket is verified. It is an error variant so that the path of
+    /// other requests needs no extra branch.
     #[error("a Kerberos ticket awaits verification")]
     Ticket(Bytes),
 }
@@ -86,7 +87,7 @@ struct Connection {
     broker: Arc<Broker>,
     splitter: Splitter,
     input: BytesMut,
-    /// Started by the latest read, which completed every whole frame in `input`.
+    /// The time since the latest socket read, at which every complete frame in `input` had arrived.
     since_read: Stopwatch,
     /// The total size of the incomplete frame in `input`; 0 between frames.
     frame_bytes: usize,
@@ -109,7 +110,7 @@ struct Connection {
     entry: Option<LoginDeadlines>,
     /// The throttle of a client that has exceeded its quota. Until it ends, the connection reads and handles no request.
     pause: Option<Pin<Box<Sleep>>>,
-    /// Whether the client has produced, fetched or committed while this broker was isolated.
+    /// Whether the client has produced, fetched or committed while this broker could reach no other node.
     has_used_partition: bool,
 }
 
@@ -263,7 +264,7 @@ impl Connection {
         // Reads stop at the end of a large frame, so an empty input means that the frame has been taken for handling.
         if self.input.is_empty() && !self.run.waits_for_disk() {
             if self.share_bytes > limits::POOLED_BUFFER_BYTES {
-                // The first byte of another frame would keep this buffer, outside the budget.
+                // Free the large buffer now. Otherwise the next frame would keep it allocated, uncounted by the request budget.
                 self.input = BytesMut::new();
             }
             self.share = Share::default();
@@ -315,7 +316,7 @@ impl Connection {
         self.answers.waiting() > 0 && row.follows_responses() && frame.size <= limits::READ_BUFFER_BYTES
     }
 
-    /// Where every request begins. It ends in the response queue: see [`crate::metrics::requests`].
+    /// The entry point of every request. The response queue records its completion: see [`crate::metrics::requests`].
     fn take_frame(&mut self, bytes: Bytes) -> Result<(), Closing> {
         if self.entry.is_some() && self.info.login.as_ref().is_some_and(|login| login.detect_raw_token(&bytes)) {
             return self.take_raw_token(&bytes);
@@ -359,8 +360,9 @@ impl Connection {
         self.handle(row, frame, request)
     }
 
-    /// Unlike an error code, a closed connection sends a client to other brokers. An isolated broker may be the only one left, so
-    /// it closes a connection only when its client has used a partition, and then requests the leader again.
+    /// Closes a client's connection if this broker's metadata is stale: unlike an error code, that makes the client try other
+    /// brokers. A broker that merely reaches no other node may be the last one left, so it waits until the client has
+    /// produced, fetched or committed, and then sends Metadata or FindCoordinator.
     #[cold]
     fn check_stale_metadata(&mut self, api_key: i16) -> Result<(), Closing> {
         let topics = &self.broker.topics;
@@ -399,7 +401,8 @@ impl Connection {
             Served::Answered => {
                 self.answers.end(request, start);
                 self.take_pause();
-                // The next request may wait for a coordinator's lock, and so may hundreds of other connections.
+                // Report the backlog now: the next request may block on a coordinator's lock, and hundreds of connections could
+                // hold uncounted responses while they wait for it.
                 if row.is_eager && !self.input.is_empty() && self.answers.may_exceed(UNCOUNTED_BYTES) {
                     self.report_backlog()?;
                 }
@@ -437,7 +440,7 @@ impl Connection {
         let image = self.broker.topics.image();
         // A rejected client gets no response, because raw tokens cannot carry an error.
         if let Ok(answer) = login.take(token, &self.broker.authentication, &image.access, &self.info.authenticated) {
-            // GSSAPI ends with the client's token.
+            // In GSSAPI the client sends the last token, which gets no response.
             let is_over = login.has_been_open() && login.mechanism() == Some(GSSAPI);
             if !is_over {
                 self.answers.place().token(&answer.token);
@@ -600,10 +603,11 @@ impl Connection {
     /// Reports the memory of the responses that cannot be written now. Returns whether another response became ready.
     #[cold]
     fn poll_backlog(&mut self, cx: &mut TaskContext<'_>) -> Result<bool, Closing> {
-        // A connection that is already closing can be evicted too.
+        // Register the waker here, because a connection that is already closing must also notice its eviction.
         self.vitals.waker.register(cx.waker());
         self.report_backlog()?;
-        // A single backlog is never evicted for its size, so it must stop growing. Later responses are encoded when they are sent.
+        // A backlog is not evicted for its size if it is the only one, so it must stop growing. Once it is full, later responses
+        // are encoded only when it is their turn to be sent.
         let is_full =
             self.backlog > limits::OUTGOING_BYTES && self.backlog > self.broker.config().memory.response_bytes;
         Ok(!is_full && self.answers.poll_eager(cx))

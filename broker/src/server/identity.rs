@@ -1,4 +1,4 @@
-//! Records the client of a connection, for DescribeClients, the misuse findings and the request log.
+//! Records the client of a connection, for DescribeClients, the reports of client misuse and the request log.
 
 use jackdaw_protocol::frame::Frame;
 
@@ -20,7 +20,7 @@ pub(super) fn record_header(activity: &Activity, info: &ConnectionInfo, broker: 
         identify(activity, info, broker, client_id);
     }
     if loggers::logs_requests() {
-        // A change of the request logger's level marks only existing connections as logged, so a new one marks itself.
+        // Enabling the request logger sets this flag only on existing connections, so a new connection sets it here.
         activity.set_logged(true);
         tracing::debug!(
             target: loggers::REQUESTS,

@@ -142,7 +142,8 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
     });
 }
 
-/// Releases what a connection holds, also if its task is dropped: those of a controller listener end with the quorum's runtime.
+/// Releases a connection's resources, even if its task is dropped. The tasks of a controller listener are dropped when the
+/// quorum's runtime shuts down.
 struct Registration {
     broker: Arc<Broker>,
     id: u64,

@@ -44,7 +44,8 @@ impl LoginDeadlines {
         })
     }
 
-    /// The latest time to close the connection. A longer `delay` of a rejection extends it.
+    /// The latest time to close the connection. It is extended if `delay`, the wait after a failed authentication, is longer than
+    /// the timeout of one step.
     pub(crate) fn end(&self, delay: Duration) -> Instant {
         self.step.deadline() + delay.saturating_sub(limits::LOGIN)
     }
@@ -71,7 +72,7 @@ pub(crate) fn ticket_in(login: &Login, frame: &Frame) -> Option<Bytes> {
     if frame.api_key != SaslAuthenticateRequest::KEY || !login.awaits_ticket() {
         return None;
     }
-    // The handler reports an invalid request.
+    // Ignore a decoding error here, because the SaslAuthenticate handler reports it.
     api::decode::<SaslAuthenticateRequest>(frame.api_version, frame.body.clone()).ok().map(|request| request.auth_bytes)
 }
 

@@ -29,7 +29,7 @@ use crate::start::Running;
 use crate::testing::topic;
 use crate::topics::log_dirs::tests::inject;
 
-/// The version of all requests but ApiVersions and DeleteRecords. None of them is flexible in it.
+/// The version of all requests but ApiVersions and DeleteRecords. It is not a flexible version of any of these APIs.
 const VERSION: i16 = 3;
 const CLIENTS: usize = 200;
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -293,7 +293,7 @@ fn a_delayed_deletion_up_to_the_high_watermark_spares_later_records() {
         producer.base_offset()
     };
     assert_eq!([append(), append()], [0, 1]);
-    // The first deletion shows that the request has arrived, and the second delays the third.
+    // The first deletion shows that the request has arrived. The second waits for the hanging disk, which delays the third.
     let topics = [("fast", 1), ("slow", 0), ("fast", -1)].map(|(name, offset)| {
         let partitions = vec![DeleteRecordsPartition::default().with_offset(offset)];
         DeleteRecordsTopic::default().with_name(topic(name)).with_partitions(partitions)

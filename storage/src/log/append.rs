@@ -178,7 +178,7 @@ impl Log {
     ) -> Result<(), (usize, StorageError)> {
         self.check_writable().map_err(|e| (0, e))?;
         if batches.iter().any(|append| append.origin != Origin::Coordinator) {
-            // Coordinators skip this check: their records are small and may free disk space, as a topic's deletion does.
+            // Coordinators may append to a full disk: their records are small and may free disk space, as a topic's deletion does.
             self.disk.check_space().map_err(|e| (0, e))?;
         }
         writer.producers.set_time(now_ms);

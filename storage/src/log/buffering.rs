@@ -4,8 +4,8 @@
 //! A buffer is written when it is full, before a large or unbuffered append, and before any other use of the file: a flush, a
 //! roll, a truncation or a removal. The checkpointer limits how long records stay unwritten.
 //!
-//! The buffer is also written before its file is renamed or loses its preallocated blocks. A write is deferred only if the file
-//! system has guaranteed its blocks, so a full disk can fail neither that write nor the journal replay after a kill.
+//! The buffer is also written before its file is renamed or loses its preallocated blocks. A write is deferred only if its disk
+//! blocks are already allocated, so a full disk can fail neither that write nor the journal replay after a kill.
 
 use super::{Buffering, Log, Writer};
 use crate::error::StorageError;

@@ -17,7 +17,7 @@ impl Log {
         if self.is_deleted() || self.is_moved() || self.quarantine().is_some() {
             return Ok(Vec::new());
         }
-        // A removal of segments or `tend` may be writing the same snapshot.
+        // Take the flush lock, because a removal of segments or `Log::tend` may be writing the same producer snapshot.
         let _no_other = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         writer.active.release_buffer()?;

@@ -125,7 +125,8 @@ impl Log {
     /// The offset below which compaction may have removed tombstones and transaction markers. If none is stored (the log had no
     /// other replica, an earlier release compacted it, or the file is lost), it is the cleaned offset.
     ///
-    /// A follower that resumes fetching this log below that offset may miss them, and so keep deleted keys and open transactions.
+    /// A follower that resumes fetching this log below that offset may miss those tombstones and markers, and so keep deleted
+    /// keys and open transactions.
     pub fn removal_offset(&self) -> i64 {
         self.stored_removal_offset().or_else(|| self.cleaned_offset()).unwrap_or(0)
     }

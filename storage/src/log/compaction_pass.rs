@@ -96,7 +96,7 @@ impl Log {
         let Some(_cleaning) = self.compaction.try_begin_pass() else { return Err(CompactError::Interrupted) };
         self.check_cleaning_wanted()?;
         let dirty = self.still_dirty(dirty).ok_or(CompactError::Interrupted)?;
-        // Temporary files left by an earlier pass would cause the next startup to undo this pass.
+        // Temporary files left by an earlier pass would cause the next startup to undo this compaction.
         remove_leftovers(&self.disk, &self.path)?;
         self.leave_journal_with_sealed()?;
         // Flush up to the log end, because the marker of an aborted transaction may be far above its records.

@@ -43,7 +43,7 @@ pub(crate) trait Directory: Send + Sync {
     fn raise_checkpoint(&self, log: &Log, offset: i64) -> Result<(), StorageError>;
     /// Ensures that the journal has no data of those segments of `logs` whose base offset is below `offset`. May flush the logs.
     fn leave_journal(&self, logs: &[Key], offset: i64) -> Result<(), StorageError>;
-    /// The directory's store of discarded records, which truncations and removals have set aside.
+    /// The directory's store of discarded records, which keeps the records of truncated and deleted logs for a while.
     fn discarded(&self) -> &Store;
     /// Writes the checkpoint files.
     fn checkpoint(&self) -> Result<(), StorageError>;

@@ -1,4 +1,5 @@
-//! Describes to [`crate::discard`] which offsets and files a log is about to remove, so that their records are set aside first.
+//! Describes to [`crate::discard`] which offsets and files a log is about to remove, so that their records are first saved in the
+//! log directory's store of discarded records.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,8 +10,8 @@ use crate::error::StorageError;
 use crate::segment::Segment;
 
 impl Log {
-    /// Sets aside the records from offset `from` on, then calls `remove` to remove them from the log. `restart_offset` is the new
-    /// log start offset if the log restarts, and 0 otherwise.
+    /// Saves the records from offset `from` on as discarded records, then calls `remove` to remove them from the log.
+    /// `restart_offset` is the new log start offset if the log is emptied and restarts there, and 0 otherwise.
     pub(crate) fn discard_from<T>(
         &self,
         reason: Reason,
@@ -36,7 +37,7 @@ impl Log {
         }
     }
 
-    /// Sets aside the whole directory of a log that is no longer in use, then calls `remove`.
+    /// Saves the whole directory of a log that is no longer in use as discarded records, then calls `remove`.
     pub(crate) fn discard_all<T>(
         &self,
         reason: Reason,
@@ -50,11 +51,12 @@ impl Log {
         prepare(store, &self.discard_request(Reason::SoftDeleted, 0, 0), &self.path)
     }
 
-    /// For a follower that restarts its log at `start`, returns the discard reason to record and the first offset to set aside.
+    /// For a follower that empties its log and restarts it at `start`, returns the discard reason to record and the first offset
+    /// to save.
     ///
     /// The leader has deleted its records below `start`, and with them the epochs that would show whether the follower's records
-    /// there are the same. DeleteRecords and `retention.ms` would apply to diverged records too. But `retention.bytes` may have
-    /// counted only the leader's records, so with that setting all local records are set aside.
+    /// there are the same. DeleteRecords and `retention.ms` would delete diverged records too, so those need not be saved. But
+    /// `retention.bytes` may have counted only the leader's records, so with that setting all local records are saved.
     pub(super) fn kept_by_restart(&self, reason: Reason, start: i64) -> (Reason, i64) {
         let config = self.config.load();
         if reason != Reason::Diverged || !config.delete || config.retention_bytes < 0 {
@@ -63,7 +65,7 @@ impl Log {
         (if start >= self.log_end_offset() { Reason::Retention } else { reason }, 0)
     }
 
-    /// Describes the `segments` that have records at or above `from` as whole files to set aside.
+    /// Describes the `segments` that have records at or above `from` as whole files for the store of discarded records.
     pub(super) fn whole_parts(&self, segments: &[Arc<Segment>], from: i64) -> Vec<Part> {
         let from = from.max(self.local_start_offset());
         let wanted = segments.iter().filter(|segment| segment.end().size > 0 && segment.end().offset > from);
@@ -76,7 +78,7 @@ impl Log {
     }
 }
 
-/// Describes `bytes` at the end of a segment as a part to set aside, while the segment's file stays in the log.
+/// Describes `bytes` at the end of a segment for the store of discarded records. The segment's file stays in the log.
 pub(super) fn tail_part(segment: &Segment, first_offset: i64, bytes: Range<u64>) -> Part {
     Part { path: segment.path("log"), base: first_offset, bytes, is_whole: false, is_settled: false }
 }

@@ -10,7 +10,7 @@ use crate::disk::DataFile;
 use crate::error::ReadError;
 use crate::index::AbortedTxn;
 
-/// An excerpt includes no further segment once it has this many files, or `MAX_BYTES` bytes.
+/// An [`Excerpt`] includes no further segment once it has this many files, or `MAX_BYTES` bytes.
 const MAX_FILES: usize = 16;
 const MAX_BYTES: u64 = 64 << 20;
 
@@ -18,20 +18,20 @@ const MAX_BYTES: u64 = 64 << 20;
 #[doc(hidden)]
 #[derive(Default)]
 pub struct Excerpt {
-    /// The exclusive end of the offsets that the excerpt covers.
+    /// The offset after the last one that these batches cover.
     pub end_offset: i64,
-    /// The total size of the excerpt's batches, in bytes.
+    /// The total size of the batches, in bytes.
     pub size: u64,
     /// Every aborted transaction that overlaps the batches, wherever its marker is.
     pub aborted: Vec<AbortedTxn>,
-    /// If compaction has removed a record from the excerpt's range, the record that superseded it is below this offset.
+    /// If compaction has removed a record from these batches, the record that superseded it is below this offset.
     pub compactable_end: i64,
     files: VecDeque<(DataFile, Range<u64>)>,
 }
 
 impl Log {
-    /// Opens an excerpt of `offsets`, or of a prefix of them if they exceed the size limits. The range must end on a batch
-    /// boundary, at or below the last stable offset. Blocks. Internal.
+    /// Opens the batches of `offsets` for a backup, or only the first ones if they exceed the size limits. The range must end on
+    /// a batch boundary, at or below the last stable offset. Blocks. Internal.
     #[doc(hidden)]
     pub fn excerpt(&self, offsets: Range<i64>) -> Result<Excerpt, ReadError> {
         self.check_here()?;

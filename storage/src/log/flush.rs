@@ -22,7 +22,7 @@ use crate::suspects::COPY_ID;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     All,
-    /// Only the batches already written to the file. Writing buffered ones would dirty it again after [`Log::start_writeback`].
+    /// Only the batches already written to the file. Writing buffered ones would dirty the file again after [`Log::start_writeback`].
     Written,
 }
 
@@ -122,9 +122,9 @@ impl Log {
     }
 
     /// Flushes the log before the files of `gone`, segments just dropped from its front, are removed. Until the later records,
-    /// the producer snapshot and the directory are synced, those files are all that a crash would leave. They are synced too: a
-    /// crash may undo their removal, and recovery ends the log at an unsynced segment. Finally removes them from the stored
-    /// segment list, and returns the flush lock.
+    /// the producer snapshot and the directory are synced, those files are all that a crash would leave. The dropped segments are
+    /// synced too: a crash may undo their removal, and recovery ends the log at an unsynced segment. Finally, this removes them
+    /// from the stored segment list, and returns the flush lock.
     pub(super) fn flush_before_removal<'a>(
         &'a self,
         mut writer: MutexGuard<'_, Writer>,
@@ -133,8 +133,8 @@ impl Log {
     ) -> Result<MutexGuard<'a, ()>, StorageError> {
         let Some(last) = gone.last() else { return Ok(flushing) };
         let first = self.segments.load()[0].base();
-        // No flush is needed if an earlier one got past these segments: it synced the next segment's directory entry and the
-        // producer snapshot at its base offset.
+        // No flush is needed if the recovery point is above these segments: an earlier flush has synced the next segment's
+        // directory entry and the producer snapshot at its base offset.
         if last.end().offset < self.flushed_offset() && self.has_snapshot(first)? {
             drop(writer);
             return self.replace_segment_list().map(|()| flushing);

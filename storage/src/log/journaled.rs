@@ -1,4 +1,5 @@
-//! A log's side of its directory's journal: which of its bytes go into the next journal frame, and when it needs a flush instead.
+//! Decides which bytes of a log go into the next frame of its log directory's [journal](crate::journal), and when the log needs a
+//! flush instead.
 //!
 //! The journal never takes the append lock, so a blocked append delays no other log. Syncing a frame is sufficient for every
 //! change that recovery can rebuild: a new leader epoch, one new segment, and the directory of a new log. A truncation needs a
@@ -35,9 +36,9 @@ struct Cursor {
     position: u32,
     /// The active segment, if `segment` has rolled.
     next: Option<Arc<Segment>>,
-    /// The number of bytes that waited for the last journal sync, and their moving average.
+    /// The number of this log's bytes in the last journal sync, and the moving average of that number.
     last_tail: TailSize,
-    /// The last time period in which the segment's file was checked for having been deleted externally.
+    /// The last 2-second period (see `recent`) in which the segment's file was checked for having been deleted externally.
     checked_period: Option<u32>,
     /// Whether the journal must record the log's creation before its first bytes.
     is_new_log: bool,
@@ -85,7 +86,8 @@ impl JournalState {
         self.in_flight.lock()
     }
 
-    /// Keeps the log out of the journal until its next flush. The caller holds the append lock, as for the next three methods.
+    /// Keeps the log out of the journal until its next flush. The caller holds the append lock, as it does for `note_truncation`,
+    /// `note_roll` and `note_flush`.
     pub(super) fn require_flush(&self) {
         *self.cursor.lock() = None;
     }
@@ -100,8 +102,8 @@ impl JournalState {
         self.cursor.lock().take_if(|cursor| cursor.next.replace(Arc::clone(next)).is_some());
     }
 
-    /// Records that a flush has synced the log up to `end` of `segment`. `is_current` means that the log has neither rolled nor
-    /// been marked fresh since the flush began, so it may use the journal again.
+    /// Records that a flush has synced the log up to `end` of `segment`. `is_current` means that the log has not rolled and
+    /// `Log::mark_fresh` was not called since the flush began, so it may use the journal again.
     pub(super) fn note_flush(&self, segment: &Arc<Segment>, end: End, is_current: bool) {
         self.advance(segment, end);
         if is_current {
@@ -202,7 +204,7 @@ impl Log {
 }
 
 impl Tail<'_> {
-    /// The total size of the tail's batches, in bytes.
+    /// The total size of these batches, in bytes.
     pub(crate) fn len(&self) -> u32 {
         self.size.len()
     }
@@ -211,7 +213,7 @@ impl Tail<'_> {
         self.size
     }
 
-    /// The log's topic and partition, and the offsets from the base of the tail's first segment to the tail's end.
+    /// The log's topic and partition, and the offsets from the base offset of the first segment with these bytes to their end.
     pub(crate) fn key_and_offsets(&self) -> (Key, Range<i64>) {
         (self.log.key(), self.rolled.as_ref().unwrap_or(&self.active).segment.base()..self.active.end.offset)
     }
@@ -223,13 +225,13 @@ impl Tail<'_> {
         })
     }
 
-    /// The size of the tail's entries in a journal frame, in bytes.
+    /// The size of the journal entries for these bytes.
     pub(crate) fn entries_len(&self) -> usize {
         let records = self.extents().map(|(location, extent)| location.entry_len(extent.len() as usize));
         records.chain(self.creation.as_ref().map(Entry::len)).sum()
     }
 
-    /// Copies the tail's entries into a journal frame. After an error, the frame is unchanged.
+    /// Copies these bytes, as entries, into a journal frame. After an error, the frame is unchanged.
     pub(crate) fn copy_into(&self, frame: &mut Frame) -> Result<(), StorageError> {
         frame.push_all(|frame| {
             self.creation.into_iter().for_each(|entry| frame.push(entry));
@@ -239,7 +241,7 @@ impl Tail<'_> {
         })
     }
 
-    /// Marks the tail as durable, after its journal frame was synced. Returns the log's durable offset.
+    /// Marks these bytes as durable, after their journal frame was synced. Returns the log's durable offset.
     pub(crate) fn finish(self) -> Result<i64, StorageError> {
         let Extent { segment, end, .. } = &self.active;
         if let Some(file) = &self.unchecked {

@@ -99,7 +99,8 @@ impl Log {
     }
 
     /// Drops all segments, and restarts the log at `state.offset`. A crash may leave the log unchanged, truncated to a prefix, or
-    /// restarted. So the log must end below that offset, or have the same epochs and producers there as `state`.
+    /// restarted. So the caller must ensure that the log ends below that offset, or has the same epochs and producers there as
+    /// `state`.
     pub(super) fn restart_with(
         &self,
         writer: &mut Writer,
@@ -107,7 +108,7 @@ impl Log {
         reason: Reason,
     ) -> Result<(), StorageError> {
         self.write_local_start(&state)?;
-        // Once `local-start` is written, recovery would complete the restart, so the log must not continue in its old state.
+        // Once `local-start` is written, recovery would drop the old segments, so the log must not continue in its old state.
         let LocalStart { offset, log_start, epochs, producers } = state;
         let is_ahead = offset > writer.end.offset;
         if let Err(error) = self.cut_end(writer, offset, Some(log_start), reason) {
@@ -125,8 +126,8 @@ impl Log {
         written.inspect_err(|error| self.disk.take_offline(error))
     }
 
-    /// Undoes the write of `local-start` after a failed restart of the log. If some records are only in tiered storage, the file
-    /// is emptied instead of removed.
+    /// Undoes the write of `local-start` after `restart_with` has failed. If some records are only in tiered storage, the file is
+    /// emptied instead of removed.
     fn remove_local_start_after_failure(&self) -> Result<(), StorageError> {
         if !self.has_remote_part() {
             return self.remove_local_start();
@@ -140,7 +141,7 @@ impl Log {
         self.disk.sync_dir(&self.path)
     }
 
-    /// Durably removes the `local-start` file, which records that no records are only in tiered storage.
+    /// Durably removes the `local-start` file. Its absence means that the log has all its records locally.
     pub(super) fn remove_local_start(&self) -> Result<(), StorageError> {
         let path = self.path.join(LOCAL_START);
         if !self.disk.exists(&path)? {

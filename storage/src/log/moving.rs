@@ -35,8 +35,8 @@ impl Log {
         [self.journal.pause(), self.flush_lock.lock()]
     }
 
-    /// Returns a new `Log` for this log's files, after its directory was renamed to `path`. Only the caller may have used this
-    /// log.
+    /// Returns a new `Log` for this log's files, after its directory was renamed to `path`. This log must not have been shared
+    /// with any other user.
     pub(crate) fn renamed(&self, path: &Arc<Path>) -> Result<Log, StorageError> {
         let mut writer = self.writer.lock();
         let mut segments = Vec::new();

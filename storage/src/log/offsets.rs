@@ -15,8 +15,8 @@ pub(crate) struct Offsets {
     first_unstable: AtomicI64,
     /// The offset below which everything is synced: data, producer snapshots, leader epochs and directory entries.
     recovery_point: AtomicI64,
-    /// The local start offset when the log was loaded, or a lower offset at which it has restarted. Segments below it are
-    /// unreliable, because a crash may have restored older versions of their files.
+    /// The local start offset when the log was loaded, or a lower offset at which it was later restarted empty. Segments below it
+    /// are unreliable, because a crash may have restored older versions of their files.
     loaded_start: AtomicI64,
     /// The end of the records that were loaded at startup. Their high watermark came from a checkpoint, and may be stale.
     loaded_end: AtomicI64,

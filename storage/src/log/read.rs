@@ -13,7 +13,7 @@ use crate::error::{ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::segment::Segment;
 
-/// The number of transaction indexes that a read usually searches: the marker of a transaction may be in the next one.
+/// The number of transaction indexes that a read usually searches: the marker of a transaction may be in the next segment.
 const INDEXES_PER_READ: usize = 2;
 
 impl Log {
@@ -158,8 +158,9 @@ impl Log {
         loop {
             let (segments, mut aborted) = (self.segments.load_full(), Vec::new());
             match search(&segments, &mut aborted) {
-                // The result is valid unless the last searched or the active segment was retired. A truncation retires the active
-                // segment first, and no other change adds an aborted transaction to a skipped segment.
+                // The result is valid unless the last searched segment or the active one was replaced or removed meanwhile. A
+                // truncation marks the active segment as gone first, and no other change adds an aborted transaction to a skipped
+                // segment.
                 Ok(last) if !segments[last].is_gone() && !segments[segments.len() - 1].is_gone() => return Ok(aborted),
                 Err(error) if !segments.iter().any(|segment| segment.is_gone()) => {
                     self.disk.note_read_error(&error);

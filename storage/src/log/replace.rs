@@ -32,9 +32,9 @@ impl Log {
     /// `.cleaned` names. Holds the append lock only for the renames. The caller holds the compaction lock, which excludes
     /// truncations.
     ///
-    /// Takes the flush lock, which a removal of segments from the front holds until their files are deleted. So startup never
-    /// completes the swap of removed segments, which would leave a gap that it takes for lost data. And no tombstone is removed
-    /// before the records that it deletes.
+    /// Takes the flush lock, which a removal of segments from the front holds until their files are deleted. Otherwise startup
+    /// could complete the swap of removed segments, and take the resulting offset gap for lost data. The lock also ensures that
+    /// no tombstone is removed before the records that it deletes.
     pub(crate) fn replace(&self, old: &[Arc<Segment>], new: &Arc<Segment>) -> Result<ReplaceOutcome, StorageError> {
         let _not_dropping = self.flush_lock.lock();
         // The index `at` stays valid: under the flush lock only appends change the segment list, and only at its end.
@@ -42,8 +42,9 @@ impl Log {
         let suffixes: Vec<&str> = INDEXES.into_iter().filter(|s| *s != "txnindex" || new.has_txns()).collect();
         self.rename_all(new, CLEANED, SWAP, suffixes.iter().copied().chain(["log"]))?;
         if let Err(error) = self.disk.sync_dir(&self.path) {
-            // Undo the rename. Without a free file descriptor, the new files may remain until the log is truncated and grows
-            // again. As `.swap` files, they would then replace newer records at the next startup.
+            // Undo the rename. The sync may have failed for lack of a file descriptor, and then removing the new files may fail
+            // too. If they remained as `.swap` files while the log is truncated and grows again, they would replace newer records
+            // at the next startup.
             self.rename_all(new, SWAP, CLEANED, ["log"])?;
             return Err(error);
         }

@@ -7,7 +7,7 @@ const FIRST_STEP: u64 = 16 << 10;
 /// The preallocation size for a log with a low write rate. Smaller preallocations would fragment its file.
 pub(super) const SLOW_STEP: u64 = 1 << 20;
 const STEP_MAX: u64 = 128 << 20;
-/// A preallocation is sized to last this many periods (30 seconds). A log without an append for that long counts as idle.
+/// A preallocation is sized to last this many 2-second periods (30 seconds). A log without an append for that long counts as idle.
 pub(super) const STEP_PERIODS: u64 = 30 / PERIOD_SECONDS;
 
 /// The preallocated blocks of the active segment's file.
@@ -22,7 +22,7 @@ pub(super) struct Blocks {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Reservation {
     pub(super) blocks: Blocks,
-    /// The size of the last preallocation, and the time period in which it was made.
+    /// The size of the last preallocation, and the 2-second period in which it was made.
     step: u32,
     period: u32,
 }

@@ -30,14 +30,14 @@ pub struct Dropped {
 pub struct Retained {
     /// The deleted segments, oldest first.
     pub dropped: Vec<Dropped>,
-    /// The bytes that are past the retention limits but are kept by the [`Hold`].
+    /// The bytes that are past the retention limits but are kept for readers that have not reached them: see [`Hold`].
     pub held_bytes: u64,
 }
 
 /// How close the records of a log are to deletion by retention.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Outlook {
-    /// Whether retention has segments to delete, if no hold keeps them.
+    /// Whether retention has segments to delete, unless a [`Hold`] keeps them for lagging readers.
     pub is_due: bool,
     /// The records below this offset have reached at least 80 % of the size or time limit of retention. It is the log start
     /// offset if there are no such records.
@@ -76,8 +76,9 @@ impl Log {
         Ok(Outlook { is_due: plan.due > 0 || self.has_pending_removal(), near_until, goes_at_ms, look_at_ms })
     }
 
-    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, unless `hold` keeps them, and those below the log
-    /// start offset. Advances the log start offset past them. [`crate::LogDir::purge`] deletes their remaining files later.
+    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, unless `hold` keeps them for lagging readers, and
+    /// those below the log start offset. Advances the log start offset past them. [`crate::LogDir::purge`] deletes their
+    /// remaining files later.
     ///
     /// If no segment is due, this only checks in-memory state. Otherwise it waits for a flush in progress, and blocks appends
     /// only while the segment list is changed. A running compaction continues with the remaining segments: if it aborted each
@@ -126,7 +127,7 @@ impl Log {
             let end = segments[i].end();
             Facts { end: end.offset, size: end.size }
         };
-        // A segment is deleted only if it is older than this time, so only then must its largest timestamp be verified.
+        // Retention deletes only segments that are older than this time, so only their largest timestamps must be verified.
         let horizon_ms = now_ms.saturating_sub(config.retention_ms);
         plan(segments.len(), facts, |i| segments[i].surely_newest_ms(horizon_ms), config, bounds, hold)
     }

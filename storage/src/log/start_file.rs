@@ -55,7 +55,7 @@ impl Log {
     }
 
     /// Writes the log start offset file if it is missing or stale, so that a copy of the partition's directory keeps that offset.
-    /// After a move, a restart of the log or an upgrade, only the checkpoint has the offset. The caller holds the flush lock.
+    /// After a move, a `Log::restart_at` or an upgrade, only the checkpoint has the offset. The caller holds the flush lock.
     pub(super) fn update_start_file(&self) -> Result<(), StorageError> {
         let start = self.log_start_offset();
         let stored = || self.disk.read_file(&self.path.join(LOG_START_FILE));

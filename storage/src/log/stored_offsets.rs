@@ -48,7 +48,8 @@ impl StoredOffsets {
         self.start.load(Acquire).max(self.synced_start.load(Acquire))
     }
 
-    /// The lower of the checkpointed high watermark and recovery point. Recovery ignores a recovery snapshot above it.
+    /// The lower of the checkpointed high watermark and recovery point. Recovery ignores a saved scan of the active segment
+    /// (`segment::recovery_snapshot`) that ends above this offset.
     pub(super) fn snapshot_limit(&self) -> i64 {
         self.high_watermark.load(Acquire).min(self.recovery_point())
     }

@@ -4,7 +4,7 @@
 //! bytes (`segment/readers.rs`), or if no batch ends at the new log end offset. If there is no disk space for a new file, a
 //! follower falls back to the `full_disk` module.
 //!
-//! The order is: set aside the removed records ([`crate::discard`]), lower the recovery point, remove later segments, sync the
+//! The order is: save the removed records ([`crate::discard`]), lower the recovery point, remove later segments, sync the
 //! directory, shorten the file, sync it. The append lock is held throughout. The indexes are shortened in memory, and the
 //! producer state is rolled back from the batches around the offset (`producers/rollback.rs`).
 
@@ -106,7 +106,7 @@ impl Log {
         Ok(wanted)
     }
 
-    /// Discards all records at and above `offset`; they are set aside in the log directory for a while. Slices that readers hold
+    /// Discards all records at and above `offset`; the log directory keeps a copy of them for a while. Slices that readers hold
     /// stay valid. If `offset` is among the records that are only in tiered storage, the producer state there is unknown, so the
     /// log is emptied and ends at its log start offset.
     ///
@@ -159,8 +159,8 @@ impl Log {
         self.cut_end(&mut writer, offset, Some(start.max(offset)), reason)
     }
 
-    /// Truncates the log to `offset`. The caller has called `leave_journal`. With `start_over`, all records are removed and its
-    /// value becomes the log start offset; a value below `offset` needs the `local-start` file.
+    /// Truncates the log to `offset`. The caller has called `leave_journal`. With `start_over` set to `Some(start)`, all records
+    /// are removed and `start` becomes the log start offset; a `start` below `offset` needs the `local-start` file.
     pub(super) fn cut_end(
         &self,
         writer: &mut Writer,
@@ -344,8 +344,8 @@ impl Log {
         Segment::active(disk, path, offset, capacity, End { offset, size: 0 }, Default::default())
     }
 
-    /// Prepares a truncation to `offset` without changing the log. If `offset` is in a gap beyond the offset range of the
-    /// preceding segment, the log will end at that range's limit instead, which loses no record.
+    /// Prepares a truncation to `offset` without changing the log. If `offset` is in an offset gap, more than `REACH` above the
+    /// base offset of the preceding segment, the log will end at that limit instead, which loses no record.
     fn prepare_prefix(&self, writer: &Writer, offset: i64) -> Result<Prefix, StorageError> {
         let mut kept = Vec::clone(&self.segments.load());
         let removed = kept.split_off(kept.partition_point(|s| s.base() < offset).max(1));
@@ -356,8 +356,8 @@ impl Log {
         let below = below(&old, &source, offset)?;
         let mut end = End { offset, size: below.size };
         let is_boundary = below.end == offset;
-        // Rolling back the producer state needs all its batches, and compaction may have deleted some. Compaction never touches
-        // the active segment.
+        // Rolling back the producer state needs the original batches, and compaction may have deleted some. Compaction never
+        // touches the active segment.
         let may_be_compacted =
             || self.config.load().compact || self.shared.upgrade().is_none_or(|dir| dir.cleaned_offset(self).is_some());
         let producers = if is_boundary && (removed.is_empty() || !may_be_compacted()) {
@@ -497,8 +497,7 @@ fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<RetainedBatc
             Err(error) => return Err(as_storage(segment, error)),
         };
         if step.header.last_offset() >= offset {
-            // Ignore offsets beyond the segment's end: a corrupt base offset must not keep the removed records from being set
-            // aside.
+            // Ignore offsets beyond the segment's end: a corrupt base offset must not keep the removed records from being saved.
             below.next = Some(step.header.base_offset()).filter(|_| step.header.last_offset() < segment.end().offset);
             break;
         }

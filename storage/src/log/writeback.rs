@@ -1,4 +1,5 @@
-//! A log's side of the background checkpointer: the log reports its changes and appended bytes, and takes recovery snapshots.
+//! Reports a log's changes and appended bytes to the background checkpointer, and takes the log's recovery snapshots. A recovery
+//! snapshot stores the active segment's indexes and the producer state at some offset, so that recovery scans only from there.
 
 use std::sync::{Arc, Weak};
 

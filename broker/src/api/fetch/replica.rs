@@ -72,7 +72,7 @@ pub(super) fn count_fallback(broker: &Broker, follower: i32, round: &Round) {
     let bytes: usize = reads.map(|read| read.records.len()).sum();
     let Some(tiering) = broker.tiering.as_ref().filter(|_| bytes > 0) else { return };
     tiering.diskless.stats.fallback_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-    // A follower that supports pointers reports the cause of its fallback itself.
+    // A follower that supports pointers reports its own reason for fetching records, so report only followers that are too old.
     if broker.topics.image().brokers.get(&follower).is_some_and(|it| it.registration.reads < POINTERS_SINCE) {
         let cause = format!("broker {follower} runs an earlier release, so it fetches from this broker: upgrade it");
         tiering.diskless.stats.report(cause, broker.clock.monotonic());

@@ -101,7 +101,7 @@ impl Encoder<'_> {
         let wanted = |slot: usize| set.partitions.entry(slot).wanted();
         let topics: Vec<&[usize]> = slots.chunk_by(|a, b| wanted(*a).topic == wanted(*b).topic).collect();
         let mut writer = ResponseWriter::new(self.version, head, topics.len(), slots.len());
-        // The writer copies small slices of memory maps, so watch for map faults.
+        // The writer copies small slices of memory-mapped segments. A page that cannot be read (a map fault) would corrupt the copy.
         let faults = MapFaults::watch();
         // `visits` has the same order as `slots`.
         let (mut visits, mut hints, mut errors) = (visits.into_iter(), None, ErrorCounts::default());

@@ -1,8 +1,9 @@
-//! Produce runs that cannot be appended immediately, because they wait for a slow disk, a transaction coordinator or schema
+//! Produce requests that cannot be appended immediately, because they wait for a slow disk, a transaction coordinator or schema
 //! validation.
 //!
-//! Such a run is finished on its own task, and the connection's later runs are appended after it. While a run waits for a
-//! disk or its validation, its connection handles no further request: that keeps the requests in order and bounds their memory.
+//! Their `ProduceRun` is finished on its own task, and the connection's later requests are appended after it. While it waits for
+//! a disk or for schema validation, the connection handles no further request: that keeps the requests in order and bounds their
+//! memory.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::spawn;
 pub(super) struct Unfinished {
     /// This channel closes once all records of these requests are appended.
     appended: oneshot::Receiver<()>,
-    /// This run or an earlier one waits for a disk or for schema validation.
+    /// These requests, or earlier ones of the connection, wait for a disk or for schema validation.
     waits_for_disk: bool,
 }
 
@@ -36,12 +37,13 @@ impl Unfinished {
 }
 
 impl ProduceRun {
-    /// Whether the previous run waits for a disk. The connection must handle no request until [`ProduceRun::poll_disk`] is ready.
+    /// Whether earlier Produce requests wait for a disk or for schema validation. The connection must handle no request until
+    /// [`ProduceRun::poll_disk`] is ready.
     pub(crate) fn waits_for_disk(&self) -> bool {
         self.before.as_ref().is_some_and(|before| before.waits_for_disk)
     }
 
-    /// Ready once the previous run is appended.
+    /// Ready once the connection's earlier Produce requests are appended.
     pub(crate) fn poll_disk(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if self.before.as_mut().is_some_and(|before| Pin::new(&mut before.appended).poll(cx).is_pending()) {
             return Poll::Pending;
@@ -66,8 +68,8 @@ impl ProduceRun {
         let waits_for_disk =
             needs_validation || !run.queued.is_empty() || before.as_ref().is_some_and(|before| before.waits_for_disk);
         self.before = Some(Unfinished { appended, waits_for_disk });
-        // If the connection waits for the append, the records are freed before its next request. Counting their bytes until the
-        // response would stall its pipeline for as long as the followers take.
+        // If the connection waits for the append, the records are freed before its next request. So their bytes do not count in
+        // the response queue, where they would block further requests until the followers have replicated them.
         let bytes = if waits_for_disk { size_of_val(&run.outcomes[..]) } else { run.bytes };
         let (broker, connection) = (broker.clone(), connection.clone());
         let deferred_at = broker.clock.monotonic();
@@ -76,7 +78,7 @@ impl ProduceRun {
                 Box::pin(run.validate(&broker)).await;
             }
             if let Some(before) = before {
-                // The previous run signals completion by dropping the sender, so the error is expected.
+                // The task of the earlier requests signals completion by dropping the sender, so the error is expected.
                 let _ = before.appended.await;
             }
             if needs_append {
@@ -121,7 +123,8 @@ impl ProduceRun {
                 if due.is_empty() {
                     return (-1, due, expired);
                 }
-                // The expired batches are not recorded as rejected yet, so the gate must be notified of them here.
+                // The expired batches are not recorded as rejected yet. Report them to `gate` here, so that it does not let a
+                // later batch of a new producer overtake them.
                 let gate = |header: &Header<'_>, producers, follows_rejection: bool| {
                     gate(header, producers, follows_rejection || !expired.is_empty())
                 };

@@ -91,24 +91,24 @@ struct Rejected {
     last: i32,
 }
 
-/// The rejections of a connection's finished runs.
+/// The batches that were rejected in a connection's finished `ProduceRun`s.
 #[derive(Default)]
 struct EarlierRejections {
-    /// For each producer and partition, the rejections of the latest run that had any.
+    /// For each producer and partition, the rejections of the latest `ProduceRun` that had any.
     rejected: RecentMap<Rejected, REJECTED_BATCHES>,
     /// `rejected` lacks some rejections, because they were evicted or their topic id was unknown.
     is_incomplete: bool,
-    /// The number of further runs without a rejection after which this state is dropped.
+    /// The number of further `ProduceRun`s without a rejection after which this state is dropped.
     runs_left: u32,
 }
 
 /// The rejected batches of one connection that its client will retry.
 #[derive(Default)]
 pub(super) struct Rejections {
-    /// The rejections of the current run. They are not recorded in request order, and none of these batches is a retry of
-    /// another.
+    /// The rejections of the current `ProduceRun`. They are not recorded in request order, and none of these batches is a retry
+    /// of another.
     in_run: BTreeMap<u64, Rejected>,
-    /// This run has rejected a batch for an unknown topic id.
+    /// The current `ProduceRun` has rejected a batch for an unknown topic id.
     has_unnamed: bool,
     /// The batches that were rejected in the connection's earlier requests. Its `ProduceRun`s share them, and append in order.
     earlier: Option<Arc<Mutex<EarlierRejections>>>,

@@ -64,7 +64,8 @@ impl ProduceRun {
         for (at, ticket) in unopened.into_iter().zip(tickets) {
             let begun = &self.transactions[at];
             let (producer, place) = self.names(begun);
-            // A batch without a ticket needs no verification, because its transaction has been opened meanwhile.
+            // A batch has no verification ticket if its transaction was opened in the partition meanwhile. It then needs no
+            // verification.
             let verdict = ticket.and_then(|_| asked.get(&producer)?.get(&place).copied()).unwrap_or(Ok(()));
             let (item, version) = (begun.item, begun.version);
             match verdict {

@@ -32,7 +32,8 @@ impl Registry {
     }
 
     /// The bytes of large unread responses that count against a request on connection `id`. At or above `limit`, this omits the
-    /// amount by which the largest client's backlog exceeds this client's: that client loses connections if the memory is needed.
+    /// amount by which the largest client's backlog exceeds this client's, because the largest client loses connections if the
+    /// memory is needed.
     #[inline]
     pub(crate) fn unsent_bytes(&self, id: u64, limit: usize) -> usize {
         let bytes = unsent::bytes();

@@ -17,12 +17,12 @@ pub(super) struct Endpoint {
     usage: Usage,
     /// The maximum request size before SASL authentication; `None` if the certificate identifies the client.
     pub(super) login: Option<usize>,
-    /// The configuration in use. `None` during startup, while the file's settings are unusable and the dynamic ones are unknown.
+    /// The configuration in use. `None` during startup, while the static settings are unusable and the dynamic ones are unknown.
     active: ArcSwapOption<Active>,
     pending: Mutex<Option<Pending>>,
 }
 
-/// Settings that differ from those in use.
+/// Changed settings that are not applied yet.
 struct Pending {
     settings: Settings,
     next_attempt_s: u64,

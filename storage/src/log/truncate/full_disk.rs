@@ -24,14 +24,16 @@ impl Log {
     /// truncated.
     #[doc(hidden)]
     pub fn truncate_in_place(&self, offset: i64, restarts: bool, reason: Reason) -> Result<bool, StorageError> {
-        // Check the free space again: the failed segment copy marked the disk as full, but the discarded records may still fit.
+        // Check the free space again: the failed segment copy marked the disk as full, but there may still be space to save the
+        // truncated records.
         self.disk.probe_space();
         let _not_cleaning = self.pause_cleaning();
         let _not_journaled = self.leave_journal()?;
         let _flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
         self.check_writable()?;
-        // Do not shorten this log: the replica may be eligible to lead, and as leader it would then reuse committed offsets.
+        // Do not truncate only part of a diverged log that reaches `offset`: the replica may be eligible to lead, and as leader
+        // it would then reuse committed offsets.
         if restarts && reason == Reason::Diverged && offset <= writer.end.offset {
             return Ok(false);
         }
@@ -52,8 +54,8 @@ impl Log {
         Ok(false)
     }
 
-    /// Truncates to `end`. If this prepares a restart of the log at offset `restart`, the records below that offset count as
-    /// deleted by the leader.
+    /// Truncates to `end`. If the log will then be emptied and continue at offset `restart`, the records below that offset count
+    /// as deleted by the leader.
     fn keep_below(
         &self,
         writer: &mut Writer,

@@ -300,7 +300,7 @@ async fn a_client_without_a_session_gets_all_partitions_but_only_changed_ones_ar
     let response = test.serve(17, request(&offsets).with_isolation_level(READ_COMMITTED)).await;
     assert_eq!(listed(&response), offsets.iter().map(|(index, _)| (*index, *index == 7)).collect::<Vec<_>>());
     assert_eq!(reads(&set), 1);
-    // A partition that the client no longer names does not end its wait.
+    // An append to a partition that the client no longer requests does not end the long poll.
     let mut response = waiting(&test, request(&[(0, 0)]));
     append(&test, 8);
     assert!((&mut response).now_or_never().is_none());
