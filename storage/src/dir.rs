@@ -157,7 +157,8 @@ impl LogDir {
         shared.report_damage()?;
         // Startup continues on a full disk: the previous checkpoints are still valid.
         if !unless_full(shared.checkpoint_if_due())? {
-            // The previous checkpoints may list deleted logs, whose names a new log may reuse.
+            // The checkpoint files could not be rewritten, so they may list deleted logs. Remember the names in them, so that a
+            // new log with such a name does not inherit the old entry.
             shared.checkpointing.lock().extend(startup::checkpointed_logs(&shared.disk)?);
         }
         let has_quarantined = shared.logs.lock().values().any(|log| log.quarantine().is_some());
@@ -223,8 +224,9 @@ impl LogDir {
         }
     }
 
-    /// Sets the time of a monotonic clock, which [`Log::probably_cold`] uses to recognize the records of the last few seconds. To
-    /// be called about once a second; never blocks. Without it, all records appended since startup count as cached.
+    /// Passes in the current time of a monotonic clock, which [`Log::probably_cold`] uses to recognize the records of the last
+    /// few seconds. To be called about once a second; never blocks. If this is never called, all records appended since startup
+    /// count as being in the page cache.
     pub fn set_time(&self, now: Duration) {
         self.shared.disk.period.store(period_at(now), Ordering::Relaxed);
     }
@@ -234,14 +236,15 @@ impl LogDir {
         self.has_quarantined.load(Ordering::Relaxed)
     }
 
-    /// Whether this startup, or an earlier one, has found that the log of this name may lack records that were durable.
-    /// Quarantine is a separate state. Internal to Jackdaw.
+    /// Whether the log is *suspect*: this startup, or an earlier one, has found that it may lack records that were once durable.
+    /// This is independent of quarantine for corruption. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn is_suspect(&self, topic: &str, partition: i32) -> bool {
         self.shared.suspects.contains(topic, partition)
     }
 
-    /// Whether an operator has created the file `accept-outdated-logs`. Removes it, so it counts once. Internal to Jackdaw.
+    /// Whether an operator has created the file `accept-outdated-logs`, to use this directory's logs although a missing disk may
+    /// have newer copies. Removes the file, so that it applies only once. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn take_acceptance_of_outdated_logs(&self) -> Result<bool, StorageError> {
         let (disk, path) = (&self.shared.disk, self.path().join(ACCEPT_OUTDATED_LOGS));
@@ -253,7 +256,8 @@ impl LogDir {
         Ok(exists)
     }
 
-    /// Clears all suspect and lost logs, once the cluster depends on none of them. Internal to Jackdaw.
+    /// Forgets which logs are [suspect](LogDir::is_suspect) or were missing at startup. To be called once the cluster no longer
+    /// relies on the records that they may lack. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn clear_suspects(&self) -> Result<(), StorageError> {
         self.lost_logs.clear(&self.shared.disk)?;
@@ -262,8 +266,8 @@ impl LogDir {
         self.shared.synced_logs.rewrite(&self.shared.disk, synced)
     }
 
-    /// The directory ids that [`LogDir::set_missing_disks`] has stored, or `unknown` if it could not store them. Internal to
-    /// Jackdaw.
+    /// The lines that [`LogDir::set_missing_disks`] has stored, or the single line `unknown` if they could not be written or
+    /// read. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn missing_disks(&self) -> Vec<String> {
         match self.shared.disk.read_file(&self.path().join(MISSING_DISK)) {
@@ -273,7 +277,8 @@ impl LogDir {
         }
     }
 
-    /// Stores the ids of the missing directories whose logs may be replaced by empty ones here. Internal to Jackdaw.
+    /// Stores the broker's list of missing log directories, and of the partitions whose logs may have been in them, one per line.
+    /// Empty logs in this directory may replace those logs. An empty list removes the file. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn set_missing_disks(&self, ids: &[String]) -> Result<(), StorageError> {
         let (disk, path) = (&self.shared.disk, self.path().join(MISSING_DISK));
@@ -285,13 +290,14 @@ impl LogDir {
         disk.sync_dir(self.path())
     }
 
-    /// The list that [`LogDir::write_suspensions`] stored, unless all logs were marked as suspect since. Internal to Jackdaw.
+    /// Reads the file of [`LogDir::write_suspensions`]. Marking all logs as suspect removes that file. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn read_suspensions(&self) -> Result<Option<Vec<u8>>, StorageError> {
         self.shared.disk.read_file(&self.path().join(SUSPENDED_REPLICAS))
     }
 
-    /// Stores or removes the list of the replicas that are suspended after a crash. Internal to Jackdaw.
+    /// Writes the file `suspended-replicas`, or removes it for `None`. In it, version 0.1.0 listed the replicas that are not
+    /// eligible as leader after a crash, until another replica confirms their logs. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn write_suspensions(&self, content: Option<&[u8]>) -> Result<(), StorageError> {
         write_suspensions(&self.shared.disk, content)
@@ -371,8 +377,9 @@ impl LogDir {
         self.shared.detach(logs, Reason::Deleted)
     }
 
-    /// The logs with records that have reached 80 % of a retention limit, each with its outlook or the error of the check. The
-    /// caller runs [`Log::retain`]. An unchanged log costs nothing until it is due.
+    /// The logs with records that have reached 80 % of a retention limit, each with how close it is to deletion, or with the
+    /// error from checking that. The caller runs [`Log::retain`]. An unchanged log is not checked again until its oldest segment
+    /// may be close to expiry.
     pub fn retention_candidates(&self, now_ms: i64) -> Vec<(Arc<Log>, Result<Outlook, StorageError>)> {
         self.shared.retention_candidates(now_ms)
     }
@@ -406,7 +413,8 @@ impl LogDir {
         flush_many(&self.shared.disk, logs)
     }
 
-    /// Whether unsynced files exceed the descriptor budget. A checkpoint fixes that.
+    /// Whether the files that stay open until they are synced exceed the file descriptor budget. [`LogDir::checkpoint`] syncs
+    /// them, so that they can be closed.
     pub fn holds_too_many_files(&self) -> bool {
         self.shared.disk.files.is_over()
     }
@@ -459,7 +467,7 @@ impl LogDir {
             unsynced.iter().try_for_each(|path| self.shared.disk.sync_path(path))?;
         }
         if self.logs().iter().any(|log| log.stored.recovery_point() < 0) {
-            disk.checkpoint_due.store(true, Ordering::SeqCst); // the next startup counts the logs in the checkpoint
+            disk.checkpoint_due.store(true, Ordering::SeqCst); // the next startup compares the checkpoint's log count with the directory
         }
         self.shared.checkpoint_if_due()?;
         if let Some(error) = no_space {
@@ -467,10 +475,10 @@ impl LogDir {
         }
         let unknown_damage = |log: &Arc<Log>| log.quarantine().cloned().filter(|_| !is_quarantine_kept(log));
         if let Some(error) = self.logs().iter().find_map(unknown_damage) {
-            return Err(error); // a clean shutdown marker would hide this corruption from the next startup
+            return Err(error); // no quarantine marker exists, so only recovery would find the corruption again
         }
         let root = self.shared.disk.root();
-        // If the cluster refused this startup, the marker keeps the previous broker epoch.
+        // If the broker never registered, it has no new broker epoch, and the marker keeps the previous one.
         let epoch = Some(self.broker_epoch.load(Ordering::Relaxed)).filter(|epoch| *epoch >= 0);
         let mark = encode_clean_shutdown(epoch.unwrap_or(self.previous_broker_epoch()));
         self.shared.disk.replace_file(&root.join(CLEAN_SHUTDOWN), &mark)?;
@@ -480,8 +488,8 @@ impl LogDir {
         self.shared.disk.sync_dir(root)
     }
 
-    /// Dequeues a log with sealed segments that may lack their key sketch, for [`Log::make_sketches`]. The log is not returned
-    /// again until it changes.
+    /// Dequeues a log with sealed segments that may lack a key sketch (an estimate of their distinct keys), for
+    /// [`Log::make_sketches`]. The log is not returned again until it changes.
     pub fn take_unsketched(&self) -> Option<Arc<Log>> {
         loop {
             let key = self.shared.unsketched.lock().pop_first()?;
@@ -506,9 +514,10 @@ impl LogDir {
         self.previous_epoch.load(Ordering::Relaxed)
     }
 
-    /// Stores the incarnation id with which this process is about to register. If `registered` is the id of an earlier startup in
-    /// this directory, which ended before it learned its broker epoch, that counts as a crash and not as an old copy of the
-    /// directory. Internal to Jackdaw.
+    /// Stores the incarnation id with which this process is about to register. `registered` is the incarnation id in the broker's
+    /// current registration. If that is the id which the previous startup stored here, that startup registered but ended before
+    /// it learned its broker epoch. The previous broker epoch is then reset to -1, as after a crash, so that the outdated epoch
+    /// does not make the directory look like an old copy. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn set_incarnation(&self, incarnation: Uuid, registered: Option<Uuid>) -> Result<(), StorageError> {
         let (disk, path, epoch) = (&self.shared.disk, self.path().join(PREVIOUS_EPOCH), self.previous_broker_epoch());
@@ -559,7 +568,7 @@ impl LogDir {
 
     /// Resumes appends if a full disk has space again, and returns whether it has. To be called about once a second. Costs
     /// nothing unless the directory is full; then it first frees the preallocated blocks of all logs, and if that is not enough,
-    /// the discarded records.
+    /// deletes the records that were kept from truncated or removed logs.
     pub fn probe_space(&self) -> bool {
         if self.is_full() {
             self.release_blocks(Log::release_blocks);

@@ -1,13 +1,13 @@
 //! The journal of a log directory: one sync makes small appends to many logs durable.
 //!
-//! A frame holds the new bytes of all logs that wait for a sync, each with its segment and position. Its sync overwrites existing
-//! blocks of one file. Two files alternate: one receives frames, while the [checkpointer](crate::checkpointer) flushes the logs
-//! of the other, which is then reused. After a crash, startup writes the bytes to their segments (`replay`), with the same result
-//! as if each segment had been synced.
+//! The journal is written in *frames*. A frame holds the new bytes of all logs that wait for a sync, as *entries* that each name
+//! a segment and a position. Frames overwrite existing blocks of one file, so they are cheap to sync. Two files alternate: one
+//! receives frames, while the [checkpointer](crate::checkpointer) flushes the logs of the other, which is then reused. After a
+//! crash, startup writes the bytes to their segments (`replay`), with the same result as if each segment had been synced.
 //!
-//! Replay is correct only while the segment file of that name is still the one that the bytes were appended to. So a log *leaves*
-//! the journal before it is truncated or compacted, and before another log takes its name: it is flushed, and a `Forget` entry
-//! voids its earlier entries.
+//! Entries identify a segment by its file name, so replay is correct only while that name refers to the same file. So a log
+//! *leaves* the journal before it is truncated or compacted, and before another log takes its name: it is flushed, and a `Forget`
+//! entry voids (invalidates) its earlier entries.
 //!
 //! The files are created at their first use, grow just ahead of their frames, and are removed by a clean shutdown. When they have
 //! no space, each log is synced separately.
@@ -17,7 +17,7 @@
 //! - One frame is in flight at a time, so a crash can tear only the last one.
 //! - Frames go to the open file with the lower sequence number, and files are reused or removed in that order. So a `Forget`
 //!   entry outlasts the entries that it voids.
-//! - The journal has no valid entry of a segment file once another file has its name.
+//! - All entries for a segment file are void before another file gets the same name.
 //! - Replay never deletes a file with a corrupt frame (`scan`).
 
 mod file;
@@ -98,7 +98,7 @@ struct FileState {
     position: u64,
     /// The logs that may have valid entries in this file.
     logs: HashMap<Key, JournaledRange>,
-    /// The clock period in which the file got its first frame; `None` if it has no frames.
+    /// The 2-second period (`Disk::period`) in which the file got its first frame; `None` if it has no frames.
     first_period: Option<u32>,
     /// The file accepts no more frames until it is reused.
     is_closed: bool,
@@ -147,7 +147,7 @@ struct State {
 }
 
 impl State {
-    /// The index of the matching file with the lowest sequence number.
+    /// The index of the file with the lowest sequence number among those that `matches` accepts.
     fn earliest(&self, matches: impl Fn(&FileState) -> bool) -> Option<usize> {
         (0..2).filter(|at| matches(&self.halves[*at])).min_by_key(|at| self.halves[*at].sequence)
     }
@@ -231,7 +231,7 @@ impl Journal {
         drop(state);
         match written {
             Ok(write) => file.sync(disk, write).map(|()| true),
-            // Some file systems need new blocks for each write.
+            // The disk can be full even for an overwrite, because copy-on-write file systems allocate new blocks for each write.
             Err(error) if error.is_full_disk() => Ok(false),
             Err(error) => Err(error),
         }
@@ -250,8 +250,8 @@ impl Journal {
     }
 
     /// Flushes each of `logs` that has entries for a segment with a base offset less than `below`, and voids all of its entries.
-    /// If a log's name gets another frame concurrently, nothing is voided: that frame belongs to a new log of the same name,
-    /// whose creation has already voided the old entries.
+    /// A log is skipped if a frame is written under its name meanwhile: that frame belongs to a new log of the same name, whose
+    /// creation has already voided the old entries.
     pub(crate) fn forget(
         &self,
         disk: &Disk,
@@ -299,7 +299,7 @@ impl Journal {
         self.untended.load(Ordering::Relaxed)
     }
 
-    /// Like `is_untended`, but clears the flag, so it returns true only once for each request.
+    /// Like `is_untended`, but clears the flag, so it returns true only once each time that the flag is set.
     pub(crate) fn needs_tending(&self) -> bool {
         self.is_untended() && self.untended.swap(false, Ordering::AcqRel)
     }
@@ -322,7 +322,7 @@ impl Journal {
         (used, halves.iter().map(|half| half.len).sum())
     }
 
-    /// Closes a file to new frames if it is the only one with frames, and `is_due` accepts the clock period of its first frame.
+    /// Closes a file to new frames if it is the only one with frames, and `is_due` returns true for its `first_period`.
     pub(crate) fn close_file_if(&self, is_due: impl FnOnce(u32) -> bool) {
         let [a, b] = &mut self.state.lock().halves;
         let (half, first_period) = match (a.first_period, b.first_period) {
@@ -359,8 +359,8 @@ impl Journal {
         self.renew_where(disk, flush, FileState::has_traces)
     }
 
-    /// Renews the files that `matches` accepts, the earlier one first. If `matches` accepts the later of two files with frames,
-    /// it must accept the earlier one too.
+    /// Runs `renew` on the files that `matches` accepts, in the order of their sequence numbers. If both files have frames,
+    /// `matches` must not accept only the later one, whose `Forget` entries may void entries of the earlier one.
     fn renew_where(
         &self,
         disk: &Disk,

@@ -1,11 +1,11 @@
 //! One segment of a log: a data file and its indexes. A segment has no references to other segments.
 //!
-//! A segment's end is one atomic word (relative end offset and size), stored after the bytes below it were written:
-//! a thread that loads it may read everything below, without the append lock: through the map, or from the tail buffer.
+//! A segment's end is one atomic word (relative end offset and size), which is *published* after the bytes below it were written.
+//! A thread that loads it may read those bytes without the append lock, from the memory map or from the tail buffer.
 //!
-//! Nothing is written through a map, and nothing is read through it that is unpublished or only in the buffer. Only
-//! [`Segment::remove`] and its variant for compaction remove segment files: they are renamed to `.deleted` at once, and unlinked
-//! `file.delete.delay.ms` later.
+//! The map is read-only, and is never used for bytes that are above the published end or only in the tail buffer. Only
+//! [`Segment::remove`] and [`Segment::remove_replaced`] remove segment files: they are renamed to `.deleted` at once, and
+//! unlinked `file.delete.delay.ms` later.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -225,7 +225,8 @@ impl Segment {
         Ok(self.disk.files.admit(self.file.get_or_init(Slot::empty), Arc::new(file)))
     }
 
-    /// Returns the open data file, or else a temporary descriptor. That one is not cached, because the segment may have rolled.
+    /// Returns the open data file, or else a temporary descriptor. The temporary one is not cached, because the segment may have
+    /// rolled, and then needs no open file.
     pub(crate) fn borrow_file(&self) -> Result<Arc<DataFile>, StorageError> {
         self.file.get().and_then(|slot| slot.get()).map_or_else(|| self.open_file().map(Arc::new), Ok)
     }
@@ -401,7 +402,7 @@ impl Segment {
         upper_bound: i64,
         end: End,
     ) -> Result<u32, StorageError> {
-        // The index may already have an entry for the batch that begins at the end.
+        // Search below `end.size`: a concurrent append may already have indexed the batch that begins there.
         let last = limit.min(end.size - 1);
         let (_, mut stop) =
             self.lookup(headers, end, |i| i.floor_by_position(last), |bytes| floor_by_position_in(bytes, last))?;
@@ -513,7 +514,7 @@ impl Segment {
         let mut times = self.times.lock();
         let largest = times.take().and_then(|times| times.largest());
         if self.completed_in_memory.swap(false, Ordering::AcqRel) {
-            self.knows_times.store(false, Ordering::Release); // the index file predates the completion
+            self.knows_times.store(false, Ordering::Release); // the time index was completed in memory after its file was written
         } else {
             self.age.lock().last_entry = largest.map(Some);
         }

@@ -1,7 +1,7 @@
-//! Runs the [checkpointer](crate::checkpointer): flushes its groups, and reuses the journal's files after them.
+//! Runs the [checkpointer](crate::checkpointer): flushes logs in groups, and reuses a journal file once its logs are flushed.
 //!
-//! The checkpoint files are written after a number of flushed bytes, and then the recovery snapshots of the active segments. So
-//! the work of a recovery does not depend on how much was written.
+//! After a certain number of flushed bytes, it writes the checkpoint files, and then the recovery snapshots of the active
+//! segments. This bounds the work of a recovery, however much was written before the crash.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -83,7 +83,7 @@ impl OffsetFile {
     }
 
     fn raise_in_memory(&self, log: &Log, offset: i64) -> bool {
-        let _writing = self.writing.lock(); // a write in flight would clear `is_behind`
+        let _writing = self.writing.lock(); // otherwise a write in flight could clear `is_behind` without this change
         let (mut offsets, key) = (self.offsets.lock(), key_of(log));
         let before = offsets.get(&key).copied();
         if before < Some(offset) && !log.is_deleted() {
@@ -166,7 +166,8 @@ impl Shared {
             if may_overwrite && lower_in_place(&self.disk, file.name, log, offset)? { Ok(()) } else { Err(error) }
         });
         written.inspect_err(|_| {
-            // The file still has the larger offset: the next truncation must lower it there.
+            // The write failed, so the file still has the larger offset. Restore it in memory, so that the next truncation
+            // retries the write.
             if let Some(before) = before.filter(|before| *before > offset) {
                 file.offsets.lock().insert(key_of(log), before);
             }

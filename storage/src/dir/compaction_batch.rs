@@ -7,8 +7,8 @@ use crate::error::StorageError;
 use crate::log::Log;
 
 impl LogDir {
-    /// Flushes the logs and writes the checkpoint files once, which [`Log::compact_in_batch`] would otherwise do for each log.
-    /// Internal to Jackdaw.
+    /// Prepares a batch of compactions: flushes `logs`, and writes the checkpoint files once for all of them. Otherwise
+    /// [`Log::compact_in_batch`] would write those files for each log. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn begin_compactions(&self, logs: &[Arc<Log>], is_replica: &dyn Fn(&Log) -> bool) -> Result<(), StorageError> {
         for log in logs {
@@ -24,8 +24,8 @@ impl LogDir {
         self.shared.checkpoint_if_due()
     }
 
-    /// Stores the cleaned offsets of a batch of compactions. After a crash before this call, they are repeated. Internal to
-    /// Jackdaw.
+    /// Stores the cleaned offsets of a batch of compactions. After a crash before this call, the compactions are repeated.
+    /// Internal to Jackdaw.
     #[doc(hidden)]
     pub fn end_compactions(&self) -> Result<(), StorageError> {
         self.shared.settle_cleaned()

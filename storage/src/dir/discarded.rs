@@ -1,4 +1,5 @@
-//! The discarded records of a log directory, for the broker. All of this is internal: see [`crate::discard`].
+//! The broker's access to *discarded records*: those that are kept on disk after their log was truncated or removed. Each
+//! truncation or removal leaves one *entry*, a directory with segment files. All of this is internal: see [`crate::discard`].
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use crate::names::{base_of, file_name};
 use crate::times::newest_known;
 use crate::walk::{Walker, Want};
 
-/// Bounds the search for the first batch of a log whose start offset is within a segment.
+/// The most batches that are skipped to find an entry's first batch, if the entry begins in the middle of a segment.
 const MAX_SKIPPED_BATCHES: usize = 10_000;
 
 impl LogDir {
@@ -22,14 +23,15 @@ impl LogDir {
         self.shared.detach(logs, reason)
     }
 
-    /// The entries of discarded records, without the [held](LogDir::hold_soft_deleted) ones. Never waits for the disk.
+    /// The entries of discarded records, except the logs of [topics that can be undeleted](LogDir::hold_soft_deleted). Never
+    /// waits for the disk.
     #[doc(hidden)]
     pub fn discarded(&self) -> Vec<Arc<Kept>> {
         self.shared.discarded.list()
     }
 
-    /// The total size of the held entries of discarded records, and of the others that match `is_selected`. Never waits for the
-    /// disk.
+    /// The total size of the logs of [topics that can be undeleted](LogDir::hold_soft_deleted), and of the other entries that
+    /// match `is_selected`. Never waits for the disk.
     #[doc(hidden)]
     pub fn discarded_bytes(&self, is_selected: fn(&Kept) -> bool) -> u64 {
         self.shared.discarded.bytes(is_selected)
@@ -64,8 +66,8 @@ impl LogDir {
         None
     }
 
-    /// Marks a deleted topic's logs as held while it can be undeleted, so that periodic work skips them. They can still be
-    /// evicted.
+    /// Sets whether a deleted topic can still be undeleted. While it can, its logs are *held*: [`LogDir::discarded`] omits them,
+    /// so that periodic work skips them. They can still be evicted to free disk space.
     #[doc(hidden)]
     pub fn hold_soft_deleted(&self, topic_id: Uuid, is_held: bool) {
         self.shared.discarded.hold(topic_id, is_held);

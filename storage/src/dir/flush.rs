@@ -82,7 +82,7 @@ pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     })
 }
 
-/// Stages the flushes of these logs, and finishes them if `sync` succeeds.
+/// Writes the files that each log's flush must sync, calls `sync` once for all logs, and completes the flushes if it succeeds.
 fn flush_with(
     logs: Vec<(usize, &Log)>,
     scope: Scope,

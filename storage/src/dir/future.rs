@@ -1,15 +1,17 @@
-//! Moving a log to another directory: its copy grows in a `-future` directory, as Kafka names it, until it takes over.
+//! Moves a log to another log directory. As in Kafka, the source log is copied into a `-future` directory. The copy then *takes
+//! over*: it gets the partition's directory name, and replaces the source.
 //!
 //! What a crash leaves:
 //!
 //! - while copying: the log, and a `-future` directory that the next startup discards;
-//! - while taking over: both under the same name. The old one has all records until the new one does; from then on only
-//!   the new one grows. So the longer one is the log, and if both end at the same offset, they are equal.
+//! - while taking over: the source and the copy, under the same name in two log directories. Only the source gets appends until
+//!   the copy has all records, and only the copy afterwards. So startup keeps the longer one; if both end at the same offset,
+//!   they are equal.
 //!
 //! The checkpoint files of the new directory list the copy before it takes over, so that recovery keeps all of it.
 //!
-//! No durable record is only in the log that startup might drop. The copy is synced up to the source's durable offset before it
-//! is renamed, and syncs of the source wait from then on. The copy's first sync also makes its name durable.
+//! The log that startup drops never has the only copy of a durable record: the copy is synced up to the source's durable offset
+//! before it is renamed, and syncs of the source wait from then on. The copy's first sync also makes its name durable.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -93,7 +95,8 @@ impl LogDir {
         &self.interrupted.partitions
     }
 
-    /// The id of the discarded copy of such a move, which has therefore never taken over. Internal to Jackdaw.
+    /// The [copy id](Log::read_copy_id) of the copy that an interrupted move of this partition left here. Startup has discarded
+    /// that copy, so it never replaced its source. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn interrupted_copy_id(&self, topic: &str, partition: i32) -> Option<i64> {
         self.interrupted.copy_ids.get(&(topic.to_owned(), partition)).copied()
@@ -148,9 +151,9 @@ impl FutureLog {
         self.log.flush().map(drop)
     }
 
-    /// Replaces the source with the copy, including all that was appended meanwhile. `adopt` gets the new log while appends to
-    /// the old one are blocked, and before any of them is rejected. The old one can be read until the caller deletes it
-    /// ([`LogDir::detach`]).
+    /// Replaces the source with the copy, including all that was appended meanwhile. `adopt` is called with the new log while
+    /// appends to the source are blocked, and before any such append is rejected. The source can be read until the caller deletes
+    /// it ([`LogDir::detach`]).
     ///
     /// To be called when [`FutureLog::lag`] is small: syncs of the source wait for the whole call, and appends for its last step.
     ///
@@ -158,7 +161,7 @@ impl FutureLog {
     /// One of the disks failed, or the source was truncated since the copy began. The source then stays in service.
     pub fn take_over(&self, adopt: impl FnOnce(&Arc<Log>)) -> Result<Arc<Log>, StorageError> {
         let source = &self.source;
-        // Replay would write the records of a former log of this name into the new one.
+        // Void the journal entries of any former log of this name: after a crash, they would be replayed into the new log.
         self.to.leave_journal(&[source.key()], i64::MAX)?;
         let syncs_wait = source.hold_flushes();
         catch_up(&self.log, source)?;

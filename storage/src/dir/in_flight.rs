@@ -1,4 +1,4 @@
-//! Tracks whether the file operations of a log directory complete. The caller has the clock, and decides when one is stuck.
+//! Detects hung file operations in a log directory. This module has no clock: the caller polls, and applies its own timeout.
 
 use super::LogDir;
 

@@ -23,8 +23,9 @@ pub struct Journaled {
 }
 
 impl LogDir {
-    /// Makes the appends to these logs durable through the journal, where it accepts them. This takes one sync, unless they
-    /// exceed a frame. [`Log::durable_offset`] advances; the recovery point does not. Never waits for a flush.
+    /// Makes the appends to these logs durable by writing them to the journal, and returns which logs need a flush instead. This
+    /// takes one sync, unless the appends exceed a frame. [`Log::durable_offset`] advances; the recovery point does not. Never
+    /// waits for a flush.
     pub fn journal(&self, logs: &[Arc<Log>]) -> Journaled {
         let Shared { journal, disk, checkpointer, .. } = &*self.shared;
         let (mut journaled, mut tails) = (Journaled::default(), Vec::new());
@@ -35,7 +36,7 @@ impl LogDir {
         let is_busy = journal.load.is_busy(period);
         let (mut len, mut waiting) = (0, 0);
         for (at, log) in logs.iter().enumerate() {
-            // Too many files are open. Flushing the log frees its descriptor, and slows the producers that use descriptors up.
+            // Too many files are open. Flushing the log frees its descriptor, and throttles the producers that keep files open.
             if disk.files.is_over() && log.has_dirty_file() {
                 journaled.left.push(at);
                 continue;
@@ -120,7 +121,8 @@ impl LogDir {
         self.shared.disk.buffer_budget.get().map(|budget| &**budget)
     }
 
-    /// Whether [`LogDir::tend_journal`] has work. Cheap enough to call after every sync. Returns `true` once for each request.
+    /// Whether [`LogDir::tend_journal`] must create or reuse a journal file. Cheap enough to call after every sync. Clears the
+    /// flag, so it returns `true` only once each time that the flag is set.
     pub fn journal_needs_tending(&self) -> bool {
         self.shared.journal.needs_tending()
     }

@@ -1,6 +1,7 @@
-//! The file `clean-shutdown-times`, in which a clean shutdown records which time indexes cover every batch. Earlier releases
-//! omitted the batches whose header lacks the max timestamp, so a lookup in any other segment may have to scan all headers first.
-//! After a crash, each log has [its own file](crate::segment_list::COMPLETE_TIMES) for its rolled segments.
+//! The file `clean-shutdown-times`, in which a clean shutdown records which time indexes cover every batch. Earlier releases did
+//! not index the batches whose header lacks the max timestamp. So unless a segment's index is known to be complete, a lookup by
+//! time may first have to scan all of its batch headers. After a crash, startup uses
+//! [a file in each log's directory](crate::segment_list::COMPLETE_TIMES) instead, which covers the rolled segments.
 
 use std::sync::Arc;
 

@@ -1,8 +1,9 @@
 //! *Lost* logs, which a directory's checkpoint lists but startup did not find, and *gained* logs, which are found but not listed.
 //!
 //! A log that the metadata assigns to the broker is missing either because it was lost, or because it was never created. Only the
-//! checkpoint shows a loss, and startup rewrites it. So the names are first stored in [`LOST_LOGS`], until the broker has opened
-//! its replicas. They include logs that were moved just before a crash.
+//! checkpoint distinguishes the two, and startup rewrites it. So the lost and gained logs are first stored in [`LOST_LOGS`], and
+//! stay there until the broker has opened its replicas. A log that was moved to another directory just before a crash is also
+//! listed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -125,8 +126,8 @@ impl LostLogs {
         Ok(LostLogs(Mutex::new(changes)))
     }
 
-    /// Forgets all lost and gained logs. The removal is synced, because a gained entry that reappeared after a crash would make
-    /// its log wait for a missing directory.
+    /// Forgets all lost and gained logs. The file's removal is synced: if it reappeared after a crash, a log that it lists as
+    /// gained could stay offline until a missing log directory returns.
     pub(crate) fn clear(&self, disk: &Disk) -> Result<(), StorageError> {
         if std::mem::take(&mut *self.0.lock()) == Changes::default() {
             return Ok(());

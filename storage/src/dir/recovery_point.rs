@@ -16,7 +16,7 @@ pub(super) fn lower_in_place(disk: &Disk, name: &str, log: &Log, offset: i64) ->
     let Ok(text) = String::from_utf8(disk.read_file(&path)?.unwrap_or_default()) else { return Ok(false) };
     let key = format!("\n{} {} ", log.topic(), log.partition());
     let Some(start) = text.find(&key).map(|line| line + key.len()) else {
-        // The disk has been too full for a checkpoint since the log was created, so there is nothing to lower.
+        // The file does not list the log: the disk has been too full for a checkpoint since the log was created.
         return disk.sync_dir(disk.root()).map(|()| true);
     };
     let old = text[start..].lines().next().unwrap_or_default();

@@ -60,7 +60,7 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Stores exactly which logs are suspect, once all are loaded.
+    /// Writes the list of suspect logs (see [`crate::suspects`]) with their log end offsets. To be called once all logs are loaded.
     pub(super) fn store_suspects(&self) -> Result<(), StorageError> {
         let line = |log: &Arc<Log>| (log.topic().to_owned(), log.partition(), log.log_end_offset());
         self.suspects.store(&self.disk, || self.logs.lock().values().map(line).collect())
@@ -153,8 +153,9 @@ impl Shared {
         })))
     }
 
-    /// Removes a partly created log, so that a retry can succeed. Emptying a directory needs a descriptor; if there is none, it
-    /// is renamed instead. If that fails too, the next startup finds an empty partition of no topic.
+    /// Removes a partly created log, so that a retry can succeed. Emptying a directory needs a file descriptor; if none is
+    /// available, the directory is renamed for later deletion. If that fails too, the next startup finds an empty partition that
+    /// belongs to no topic.
     fn undo_creation(&self, path: &Path, topic: &str, partition: i32) {
         let Err(error) = self.disk.remove_dir_all(path) else { return };
         let aside = self.disk.root().join(set_aside_name(topic, partition, "delete"));
@@ -186,20 +187,21 @@ impl Shared {
         }
         logs.iter().for_each(|log| log.stop_cleaning());
         let keys = Vec::from_iter(logs.iter().map(|log| log.key()));
-        // Flush the logs that are kept, because startup never replays the journal into a renamed directory.
+        // If the records stay on disk, flush them now: startup never replays the journal into a renamed directory.
         if reason.is_kept()
             && let Err(error) = self.leave_journal(&keys, i64::MAX)
         {
             tracing::debug!(dir = %self.disk.root().display(), %error, "cannot flush logs before their removal");
         }
-        // This precedes taking the directory's locks, because a truncation holds the log's locks while it waits for the
-        // directory's.
+        // Mark the logs before taking the directory's locks. The other order could deadlock, because a truncation holds the log's
+        // locks while it waits for the directory's.
         logs.iter().for_each(|log| log.mark_deleted());
         // Forget the cleaned offsets before anything can fail, so that a new log of the same name does not inherit one.
         let forgotten = self.forget_cleaned(logs);
         let present = Vec::from_iter(logs.iter().filter(|log| self.has(log)));
         let prepared = if reason == Reason::SoftDeleted { self.prepare_together(&present)? } else { Vec::new() };
-        // Without the shared sync, each soft deletion takes a few syncs, and the client waits for all, so run them in parallel.
+        // Unless `prepare_together` has synced all logs at once, each soft deletion takes a few syncs. The client waits for all
+        // of them, so run them in parallel.
         let threads = if reason == Reason::SoftDeleted && prepared.is_empty() { SYNCS_AT_ONCE } else { 1 };
         let remove = |at: usize| self.remove_log(present[at], reason, prepared.get(at).and_then(Option::as_ref));
         let removed = in_parallel(threads, present.len(), 1, |at| remove(at.start));
@@ -207,16 +209,16 @@ impl Shared {
         if !present.is_empty() {
             self.disk.sync_dir(self.disk.root())?;
         }
-        // Void the logs' journal entries. Otherwise, once their directories are purged, startup would set the entries aside as
-        // lost.
+        // Invalidate the logs' journal entries. Otherwise, once their partition directories are purged, a recovery would treat
+        // those entries as records of lost segments, and keep them as discarded records.
         if let Err(error) = self.leave_journal(&keys, i64::MAX) {
             tracing::debug!(dir = %self.disk.root().display(), %error, "cannot void the journal entries of removed logs");
         }
         forgotten
     }
 
-    /// Writes the description files of many soft-deleted logs with one `syncfs`. Returns none if each log must be synced
-    /// separately.
+    /// Writes the `discarded.properties` files of many soft-deleted logs with one `syncfs`. Returns an empty list if each log
+    /// must be synced separately.
     fn prepare_together(&self, logs: &[&Arc<Log>]) -> Result<Vec<Option<Entry>>, StorageError> {
         if !self.disk.syncs_together(logs.len(), SYNC_TOGETHER_MIN) {
             return Ok(Vec::new());
@@ -242,7 +244,8 @@ impl Shared {
         self.logs.lock().get(&log.key()).is_some_and(|present| Arc::ptr_eq(present, log))
     }
 
-    /// Frees the name of a log that is out of service. Returns the path under which it is kept, if it is.
+    /// Removes a log that is out of service from the directory, so that a new log can have its name. Returns the new path of its
+    /// files, if they are kept.
     fn remove_log(
         &self,
         log: &Arc<Log>,
@@ -404,7 +407,7 @@ impl Directory for Shared {
         let checkpointing = self.checkpointing.lock(); // waits until a checkpoint in flight is durable
         let is_written = !self.disk.checkpoint_due.load(Ordering::SeqCst);
         let is_there = is_written && log.stored.recovery_point() >= offset;
-        // In a busy directory, a checkpoint is always due for some other log.
+        // In a busy directory, a checkpoint is always due for some other log, so also check this log's own entries.
         let is_covered = log.stored.covers(offset, &log.offsets);
         drop(checkpointing);
         if is_there || is_covered { Ok(()) } else { self.checkpoint() }

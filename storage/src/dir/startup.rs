@@ -109,8 +109,9 @@ fn read_offsets(disk: &Disk, name: &str) -> Result<Option<Offsets>, OpenError> {
     }
 }
 
-/// The number of logs in the checkpoint files. It may include a log whose directory an operator has removed, to have it copied
-/// from another replica. A new log of that name must not inherit its entry.
+/// The number of logs that the recovery point checkpoint lists. It exceeds the number on disk if an operator has removed a
+/// partition's directory, to have it replicated again. The checkpoint must then be rewritten, so that a new log of that name does
+/// not inherit the entry.
 fn checkpointed_count(disk: &Disk) -> Option<usize> {
     let mut head = [0; 32];
     let read = disk.open_read(&disk.root().join(RECOVERY_POINT)).and_then(|file| file.read_at(&mut head, 0)).ok()?;
@@ -199,7 +200,8 @@ pub(super) fn load_all(
     let (disk, mut strays) = (&shared.disk, Vec::new());
     let mut found = stored_logs(disk, &mut strays)?;
     let (total, has_lists) = (found.len(), disk.exists(&disk.root().join(HAS_SEGMENT_LISTS))?);
-    // Kafka's checkpoint omits most log start offsets, so start markers are inferred only in a directory that Jackdaw wrote.
+    // A missing start marker (the file that names a log's first segment) is inferred from the log start offset only in a
+    // directory that Jackdaw wrote, because Kafka's checkpoint omits most log start offsets.
     let infers_start = closed.is_some() || !(has_lists || options.importing);
     let known = load_closed(shared, closed, options.recovery_threads, config_for);
     found.retain(|(topic, partition)| !known.contains(topic, *partition));
@@ -227,8 +229,9 @@ pub(super) fn load_all(
         checkpoints: &checkpoints,
         policies: Policies { config_for, by_topic: Mutex::default() },
         clean,
-        // Detect manually restored segments only after a clean shutdown, in a directory with segment lists: a crash can undo a
-        // removal, and neither Kafka nor an earlier release stores a log's start offset in its directory.
+        // Segments below the log start offset count as restored by an operator only after a clean shutdown, and only if the
+        // directory has segment lists. Otherwise they may have another cause: a crash can undo their removal, and neither Kafka
+        // nor an earlier release stores a log's start offset in the partition's directory.
         detects_restore: clean && has_lists && !options.importing,
         infers_start,
         watch: &watch,
@@ -260,7 +263,8 @@ pub(super) fn load_all(
     Ok(strays)
 }
 
-/// Copies the active files out of a container's image before they are mapped: see `disk/image.rs`.
+/// On overlayfs, opens each active segment for writing, which copies it out of the container's image. A map from before that copy
+/// would not see appends: see `disk/image.rs`.
 pub(super) fn copy_out_of_image(shared: &Shared, threads: usize) -> Result<(), StorageError> {
     if !shared.disk.copies_when_written() {
         return Ok(());

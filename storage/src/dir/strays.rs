@@ -19,7 +19,7 @@ use crate::names::{base_of, partition_of};
 /// An empty marker file in a stray directory: a later log of its partition was created, so the stray must not be restored.
 const SUPERSEDED: &str = "superseded";
 
-/// The last leader epoch and segment of a stray log. Of two strays, the greater one was written last. Internal to Jackdaw.
+/// How far a stray log extends. Of two strays, the one with the greater value was written last. Internal to Jackdaw.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StrayReach {
@@ -31,7 +31,7 @@ pub struct StrayReach {
 
 /// Topic id and partition of a stray directory; `None` if it has no id, or is superseded.
 fn identify(disk: &Disk, path: &Path) -> Result<Option<(Uuid, i32)>, StorageError> {
-    // The topic in the name may be shortened.
+    // Only the partition is parsed from the directory's name, because the topic name in it may be shortened.
     let name = path.file_name().and_then(|name| name.to_str()?.rsplit_once('.'));
     let Some((_, partition)) = name.and_then(|(name, _)| partition_of(name)) else { return Ok(None) };
     if disk.exists(&path.join(SUPERSEDED))? {
@@ -41,8 +41,8 @@ fn identify(disk: &Disk, path: &Path) -> Result<Option<(Uuid, i32)>, StorageErro
     Ok(id.map(|id| (id, partition)))
 }
 
-/// The log start offset and the high watermark that a stray had. Earlier releases stored neither, and a tiered log has its
-/// start in its own file.
+/// The log start offset and the high watermark that a log had when it became a stray. Earlier releases stored neither. The start
+/// offset is also `None` for a tiered log, which stores it in a separate file.
 fn described_offsets(disk: &Disk, path: &Path) -> Result<(Option<i64>, i64), StorageError> {
     let entry = disk.read_file(&path.join(DESCRIPTION))?.and_then(|bytes| Entry::decode(&bytes).ok());
     let Some(entry) = entry.filter(|entry| entry.reason == Reason::Stray) else { return Ok((None, 0)) };
@@ -106,9 +106,10 @@ impl LogDir {
         !self.stray_paths(topic_id, partition).is_empty()
     }
 
-    /// Renames strays to the given topics and partitions, and returns their logs, which are suspect. Like a creation, it must not
-    /// run concurrently with another creation or deletion of those names. After an error, the next startup loads the
-    /// directories that were renamed. Internal to Jackdaw.
+    /// Restores stray directories as the logs of the given topics and partitions, and marks those logs as
+    /// [suspect](LogDir::is_suspect). Like the creation of a log, this must not run concurrently with another creation or
+    /// deletion of those names. After an error, the next startup loads the directories that were already renamed. Internal to
+    /// Jackdaw.
     #[doc(hidden)]
     pub fn take_back(
         &self,

@@ -1,4 +1,4 @@
-//! Turns directories that were set aside into logs again: strays, and the logs of undeleted topics.
+//! Restores renamed partition directories as logs: those of stray partitions, and those of topics that are undeleted.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -35,8 +35,8 @@ impl LogDir {
         self.shared.discarded.soft_deleted(topic_id, partition)
     }
 
-    /// Like [`LogDir::take_back`] for soft-deleted logs, which are not marked as suspect. Fails if the kept records of any of
-    /// them have changed since they were listed. Internal to Jackdaw.
+    /// Like [`LogDir::take_back`] for soft-deleted logs, which are not marked as suspect. Fails if any of them has changed, for
+    /// example by eviction, since [`LogDir::soft_deleted`] returned it. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn undelete(&self, logs: &[Undeleted], config: &Arc<LogConfig>) -> Result<Vec<Arc<Log>>, StorageError> {
         let (shared, disk) = (&self.shared, &self.shared.disk);
@@ -123,8 +123,8 @@ impl LogDir {
     fn rename_back(&self, logs: &[Arc<Log>], config: &Arc<LogConfig>) -> Result<Vec<Arc<Log>>, StorageError> {
         let target = |log: &Log| self.path().join(format!("{}-{}", log.topic(), log.partition()));
         logs.iter().try_for_each(|log| self.shared.disk.rename_dir(log.path(), &target(log)))?;
-        // Sync the renames before loading removes the description files. Without those, a directory that got its old name back in
-        // a crash would be unusable.
+        // Sync the renames first, because loading a log removes its `discarded.properties`. If a crash then undid the rename, the
+        // directory would be unusable without that file.
         self.shared.disk.sync_dir(self.path())?;
         logs.iter().map(|log| self.load_renamed(log, target(log), config)).collect()
     }

@@ -30,7 +30,8 @@ impl JournalFile {
         Ok(JournalFile { file, written: AtomicU64::new(0), synced: Mutex::new(0), is_retired: AtomicBool::new(false) })
     }
 
-    /// Removes the file. All of its logs must be flushed, so a sync that is still in flight succeeds.
+    /// Removes the file. All of its logs must be flushed first, because a sync that is still in flight then reports success
+    /// although the file is gone.
     pub(super) fn remove(&self, disk: &Disk) -> Result<(), StorageError> {
         self.is_retired.store(true, Ordering::SeqCst);
         disk.remove_file(self.file.path()).inspect_err(|_| self.is_retired.store(false, Ordering::SeqCst))
@@ -53,7 +54,8 @@ impl JournalFile {
         self.file.check_place_unless(disk, || self.is_retired.load(Ordering::SeqCst))
     }
 
-    /// [`JournalFile::write`] of zeros. Once they are synced, a sync of these blocks is one write to the disk.
+    /// Fills `range` with zeros, which allocates its blocks. Once they are synced, syncing a frame that overwrites them takes
+    /// only one write to the disk.
     pub(super) fn write_zeros(&self, disk: &Disk, range: Range<u64>) -> Result<u64, StorageError> {
         for position in range.clone().step_by(ZEROS.len()) {
             self.write(disk, &ZEROS[..ZEROS.len().min((range.end - position) as usize)], position)?;

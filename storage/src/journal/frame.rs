@@ -10,8 +10,9 @@
 //! An entry with the base offset -1 is a [`Entry::Forget`]. One with -2 is a [`Entry::Create`], whose bytes are the topic id.
 //! Format 2 has neither, and its head ends after the salt.
 //!
-//! The head and each frame are aligned to a block, so that no write touches a block with acknowledged records. A reused file gets
-//! a new salt, so that neither its old frames nor record data that resembles a frame can pass as valid.
+//! The file header (`head`) and each frame are aligned to a block, so that no write touches a block with acknowledged records.
+//! The *salt* is a random number in the header that each frame repeats. A reused file gets a new salt, so that neither its old
+//! frames nor record data that resembles a frame can pass as valid.
 
 use jackdaw_protocol::crc::crc32c;
 use uuid::Uuid;
@@ -190,8 +191,8 @@ pub(super) fn salt_distance(mut bytes: &[u8], salt: u64) -> Option<u32> {
 pub(super) fn is_fully_written(entries: &[u8], crc: u32) -> bool {
     const SECTOR: usize = 512;
     const POLYNOMIAL: u32 = 0x82f6_3b78;
-    // A CRC is linear, so the effect of a flipped bit depends only on its distance from the end. The first 32 effects are flips
-    // in the stored CRC itself.
+    // A CRC is linear, so the change that one flipped bit causes in it depends only on the bit's distance from the end. `effects`
+    // lists these changes; the first 32 are flips in the stored CRC itself.
     let effects = std::iter::successors(Some(1_u32 << 31), |effect| Some((effect >> 1) ^ ((effect & 1) * POLYNOMIAL)));
     let difference = crc32c(entries) ^ crc;
     FRAME_HEAD + entries.len() <= SECTOR || effects.take(32 + 8 * entries.len()).any(|effect| effect == difference)

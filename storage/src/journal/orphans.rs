@@ -1,6 +1,6 @@
-//! Handles journal entries whose segment file is missing. If a power failure has undone the roll that created the segment, it is
-//! recreated. Otherwise, unless the broker deleted the segment, the entries may be the only copy of acknowledged records, so they
-//! are [set aside](crate::discard).
+//! Handles journal entries whose segment file is missing. If a power failure has undone the roll that created the segment, the
+//! segment is recreated. Otherwise, unless the broker deleted the segment, the entries may be the only copy of acknowledged
+//! records, so they are kept as [discarded records](crate::discard).
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::IoSlice;
@@ -111,13 +111,14 @@ impl Orphans {
             if self.deleted_stems.is_none() {
                 self.deleted_stems = Some(disk.deleted_stems()?);
             }
-            // A deleted log's entries are voided only after its directory is renamed, so a crash can leave some.
+            // A deleted log's journal entries are voided only after its directory is renamed, so a crash in between leaves valid entries.
             let stem = partition_of(location.directory).map(|(topic, partition)| deleted_stem(topic, partition));
             let is_deleted = self.deleted_stems.as_ref().zip(stem).is_some_and(|(stems, stem)| stems.contains(&stem));
             return Ok(if is_deleted { Absence::Deleted } else { Absence::Lost });
         }
         let files = disk.list(&directory)?;
-        // Retention always leaves a later segment, and truncation and compaction void the log's entries first, so this is a loss.
+        // Without a later segment, the broker cannot have deleted this one: retention always leaves a later segment, and
+        // truncation and compaction void the log's entries first.
         if files.iter().filter_map(|file| base_of(&file.name, "log")).all(|base| base < location.base) {
             return Ok(Absence::LostLast);
         }
@@ -171,7 +172,7 @@ impl Orphan {
         let start = log_starts.get(&(topic.to_owned(), partition)).copied().unwrap_or(0);
         let extents = merged(self.extents.into_iter().filter(|extent| extent.offsets.end > start).collect());
         let (topic, topic_id) = (Arc::from(topic), topic_id(disk, &disk.root().join(directory))?);
-        // Each extent is discarded separately, because a discard entry claims to hold all offsets of its range.
+        // Store each extent separately: an entry of discarded records describes one offset range without gaps.
         for Extent { bytes, offsets } in extents {
             let request = Request {
                 disk,
@@ -195,7 +196,8 @@ impl Orphan {
 }
 
 /// Whether a crash has undone the roll that created a missing segment: an earlier segment exists, and the segment list ends
-/// before the missing one. A crash keeps a directory's changes in order, so a listed segment must have been lost later.
+/// before the missing one. Changes to a directory become durable in order, so if the list has the segment, its file was durable
+/// and was lost later.
 fn is_undone_roll(disk: &Disk, partition: &Path, base: i64) -> Result<bool, StorageError> {
     if !disk.exists(partition)? {
         return Ok(false);

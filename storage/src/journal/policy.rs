@@ -1,7 +1,7 @@
-//! When the journal is worth writing bytes twice, and how soon a file must be reused. No IO.
+//! Decides whether a log's *tail* (its unsynced bytes) is journaled, and how soon a journal file must be reused. No IO.
 //!
-//! The journal saves one sync for each log, and costs the bandwidth for a second copy. While a disk has bandwidth to spare, that
-//! is a gain. On a busy disk it is one only if the log's bytes cost less than its sync.
+//! The journal saves one sync for each log, but writes the bytes twice. That pays off while the disk has bandwidth to spare. On a
+//! busy disk, it pays off only if writing the tail again costs less than syncing its segment.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
@@ -11,7 +11,8 @@ const TAIL_MAX: u32 = 128 << 10;
 /// and cloud volumes transfer some tens of KiB in the time of one write (125 MB/s at 3,000 IOPS: 42 KB).
 const SYNC_COST: u32 = 32 << 10;
 /// A directory is busy once this many bytes need a sync in one period of 2 s. Below that, any disk has bandwidth for two copies.
-/// A seek-bound disk cannot sustain this rate with one sync for each [`TAIL_MAX`], so it goes back to using the journal.
+/// A seek-bound disk cannot sustain this rate with one sync for each [`TAIL_MAX`] bytes, so its directory soon stops counting as
+/// busy, and journals such tails again.
 const BUSY_BYTES: u64 = 32 << 20;
 
 /// The bytes of a log that wait for a sync, and the moving average of that size.
@@ -35,7 +36,7 @@ impl TailSize {
 
 /// Whether a tail is copied to the journal; otherwise its segment is synced.
 ///
-/// The average counts too: the tail of a log with bulk writes is small whenever its last sync has just ended.
+/// On a busy disk, the average size must be small too: even a log with bulk writes has a small tail just after a sync.
 pub(crate) fn is_worth_journaling(tail: TailSize, is_busy: bool) -> bool {
     if is_busy && tail.len > 0 { tail.len.max(tail.average) <= SYNC_COST } else { tail.len <= TAIL_MAX }
 }

@@ -121,7 +121,8 @@ fn restore(
             scan(file.len()?, |buffer, position| file.read_at(buffer, position), take).map(drop)
         })
     };
-    // A log that was flushed may have had records that the journal lacks, so it is not recreated: if it is missing, it is lost.
+    // Recreate only logs that were never flushed. A flushed log may have had records that the journal lacks, so it must count as
+    // lost if it is missing.
     let mut created =
         Vec::from_iter(rule.created().filter(|(topic, partition, _)| !synced.may_contain(disk, topic, *partition)));
     created.sort_unstable();

@@ -43,7 +43,7 @@ pub(super) struct Restored {
 }
 
 impl Restored {
-    /// If entries `may_be_void`, they only fill the parts of a segment that were never written.
+    /// With `may_be_void`, replay only fills the parts of a segment that were never written, because an entry may be outdated.
     pub(super) fn new(may_be_void: bool) -> Restored {
         Restored { may_be_void, ..Restored::default() }
     }
@@ -59,7 +59,7 @@ impl Restored {
         if disk.read_file(&path)?.is_none_or(|stored| stored != metadata) {
             disk.write_file(&path, &metadata)?;
         }
-        // Only a flushed log can have deleted its first segment.
+        // The log was never flushed, so retention cannot have deleted its first segment: if that is missing, recreate it.
         let first = partition.join(file_name(0, "log"));
         if !disk.exists(&first)? {
             disk.open_data(&first, true)?;
@@ -143,8 +143,8 @@ impl Target {
         self.position += bytes.len() as u64;
         let file = disk.open_data(&self.path, false)?;
         match file.write_all_at(disk, &mut [IoSlice::new(&bytes)], position) {
-            // Copy-on-write file systems need new blocks even to overwrite. Appends are never buffered on them, so after the
-            // process was killed the segment already has these bytes.
+            // Copy-on-write file systems need new blocks even to overwrite. On them, appends go straight to the file, so if only
+            // the process crashed, the segment already has these bytes and the failed write does not matter.
             Err(error) if error.is_full_disk() => {
                 let mut stored = vec![0; bytes.len()];
                 let read = file.read_at(&mut stored, position)?;

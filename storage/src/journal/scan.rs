@@ -1,9 +1,10 @@
 //! Finds the intact frames of a journal file, and distinguishes its end from corruption. Pure: the caller does the reads.
 //!
-//! A crash can tear the frame in flight, and earlier releases had several, so an intact frame after a bad one proves
-//! nothing yet. But a log gets its next frame only after its previous one was synced, and a sync covers all earlier frames.
-//! So if one log has two frames after the bad one, the bad one had been synced, and its records were acknowledged.
-//! Without that proof the logs are still suspect, unless the bad frame is the last one and may be partly written.
+//! A crash can tear the frame in flight, and earlier releases had several frames in flight. So an intact frame after an
+//! unreadable one does not prove corruption. But a log gets its next frame only after its previous one was synced, and a sync
+//! covers all earlier frames. So if one log has two frames after the unreadable one, that one had been synced, and its records
+//! were acknowledged. Even without that proof, the logs are marked as suspect (they may have lost records), unless the unreadable
+//! frame is the last one and may be partly written.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -13,7 +14,8 @@ use super::frame::{
     is_fully_written, salt_distance,
 };
 
-/// Random salts differ in about 32 bits. One that differs in at most this many is the same salt, corrupted.
+/// Two random salts differ in about 32 bits. A value that differs from the file's salt in at most this many bits counts as a
+/// corrupt copy of that salt.
 const FLIPPED_BITS_MAX: u32 = 4;
 
 /// The first unreadable part of a journal file.

@@ -10,7 +10,8 @@ use crate::error::StorageError;
 use crate::index::{TimeEntry, TimeIndex};
 use crate::times::newest_known;
 
-/// The assumed maximum lead of a producer's clock: no record's timestamp exceeds the segment's last write time by more.
+/// How far a producer's clock is assumed to be ahead at most: no record's timestamp exceeds the segment's last write time by more
+/// than this.
 const CLOCKS_AHEAD_MS: i64 = 60_000;
 
 /// Cached timestamps of a segment, so that each is read from disk only once.
@@ -34,8 +35,8 @@ impl Segment {
         Ok(self.indexed_newest_ms()?.max(hidden.unwrap_or(i64::MIN)))
     }
 
-    /// Like `newest_ms`, but reliable for a comparison with `horizon_ms`: if the time index may omit batches that reach the
-    /// horizon, it is completed first.
+    /// Like `newest_ms`, but reliable for a comparison with `horizon_ms`: if the time index may omit a batch with a timestamp of
+    /// at least `horizon_ms`, the index is completed first.
     pub(crate) fn surely_newest_ms(&self, horizon_ms: i64) -> Result<i64, StorageError> {
         let knows_times = self.knows_times();
         let newest = self.newest_ms()?;

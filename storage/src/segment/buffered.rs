@@ -38,7 +38,8 @@ impl Segment {
         let Some(buffer) = self.buffer.get() else { return Ok(()) };
         buffer.write_with(|bytes, position| {
             let file = self.file_for_write().inspect_err(|error| {
-                // The segment file was removed externally, so acknowledged records could never move from the journal to it.
+                // The segment file was removed externally. Take the directory offline: the buffered records may be acknowledged,
+                // and can never be written to their segment.
                 if error.io_kind() == Some(ErrorKind::NotFound) && !self.is_gone() {
                     self.disk.check_place();
                     self.disk.take_offline(error);
@@ -113,8 +114,8 @@ impl Segment {
         found
     }
 
-    /// Adds the buffered batches to a small read that has reached the end of the file. Otherwise a follower would need a second
-    /// round whenever the buffer was written between two of its fetches.
+    /// Adds the buffered batches to a small read that has reached the end of the file. Otherwise, whenever the buffer was written
+    /// to the file between two fetches of a follower, the follower would need an extra fetch to catch up.
     fn continue_in_buffer(
         &self,
         found: FoundBatches,

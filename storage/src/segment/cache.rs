@@ -11,7 +11,7 @@ use super::{Mapped, MappedIndex, Segment, relative};
 use crate::disk::Map;
 use crate::index::{ceiling_by_offset_in, floor_by_offset_in};
 
-/// A map is large once its reads span this many bytes, and as many bytes were read after that.
+/// A map is due to be unmapped once its reads span this many bytes, and this many more bytes were then read through it.
 const LARGE_MAP: usize = 2 << 20;
 /// One page fault maps at least this many bytes of cached pages.
 const FAULT_AROUND: usize = 64 << 10;
@@ -22,15 +22,16 @@ const INDEX_GAP_MAX: usize = 8 << 20;
 
 /// Statistics of the reads through one memory map.
 pub(super) struct Usage {
-    /// The lowest and the highest position read. Consumers that read the same records again map no further pages.
+    /// The lowest and the highest position read. This range bounds the mapped pages, however often consumers read the same records.
     from: AtomicU32,
     to: AtomicU32,
-    /// The bytes read since `from` and `to` have been [`LARGE_MAP`] apart. Two distant readers alone map few pages.
+    /// The bytes read since `from` and `to` have been [`LARGE_MAP`] apart. The distance alone is not enough: two small reads that
+    /// are far apart map only a few pages.
     bytes: AtomicUsize,
     /// The index file was found in the page cache.
     is_index_cached: AtomicBool,
-    /// The end of the last range that was found in the page cache, and the clock period of that probe. A sequential reader then
-    /// needs only one probe for each read.
+    /// The end of the last range that was found in the page cache, and the 2-second period (`Disk::period`) of that probe. With
+    /// these, a sequential reader needs only one probe for each read.
     probed_end: AtomicU32,
     probed_period: AtomicU32,
 }
@@ -96,7 +97,8 @@ impl Segment {
         let (range, usage) = (self.range_of_read(&mapped, offset, max_bytes), &mapped.usage);
         let period = self.disk.period.load(Ordering::Relaxed);
         let probed_end = usage.probed_end.load(Ordering::Relaxed) as usize;
-        // Eviction takes the start of a range first, and the last probe has just found the start cached, so probe only the end.
+        // If this read continues the previous one, probe only the end of its range. The previous probe has just found the start
+        // cached, and the kernel evicts the start of a range before the rest.
         let continues =
             usage.probed_period.load(Ordering::Relaxed) == period && (range.start + 1..range.end).contains(&probed_end);
         let is_cached =

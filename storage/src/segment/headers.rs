@@ -41,8 +41,8 @@ impl Headers {
         copied.unwrap_or_else(|| &mapped.data[position..size])
     }
 
-    /// Copies the header at `position` from the file. `None` if `sendfile` keeps no descriptor of the file, or after a read
-    /// error, which the fallback to the map then reports.
+    /// Copies the header at `position` from the file, through the descriptor that the map keeps for `sendfile`. `None` if it
+    /// keeps none, or after a read error; the caller then reads through the map, which reports the error.
     fn copy(&mut self, mapped: &Mapped, position: usize, size: usize) -> Option<&[u8]> {
         if position < self.position || position + HEADER_LEN > self.position + self.window.len() {
             let file = mapped.map.kept_file()?;

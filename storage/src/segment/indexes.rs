@@ -164,8 +164,8 @@ impl Segment {
         Ok(())
     }
 
-    /// Marks the time index as complete, and drops the cached newest timestamp. That may be stale even if no batch is missing,
-    /// because the index's first use may have rebuilt it.
+    /// Marks the time index as complete, and drops the cached newest timestamp. The cached value may be stale even if the index
+    /// omitted no batch, because the validation at the index's first use may have rebuilt it.
     fn note_complete_times(&self) {
         let mut age = self.age.lock(); // `indexed_newest_ms` rechecks `knows_times` under this lock
         age.newest = None;
@@ -185,12 +185,12 @@ impl Segment {
             *known = scan.times;
             self.completed_in_memory.store(true, Ordering::Release);
         }
-        self.note_complete_times(); // under the time index's lock, because sealing may reset the flag
+        self.note_complete_times(); // while `times` is locked, so that this cannot undo `mark_sealed` clearing `knows_times`
         Ok(())
     }
 
-    /// The segment's largest timestamp, and the offset of its batch. The result may be too small if the true value is below
-    /// `least`.
+    /// The segment's largest timestamp, and the offset of its batch. The result is exact if that timestamp is at least `least`;
+    /// otherwise it may be too small, because the time index may omit batches.
     pub(crate) fn largest_time(&self, least: i64) -> Result<Option<TimeEntry>, StorageError> {
         let knows_times = self.knows_times();
         let largest = self.last_time_entry()?;

@@ -8,8 +8,9 @@ use super::{End, Headers, Mapped, Segment};
 use crate::error::StorageError;
 use crate::index::floor_by_offset_in;
 
-/// The leading batches of a read whose base offsets are confirmed. A read verifies only its first batch's base offset, so a batch
-/// that follows an offset gap and has no successor in order is left for the next read. Internal.
+/// The prefix of `batches` whose base offsets can be trusted. The CRC does not cover the base offset, and a read verifies it only
+/// for its first batch. So the prefix ends before the first batch that is out of order. Its last batch is also left for the next
+/// read if it follows an offset gap, because no successor confirms its offset. Internal to Jackdaw.
 #[must_use]
 pub fn confirmed_batches(batches: &[Batch]) -> &[Batch] {
     let in_order = |pair: &&[Batch]| pair[0].header().last_offset() < pair[1].header().base_offset();
@@ -21,8 +22,8 @@ pub fn confirmed_batches(batches: &[Batch]) -> &[Batch] {
 }
 
 impl Segment {
-    /// Verifies that `offset` is in a real gap. A read that starts at that offset's index entry cannot notice that the batch's
-    /// base offset is too low, so this checks the order from the previous entry on.
+    /// Verifies that no batch holds `offset` because of a real gap, and not because a batch's base offset is corrupt and too low.
+    /// A read that starts at that batch's index entry cannot notice this, so the order is checked from the previous entry on.
     #[cold]
     pub(super) fn check_gap(&self, offset: i64, end: End) -> Result<(), StorageError> {
         let headers = &mut Headers::new(0);

@@ -1,12 +1,12 @@
 //! Tracks which bytes of a segment file readers hold, so that a truncation knows whether it may shorten the file.
 //!
-//! A slice of the map can live as long as a slow connection. Reading it after its bytes were truncated would fail the map,
-//! or return the records that were appended in their place.
+//! A read returns a *slice* of the memory map, which lives until a possibly slow connection has sent it. Accessing a slice after
+//! its bytes were truncated would fault, or return the records that were appended in their place.
 //!
-//! Bytes that a reader holds never change or vanish, unless their map fails. Each slice registers its end, and truncation
-//! shortens a file in place only above all live slices, after the reads in flight; otherwise it copies the part that stays.
-//! Committed records that `sendfile` may have left in a socket count as held. Uncommitted ones go only to followers, which check
-//! each batch's CRC and leader epoch.
+//! So bytes that a reader holds never change or vanish, unless an IO error hits their map. Each slice registers its end position.
+//! A truncation waits for the reads in flight, and shortens the file in place only if no live slice extends past the new end;
+//! otherwise it copies the part that stays to a new file. Committed records that `sendfile` may have left in a socket count as
+//! held. Uncommitted ones go only to followers, which check each batch's CRC and leader epoch.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -122,7 +122,7 @@ impl Segment {
             if limit <= start {
                 return Ok(Some(FoundBatches { bytes: Bytes::new(), first_offset: offset, ..found }));
             }
-            // The limit is a batch boundary.
+            // The limit is a batch boundary, so the shortened slice still has whole batches.
             end = limit;
             found.bytes.truncate((end - start) as usize);
         }

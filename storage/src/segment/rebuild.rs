@@ -138,7 +138,8 @@ pub(super) fn store_indexes(
     times.mark();
     let has_txns = segment.has_txns();
     let write = || {
-        // The abort flag is written first: with an offset index and no flag, startup treats a missing `.txnindex` as empty.
+        // Write the `.aborts` flag first: if a segment has an offset index but no flag, startup takes a missing `.txnindex` to
+        // mean that nothing was aborted.
         if has_txns {
             segment.write_abort_flag()?;
         }

@@ -14,7 +14,7 @@ impl Segment {
     /// The offset and time indexes of the batches below `end`, the last of which begins at `last_position`.
     ///
     /// # Errors
-    /// The last batches, a few dozen times `interval` bytes, cannot be read or are corrupt.
+    /// The batches just below `end`, which are scanned (a few dozen times `interval` bytes), cannot be read or are corrupt.
     pub(crate) fn indexes_below(
         &self,
         end: End,
@@ -33,14 +33,16 @@ impl Segment {
         while let Some(last) = index.last().filter(|last| last.relative_offset >= relative_end) {
             index.drop_last(last.position);
         }
-        // A larger timestamp can only be in the batches since a time entry was last due. The two indexes may have been built
-        // separately, so this goes back far enough both in bytes and in entries.
+        // The time index gets an entry at least every `TIME_ENTRY_INTERVAL` offset index entries if the largest timestamp has
+        // grown. So only the batches of the last such interval can have a larger timestamp than its last entry. The two indexes
+        // may have been built separately, so go back by one interval in bytes, and then by one in entries.
         let span = interval.max(REBUILT_INTERVAL).saturating_mul(TIME_ENTRY_INTERVAL as u32);
         let mut place = index.floor_by_position(last_position.saturating_sub(span));
         for _ in 0..TIME_ENTRY_INTERVAL {
             place = index.floor_by_position(place.position.saturating_sub(1));
         }
-        // With a partial list of aborted transactions, the scan must show that the corruption is in the truncated part.
+        // If corruption has left the list of aborted transactions incomplete, scan from the start, to verify that all of the
+        // corruption is in the part that is truncated.
         let start = if self.has_partial_txns() {
             0
         } else {

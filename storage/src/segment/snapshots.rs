@@ -97,7 +97,8 @@ pub(crate) fn remove_snapshots_above(disk: &Disk, path: &Path, end: i64) -> Resu
 }
 
 /// Removes all snapshots except those at a segment's base offset and, after a clean shutdown, the newest. After a crash, the
-/// newest may predate a truncation: the crash may have undone its removal after the log grew past its offset again.
+/// newest may describe truncated records: a truncation removed it, the log grew past its offset again, and the crash undid the
+/// removal.
 pub(crate) fn remove_stray_snapshots(
     disk: &Disk,
     path: &Path,

@@ -1,5 +1,5 @@
-//! The last batches of an active segment, in memory. Fetches share them, and the journal copies them, so a small append
-//! needs no file call, and the file gets them later in one write. No IO.
+//! Keeps the last batches of an active segment in memory. Fetches and the journal read them from here, so a small append needs no
+//! system call, and the batches are written to the file later, in one write. No IO.
 //!
 //! # Invariants
 //!

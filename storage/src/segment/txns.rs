@@ -210,7 +210,7 @@ impl Segment {
     fn load_txns(&self, earlier: &[Arc<Segment>]) -> Result<Txns, StorageError> {
         let stored = self.disk.read_file(&self.path("txnindex"))?;
         if self.is_gone() {
-            return Err(self.gone_error()); // the name may belong to another segment by now
+            return Err(self.gone_error()); // the file just read may belong to the segment that replaced this one
         }
         if let Some(txns) = stored.and_then(|bytes| txns_between(&bytes, self.base, self.end().offset)) {
             return Ok(Txns::Stored(txns.len()));
