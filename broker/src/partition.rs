@@ -131,8 +131,9 @@ pub struct Partition {
     tier: LazyTierState,
     /// Offsets below this one must be synced before they are acknowledged, even with `write.caching=true`.
     sync_required_below: AtomicI64,
-    /// Set if the last append came from a coordinator or needed the whole ISR. The high watermark then waits for the leader's own
-    /// sync, because followers can sync the records before the writer registers a wait, and the writer may never register one.
+    /// Set if the last append came from a coordinator or waits for the ISR. The high watermark then waits for the leader's own sync
+    /// even if no acknowledgement wait is registered: followers can sync the records before the writer registers its wait, and
+    /// the writer may never register one.
     commits_after_sync: AtomicBool,
     /// On a follower: every assigned replica has the log below this offset, as the leader last reported.
     replicated_offset: AtomicI64,
@@ -140,7 +141,7 @@ pub struct Partition {
     copied: Mutex<Option<Box<resume::CopyState>>>,
     /// On a leader: the next check for lagging followers includes this partition.
     is_lag_watched: AtomicBool,
-    /// The leader epoch of the last handover; -1 if there was none.
+    /// The leader epoch in which the last handover (a planned change of leader) began; -1 if there was none.
     handover_epoch: AtomicI32,
     /// The offset after the last record that this process has acknowledged with acks=1. A truncation lowers it to the log end
     /// offset.
@@ -183,7 +184,7 @@ impl Partition {
         flusher: Arc<Flusher>,
         traffic: Arc<Traffic>,
     ) -> Arc<Partition> {
-        // After a crash, the unsynced end of the log may hold a marker.
+        // After a crash, the existing records may include an unsynced transaction marker, to which `write.caching` must not apply.
         let sync_required_below = if is_internal(&topic) { i64::MAX } else { log.log_end_offset() };
         Arc::new(Partition {
             commits_after_sync: AtomicBool::new(is_internal(&topic)),
@@ -275,7 +276,8 @@ impl Partition {
         }
     }
 
-    /// The verification ticket that a transactional batch needs to be appended: see [`Log::ticket`].
+    /// The ticket under which the coordinator must verify the transaction of `batch` before the append; `None` if that
+    /// transaction is already open in the log. See [`Log::ticket`].
     pub fn ticket(&self, batch: &Batch, is_first_of_epoch: bool, fresh: Ticket) -> Option<Ticket> {
         self.read_locked(|| self.on_log(|log| log.ticket(batch, is_first_of_epoch, fresh)))
     }
@@ -445,7 +447,8 @@ impl Partition {
             results.resize(first + batches.len(), Err(rejected));
             return role.epoch;
         }
-        // Without followers, consumers can read a record before it is synced, so it must survive a crash of the process.
+        // Without followers, consumers can read a record before it is synced. It is therefore written to the file at once, so
+        // that it survives a crash of the process.
         let buffering = match role.leading() {
             _ if !records.awaits_sync || self.settings.write_caching() => Buffering::Off,
             Some(_) => Buffering::Deferred,
@@ -453,7 +456,7 @@ impl Partition {
         };
         self.append_to(location, (role.epoch, buffering), records, gate, now_ms, results);
         drop(appending);
-        // If the log was moved or the epoch changed since they were loaded, nothing was appended.
+        // If the log was moved or the leader epoch changed since `location` and `role` were loaded, nothing was appended.
         let has_changed = matches!(
             results.get(first),
             Some(Err(AppendError::Storage(StorageError::Moved { .. }) | AppendError::Fenced { .. }))
@@ -510,7 +513,7 @@ impl Partition {
         role.epoch
     }
 
-    /// Only writes to the log: the caller has checked the role, and publishes the result.
+    /// Only writes to the log. The caller must check the role first, and afterwards advance the high watermark and wake fetches.
     pub(crate) fn append_to(
         &self,
         location: &LogLocation,

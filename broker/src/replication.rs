@@ -9,27 +9,26 @@
 //! The decisions of leaders and followers, and their roles, are in [`crate::partition`]; the leader's side of a fetch is
 //! `api/fetch.rs`.
 //!
-//! Followers fetch from leaders, with `num.replica.fetchers` fetchers for each leader and log directory, and as many for
-//! the replicas that are catching up, and for those of diskless topics.
-//! Pure state machines (`partition/leader.rs`, `partition/follower.rs`) make the decisions. A round touches only the partitions that
-//! the response names or that have reported a change (`replication/replicas.rs`), and waits only for the syncs of its own
-//! directory. A partition that is being truncated, or that waits for a slow disk, leaves the fetch session
-//! until that is done.
+//! Followers fetch from leaders, with `num.replica.fetchers` fetchers for each leader and log directory, and as many for the replicas
+//! that are catching up, and for those of diskless topics. Pure state machines (`partition/leader.rs`, `partition/follower.rs`) make the
+//! decisions. A *round* is one Fetch request and the handling of its response. It touches only the partitions that the response names or
+//! that have reported a change (`replication/replicas.rs`), and waits only for the syncs of its own directory. A partition that is being
+//! truncated, or that waits for a slow disk, leaves the fetch session until that is done.
 //!
 //! # The fault model
 //!
-//! A disk keeps the data that it has synced, or the loss is detectable (`docs/durability.md`). A new rule must name a fault
-//! inside that model.
-//! `tests/model` checks the first four of these six rules:
+//! The model assumes that a disk keeps the data that it has synced, or that the loss is detectable (`docs/durability.md`). Add a
+//! replication rule only for a fault that can occur under this assumption. `tests/model` checks the first four of these six rules:
 //!
 //! 1. A record is committed when the whole ISR has synced it, and the ISR has its minimum size (`partition/leader.rs`).
 //! 2. A replica stays eligible to lead, even across a crash, until a leader may have committed without it. A leader confirms a
-//!    smaller ISR before it uses it (`broker/core/src/metadata/eligibility.rs`).
-//! 3. Startup gives each log one verdict: intact, suspect or absent (`topics/verdict.rs`).
+//!    smaller ISR to the controller before it commits records with that ISR (`broker/core/src/metadata/eligibility.rs`).
+//! 3. Startup classifies each log as intact, suspect (it may have lost records) or absent (`topics/verdict.rs`).
 //! 4. Only the controller elects leaders: a running eligible replica at once, or else the best log when all replicas have
 //!    reported theirs. Any other election needs an operator or `unclean.leader.election.enable`
 //!    (`broker/core/src/controller/log_election.rs`).
-//! 5. Records are set aside before they are erased, and only a possible loss raises an alarm (`storage/src/discard.rs`).
+//! 5. Records that are truncated or removed with their log are first kept in a `*-discarded` directory, and only a possible loss
+//!    raises an alarm (`storage/src/discard.rs`).
 //! 6. A reassignment adds replicas before it removes any, and a working leader is replaced only when its successor has its
 //!    records (`control_plane/handover.rs`).
 //!
@@ -38,19 +37,19 @@
 //!
 //! # Invariants
 //!
-//! - A follower's fetch offset means that its disk has every record below it, unless it is below a high watermark that this leader
-//!   has sent, where it cannot commit a record or join the ISR. So acks=all, which waits for the leader's
-//!   own sync and for the fetch offsets of the ISR, covers all their disks, and a broker that restarts after a crash
-//!   still has every record that it acknowledged and stays eligible. With `write.caching=true`, or on another disk, it
-//!   leaves the ISR and the ELR.
-//! - A suspect replica is neither opened nor created while it is in the ISR or the ELR, or its previous broker epoch
-//!   could join them (`topics/verdict/suspects.rs`). Its registration removes it from both, even as their last member
-//!   (`broker/core/src/controller/registration/suspects.rs`).
+//! - A follower's fetch offset means that its disk has every record below that offset. The exception is a fetch offset below a
+//!   high watermark that this leader has sent: it can neither commit a record nor let the follower join the ISR. So acks=all,
+//!   which waits for the leader's own sync and for the fetch offsets of the ISR, covers all their disks, and a broker that
+//!   restarts after a crash still has every record that it acknowledged and stays eligible. If it ran with `write.caching=true`,
+//!   or restarts on another disk, it leaves the ISR and the ELR.
+//! - The log of a suspect replica is neither opened nor created while the replica is in the ISR or the ELR, or could still be
+//!   added to them under its previous broker epoch (`topics/verdict/suspects.rs`). The broker's registration removes the replica
+//!   from both, even as their last member (`broker/core/src/controller/registration/suspects.rs`).
 //! - No log is created while a stray log with the same topic id exists: the stray is restored as a suspect replica, or marked as
 //!   superseded (`topics/verdict/strays.rs`).
-//! - A request in a follower's session counts as a fetch of each idle partition in it, for the ISR and for confirming
-//!   the leadership (`partition/leader/session.rs`). A partition that is removed from the session, or fails, stops
-//!   counting before that request does.
+//! - A request in a follower's session counts as a fetch of each idle partition in it, for the ISR and for confirming the
+//!   leadership (`partition/leader/session.rs`). A partition that a request removes from the session, or that fails, is unlinked
+//!   from the session before that request is counted.
 //! - `write.caching=true` never applies to the internal topics, or to a log with an unsynced transaction marker
 //!   (`partition/ack_waiters.rs`).
 //! - Compaction removes a tombstone or marker only once every assigned replica has it, or `log.cleaner.replica.wait.ms`
@@ -59,15 +58,16 @@
 //!   that were compacted beyond that offset (`partition/removal/resume.rs`).
 //! - A log is truncated by leader epochs, never by the high watermark, and never to match a leader whose own log is
 //!   corrupt. A corrupt log is not in the ISR.
-//! - A replica is an eligible leader replica (ELR) if it has every acknowledged record. The smallest
-//!   `min.insync.replicas` that any leader uses decides this (`broker/core/src/metadata/election.rs`).
-//! - A partition gets its settings before its role. If one publication raises `min.insync.replicas` and makes a replica eligible,
-//!   the higher minimum thus applies before the smaller ISR does.
-//! - A truncation takes the lock that a flush holds throughout, so no sync that began before it counts for the records after it.
+//! - A replica is an eligible leader replica (ELR) if it has every acknowledged record. The controller decides this with the
+//!   smallest `min.insync.replicas` that any leader uses (`broker/core/src/metadata/election.rs`).
+//! - A partition gets its settings before its role. If one metadata update raises `min.insync.replicas` and moves a replica to
+//!   the ELR, the higher minimum thus applies before the smaller ISR does.
+//! - A truncation takes the lock that a flush holds throughout. So a sync that began before a truncation never marks records as
+//!   durable that were appended after the truncation.
 //! - A replica's report of its log for an election counts only in its broker epoch and leader epoch, and an unreported log is
 //!   never treated as empty.
-//! - A broker leads and coordinates nothing before its own registration is applied. A crash may have lost the end of a
-//!   log that it led, and it would write a second history in the same leader epoch.
+//! - A broker leads and coordinates nothing before its own registration is applied. A crash may have lost the end of a log that
+//!   it led, and it would then append different records at the same offsets in the same leader epoch.
 //! - A Fetch with a replica id is accepted only on the inter-broker listener, from a registered broker in its current
 //!   broker epoch (CVE-2018-1288).
 //! - A node opens no log, and sets none aside as a stray, before its metadata has caught up with the active

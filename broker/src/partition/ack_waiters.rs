@@ -77,7 +77,7 @@ impl Partition {
         }
     }
 
-    /// [`Partition::durable`] as one of the waits of a request, which reports its failure under `number`.
+    /// Like [`Partition::durable`], but adds the wait to a request's `acks`, where `number` identifies it if it fails.
     pub(crate) fn add_wait(self: &Arc<Self>, acks: &mut Acks, number: usize, offset: i64, epoch: i32) {
         if let Err(error) = self.wait_for(offset, epoch, || acks.add(number)) {
             acks.add(number).end(Err(error));
@@ -140,9 +140,9 @@ impl Partition {
         }
     }
 
-    /// The offset below which this replica may acknowledge records. `write.caching=true` lifts the limit, except in the
-    /// internal topics and while a transaction marker is unsynced: if a marker is lost, the producer's next marker decides
-    /// both transactions.
+    /// The offset below which this replica may acknowledge records: normally the synced offset. `write.caching=true` lifts the
+    /// limit, except in the internal topics and while a transaction marker is unsynced. If a marker were lost, the producer's
+    /// next marker would commit or abort the earlier transaction together with its own.
     pub(crate) fn on_disk(&self) -> i64 {
         self.on_disk_of(&self.log())
     }
@@ -153,8 +153,8 @@ impl Partition {
         if is_cached { i64::MAX } else { durable }
     }
 
-    /// The high watermark once the followers have reached `offset`. Consumers get a record of acks=all only after this leader has
-    /// synced it too, because it stays eligible through a power failure.
+    /// The high watermark once the followers have reached `offset`. Consumers get an acks=all record only after this leader has
+    /// synced it too, because this replica can be elected again after a power failure and must then still have the record.
     pub(super) fn limit_to_own_sync(self: &Arc<Self>, offset: i64) -> i64 {
         let on_disk = self.on_disk();
         let is_unsynced = |wait: &Wait| on_disk < wait.offset && wait.offset <= offset;
@@ -289,13 +289,13 @@ impl Partition {
         Ok(())
     }
 
-    /// Schedules a sync even if nothing is appended. Must be called for a log whose topic id is new on its disk.
+    /// Schedules a sync even if nothing is appended. Must be called for a log whose topic id is not yet stored durably on its disk.
     pub fn sync_soon(self: &Arc<Self>) {
         let ms = self.with_config(|config| config.flush_ms);
         let within = Duration::from_millis(u64::try_from(ms).unwrap_or(0)).min(limits::NEW_LOG_SYNC);
         let location = self.location.load_full();
-        // This flushes the log only if the journal cannot recreate it: after a power failure, such a log would seem to have lost
-        // data.
+        // The sync flushes the log's own files only if recovery could not recreate the log from the journal. Without that flush,
+        // such a log would seem to have lost data after a power failure.
         location.flusher.ask_within(self, &location, within);
         location.log.flush_in_background();
     }

@@ -75,7 +75,8 @@ impl Partition {
             .unwrap_or_else(|| off_worker(|| self.append_blocking(records, gate, now_ms, results)))
     }
 
-    /// Appends at once if that needs no wait, and otherwise through the queue of the log's directory. Must run on its own task.
+    /// Appends at once if that needs no wait, and otherwise through the queue of the log's directory. Must run on its own task,
+    /// not in a response future (see `DiskQueue`).
     pub(crate) async fn append_queued(self: &Arc<Self>, records: Records<'_>, results: &mut Results) -> i32 {
         self.append_gated(records, None, results).await
     }
@@ -98,7 +99,8 @@ impl Partition {
     /// Waits in the directory's append queue, then runs `append` off the request workers. Must run on its own task.
     pub(crate) async fn in_append_queue<T>(&self, records: Records<'_>, append: impl FnOnce() -> T) -> T {
         let location = self.location.load_full();
-        // One hung file takes only one of the directory's threads. Appends that sync run concurrently, to share their syncs.
+        // Queue one append for each log at a time, so that a hung file occupies only one of the directory's threads. Appends that
+        // sync for `flush.messages` skip this lock, so that they can share a sync.
         let _first = if self.will_flush(&location, records) { None } else { Some(location.queued.lock().await) };
         location.flusher.queue().append(append).await
     }

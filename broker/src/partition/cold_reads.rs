@@ -14,7 +14,7 @@ use crate::tiering::reads::TieredReads;
 /// The number of each directory's read threads that consumers cannot use, so that they do not delay replication.
 const RESERVED_FOR_FOLLOWERS: usize = 2;
 
-/// The permits of one log directory.
+/// The permits that limit the concurrent disk reads of one log directory.
 #[derive(Clone)]
 pub(crate) struct Permits {
     shared: Arc<Semaphore>,
@@ -48,7 +48,8 @@ impl Permits {
         let _ = self.spawn(permit, reader, work).await;
     }
 
-    /// Runs `work` even if the handle is dropped, so the thread holds the permit. The panic hook logs a panic.
+    /// Runs `work` on the blocking pool. Dropping the returned handle does not cancel it, so the thread itself holds the permit.
+    /// If `work` panics, the panic hook logs that.
     fn spawn(
         &self,
         permit: Option<OwnedSemaphorePermit>,
@@ -64,7 +65,7 @@ impl Permits {
     }
 }
 
-/// The permits of all log directories, and the reader of the object store.
+/// The state for reads that miss the page cache: the read permits of all log directories, and the reader of the object store.
 pub(crate) struct ColdReads {
     dirs: Vec<Permits>,
     /// The permits for work that belongs to no log directory.

@@ -22,7 +22,7 @@ pub(super) struct CommitSyncs {
     usual: Duration,
     /// When the last slow sync ended, and its duration.
     last_slow: (Duration, Duration),
-    /// When background work last ended a step, and its name.
+    /// When background work, such as a log move, last finished a step, and the name of that work.
     last_work: Option<(Duration, &'static str)>,
 }
 
@@ -56,8 +56,8 @@ impl CommitSyncs {
         self.last_work.filter(|(at, _)| *at >= since).map(|(_, work)| work)
     }
 
-    /// The commit delay since the last call, given the time for which appends have been blocked. `None` if no sync has completed
-    /// and nothing has been blocked for long.
+    /// How long this directory has delayed commits since the last call. `blocked_appends` is how long the running appends have
+    /// made no progress. `None` if no sync has completed, and no sync or append has been blocked for long.
     pub(super) fn sample(&mut self, now: Duration, blocked_appends: Duration) -> Option<Duration> {
         let blocked_syncs = if self.in_flight > 0 { now.saturating_sub(self.progressed_at) } else { Duration::ZERO };
         let if_long = |time: Duration| (time > TOLERANCE).then_some(time);

@@ -6,12 +6,12 @@
 //! # Where work runs
 //!
 //! - An append to a fast directory: on the request worker. Threads for each directory: about half of the workers.
-//! - An append after one that took 20 ms, to a log whose lock is held that long, or with a sync for `flush.messages`:
-//!   awaits a permit on its own task; its connection handles no request meanwhile (`api/produce/deferred.rs`). Threads
-//!   for each directory: 32; one for each log, except with `flush.messages`.
+//! - An append when an earlier one took 20 ms, when the log's lock has been held that long, or when `flush.messages` requires a
+//!   sync: awaits a permit on its own task; its connection handles no request meanwhile (`api/produce/deferred.rs`). Threads for
+//!   each directory: 32, of which one log uses only one, except with `flush.messages`.
 //! - Lookups by time, DeleteRecords, segment maintenance: await a permit. Threads for each directory: 8.
-//! - Markers, DescribeLogDirs, and requests to a coordinator whose append is slow: wait off the workers; further ones
-//!   get a retriable error. Threads for each directory: 32.
+//! - Transaction markers, DescribeLogDirs, and requests to a coordinator whose append is slow: block a thread off the workers.
+//!   Threads for each directory: 32. When all are in use, further requests get a retriable error.
 //!
 //! # Invariants
 //!
@@ -24,8 +24,8 @@
 //!   (`control_plane/health.rs`).
 //! - Roles change without a wait for the disk (`partition/role_change.rs`). An append that completes after its leader
 //!   stepped down is rejected.
-//! - The appends that a metadata change causes in coordinators run on a thread for each directory
-//!   (`coordinator/shards/background.rs`). The publisher waits at most 0.5 s for it, and not again until it has caught up.
+//! - The appends that a metadata change causes in coordinators run on a thread for each directory (`coordinator/shards/background.rs`).
+//!   The metadata publisher waits at most 0.5 s for that thread, and after a timeout does not wait again until the thread has caught up.
 //! - Heartbeats and the controller's liveness checks have their own runtime (`cluster/dedicated_runtime.rs`), and
 //!   heartbeats their own connection.
 //! - Log directories are opened, recovered and closed in parallel (`topics/log_dirs.rs`). Client ports are bound first,
@@ -45,22 +45,23 @@ const SLOW_APPEND_NS: u64 = limits::SLOW_APPEND.as_nanos() as u64;
 
 /// The blocking work of one log directory.
 ///
-/// Its async methods must run on a task that is always polled, not in a response future. A connection stops polling those
-/// while its client does not read, and would keep a permit that was assigned to it.
+/// Its async methods must run on a task that is always polled, not in a response future. A connection stops polling its response
+/// futures while its client does not read, so such a future would keep a permit that was assigned to it.
 pub(crate) struct DiskQueue {
     clock: Arc<Clock>,
     workers: Arc<Workers>,
-    /// The most appends that may run on workers at once. A race can exceed it, but never the limit of `workers`.
+    /// The most appends to this directory that may run on workers at once. A race can exceed this limit, but never the
+    /// runtime-wide limit in `workers`.
     inline_limit: usize,
     /// The appends that are running on workers.
     inline: AtomicUsize,
     /// When the latest append on a worker began, in nanoseconds of the monotonic clock.
     inline_began_ns: AtomicU64,
-    /// The appends that are running on other threads, and when the last of them ended or the first began.
+    /// The number of appends that are running off the workers, and when they last made progress: when one ended, or the first began.
     blocking: AtomicUsize,
     blocking_progress_ns: AtomicU64,
-    /// How many appends must still finish quickly before appends return to the workers; 0 while the directory is fast. It is
-    /// a count and not a time, so a disk that hangs stays slow.
+    /// How many appends must still finish quickly before appends return to the workers; 0 while the directory is fast. It is a
+    /// count and not a time, so that a hung disk, which finishes no append, remains marked as slow.
     slow_appends: AtomicU32,
     appends: Semaphore,
     /// Separate from `appends`, so that long lookups cannot delay producers.

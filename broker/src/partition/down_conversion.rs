@@ -1,5 +1,5 @@
-//! Converts the records of a round to message sets, for Fetch 0 to 3. It decompresses, compresses and may read from the
-//! disk, so it never runs on a request worker.
+//! Converts the batches that a fetch has read to message sets, for Fetch versions 0 to 3. The conversion decompresses, compresses
+//! and may read from the disk, so it never runs on a request worker.
 
 use bytes::Bytes;
 use jackdaw_broker_core::fetch::session::Params;
@@ -27,9 +27,9 @@ pub(crate) struct Format {
 }
 
 /// Replaces the batches of `round` with message sets of about `max_bytes` in total, serving the partitions from index `first` on.
-/// Returns whether a partition turned out to have no record for the client. Its fetch offset in `set` is then advanced, so that
-/// another round can wait for new records or download the next tiered ones. In the latter case, the round [leaves
-/// records](super::fetch_wait::Progress::leaves_records).
+/// Returns whether the batches of some partition had no record for the client. That partition's fetch offset in `set` is then
+/// advanced, so that another round of reads can wait for new records or download the next tiered ones. If a download is needed,
+/// this sets [`leaves_records`](super::fetch_wait::Progress::leaves_records).
 pub(crate) fn convert(set: &mut FetchSet, round: &mut Round, format: Format, max_bytes: usize, first: usize) -> bool {
     let (mut bytes, mut decompressed, mut has_messages, mut has_skipped) = (0, 0, false, false);
     round.progress.leaves_records = false;
@@ -72,8 +72,8 @@ pub(crate) fn convert(set: &mut FetchSet, round: &mut Round, format: Format, max
     has_skipped && !round.progress.is_urgent
 }
 
-/// Converts `batches`. An old client advances only by the offsets of messages, so this reads on past control batches and
-/// batches that compaction has emptied, until it finds a record, or reaches the bound of `read` or a tiered record.
+/// Converts `batches`. An old client advances only by the offsets of messages, so this continues to read past control batches and
+/// batches that compaction has emptied, until it finds a record, or reaches `read.bound` or an offset in tiered storage.
 fn fill(
     converter: &mut DownConverter,
     mut batches: Bytes,

@@ -1,10 +1,10 @@
 //! The partitions of a fetch session, or of a connection that fetches without one: resolved, authorized and registered
 //! once, and read only when they have changed.
 //!
-//! A partition is *idle* when the client has everything that it may read, and was sent the current offsets. It is not
-//! visited again until the client changes its parameters, the partition notifies its [`Watch`], or a metadata change
-//! revokes its authorization or removes it.
-//! Everything else stays pending: records, errors, redirects, cold, remote and throttled partitions.
+//! A partition is *idle* when the client has everything that it may read, and was sent the current offsets. It is not visited
+//! again until the client changes its parameters, the partition notifies its [`Watch`], or a metadata change revokes its
+//! authorization or removes it. Every other partition is *pending*: it has records, an error or a redirect to return, its records
+//! must be loaded from the disk or the object store, or it is throttled.
 
 use std::any::Any;
 use std::sync::atomic::Ordering;
@@ -62,7 +62,7 @@ pub(crate) struct Client {
     pub(crate) rack: Option<Arc<str>>,
 }
 
-/// Links a partition's leader state to a follower's session until it is dropped.
+/// While this value exists, each request of a follower's fetch session counts as a fetch of the partition.
 struct SessionLink {
     partition: Weak<Partition>,
     session: Arc<SessionActivity>,
@@ -79,7 +79,7 @@ impl Drop for SessionLink {
 /// The state of one partition in a set.
 #[derive(Default)]
 pub(crate) struct Member {
-    /// Set if the partition was resolved and authorized under the current metadata.
+    /// The fetch's registration with the partition. Set if the partition was resolved and authorized under the current metadata.
     watch: Option<Watch>,
     /// The error that the current request gets for this partition.
     failure: Option<Box<ReadFailure>>,
@@ -99,8 +99,8 @@ impl Member {
         session: &Arc<SessionActivity>,
     ) {
         let Some(partition) = self.watch.as_ref().and_then(Watch::partition) else { return };
-        // Setting this once per link is enough: a change of `is_degraded` replaces the member, and a new leader epoch starts with
-        // the flag cleared.
+        // The degraded flag need not be cleared while `link` exists: a change of `is_degraded` replaces this `Member`, and a new
+        // leader epoch starts with the flag cleared.
         if is_degraded || self.link.is_none() {
             partition.change_leader_state(|leader| leader.set_degraded(replica.0, is_degraded));
         }
@@ -174,7 +174,7 @@ pub(crate) struct FetchSet {
     /// The number of partition reads so far.
     pub(crate) reads: u64,
     waiter: Arc<FetchWaiter>,
-    /// The client that the partitions were resolved for, and the number of invalidations that were applied.
+    /// The client that the partitions were resolved for, and the value of `Invalidations::count` at that time.
     client: Option<Client>,
     invalidations: u64,
     activity: Arc<SessionActivity>,
@@ -209,8 +209,8 @@ impl FetchSet {
         &self.waiter
     }
 
-    /// Begins a request whose partitions were merged. `find` resolves and authorizes a partition, or returns an error code. It is
-    /// called for new, rejected and invalidated partitions, and for all if the client has changed.
+    /// Begins a request, after its partitions were merged into this set. `find` resolves and authorizes a partition, or returns
+    /// an error code. It is called for new, rejected and invalidated partitions, and for all if the client has changed.
     pub(crate) fn resolve<'a>(
         &mut self,
         client: &Client,
@@ -239,8 +239,8 @@ impl FetchSet {
             }
             match find(wanted) {
                 Ok(partition) if member.watch.as_ref().is_some_and(|watch| watch.is_of(partition)) => {
-                    // A change of the partition's role or ISR notifies the watch. A change of the preferred read replica does
-                    // not.
+                    // A consumer with a rack needs another read, because its preferred read replica may have changed. Unlike a
+                    // change of the partition's role or ISR, that does not notify the watch.
                     if client.rack.is_none() {
                         continue;
                     }
@@ -333,7 +333,8 @@ impl FetchSet {
                     Polled::Ready if read.records.len() < download::COPIED_BYTES && member.download.is_none() => {
                         held += read.records.len()
                     }
-                    // Not urgent: clients repeat a failed fetch at once, so the error waits for other records or the deadline.
+                    // Do not respond early for a failed download: clients repeat a failed fetch at once, so the error is returned
+                    // only with other records or at the deadline.
                     Polled::Failed { .. } => {
                         round.visits.push(Visit { slot, result: Err(ReadFailure::NotLocal), is_idle: false });
                         continue;
@@ -393,7 +394,8 @@ impl FetchSet {
         self.waiter.wait_for(0);
     }
 
-    /// Records that a round is sent to the client. For an incremental response, it removes the partitions that have nothing new.
+    /// Records that the client is sent the results in `round`. For an incremental response, it removes the partitions that have
+    /// nothing new from `round`.
     pub(crate) fn report(&mut self, round: &mut Round, is_incremental: bool) {
         self.lacks_history = false;
         let is_follower = self.client.as_ref().is_some_and(|client| client.follower.is_some());

@@ -11,7 +11,7 @@ use super::FetchWaiter;
 /// How long past its deadline a consumer's fetch waits for the disk, instead of responding without records.
 const COLD_READ_GRACE: Duration = Duration::from_secs(5);
 
-/// What one round of reads found.
+/// What a fetch found in one round of reads, that is, one pass over its pending partitions.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Progress {
     /// Bytes of records.
@@ -24,8 +24,8 @@ pub(crate) struct Progress {
     /// A consumer's records are being loaded or downloaded, so its fetch may wait past the deadline. A follower's fetch never
     /// does, because the follower would report its leader as unresponsive.
     pub(super) awaits_disk: bool,
-    /// How long to wait for records before responding to a follower with only the high watermark. Set if the high watermark that
-    /// the follower knows is below the end of some log, so that it has advanced or soon will.
+    /// How long to wait for records before responding to a follower with only the high watermark. Set if the follower's last known high
+    /// watermark of some partition is below the log end offset, because the high watermark has then advanced or soon will.
     pub(super) high_watermark_pause: Option<Duration>,
     /// A response would give a follower a newer high watermark.
     pub(super) has_high_watermark: bool,
@@ -36,7 +36,7 @@ pub(crate) struct Progress {
 pub(crate) enum Wakeup {
     /// The request has arrived, or one of its partitions has changed.
     Change,
-    /// The high watermark pause has ended without new records, so a follower may get a response with only the high watermark.
+    /// `Progress::high_watermark_pause` has passed without new records, so a follower may get a response with only the high watermark.
     Pause,
     /// The request's maximum wait time has passed.
     Deadline,

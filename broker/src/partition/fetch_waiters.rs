@@ -25,7 +25,7 @@ const UNLISTED: usize = usize::MAX;
 pub struct FetchWaiter {
     missing: AtomicI64,
     signal: Arc<Signal>,
-    /// The slots of the partitions that have changed.
+    /// The ready list: the partitions that have changed, by their slots (indexes) in the fetch's `FetchSet`.
     ready: Mutex<Vec<usize>>,
     /// The fetch is a follower's, and waits for the uploads of diskless partitions.
     pub(super) accepts_pointers: AtomicBool,
@@ -96,7 +96,7 @@ pub enum Reader {
     Replica,
 }
 
-/// One partition of one waiter. The atomics change only under the lock of the partition's list.
+/// The registration of one fetch with one partition. The atomics change only under the lock of the partition's `FetchWaiters`.
 struct Registration {
     waiter: Arc<FetchWaiter>,
     slot: usize,
@@ -112,8 +112,8 @@ impl Registration {
 
 /// The fetches of one kind that are registered with one partition.
 ///
-/// Notifying and arming take the same lock, so either the read that follows the arming sees a change, or the
-/// notification sees the fetch.
+/// A notification and [`Watch::rearm`] take the same lock. So no change is missed: either the read after `rearm` sees it, or its
+/// notification reaches the fetch.
 #[derive(Default)]
 pub(super) struct FetchWaiters(Mutex<WaiterList>);
 

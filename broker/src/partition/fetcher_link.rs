@@ -19,7 +19,7 @@ pub(crate) type Rechecks = Mutex<HashSet<(Uuid, i32)>>;
 /// Failed syncs, by topic id and partition index.
 type SyncErrors = Vec<((Uuid, i32), StorageError)>;
 
-/// One partition's side of the link.
+/// The state that a follower replica keeps to notify its fetcher of changes and of completed syncs.
 #[derive(Default)]
 pub(super) struct FetcherLink {
     rechecks: Weak<Rechecks>,

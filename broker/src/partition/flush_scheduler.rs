@@ -13,7 +13,7 @@ pub(super) enum SyncJob {
     /// Syncs all waiting logs through the journal. Only one such job runs at a time, so logs that are queued meanwhile share the
     /// next sync.
     Journal,
-    /// Flushes the logs that the journal could not take. They are divided among the free threads.
+    /// Syncs the files of each log that could not be synced through the journal. These logs are divided among the free threads.
     Flush,
 }
 

@@ -1,9 +1,9 @@
 //! Group commit: the sync threads, which are the only link between async tasks and the disk's syncs.
 //!
-//! Each log directory has a few threads. One thread at a time writes all waiting logs to the journal, with one sync. The other
-//! threads flush the logs that the journal could not take, each log on one thread only. The next sync of a log starts as soon as
-//! the last one has ended, and covers everything that was appended meanwhile. The only timer is that of `flush.ms`.
-//! `flush_scheduler` selects each thread's job.
+//! Each log directory has a few threads. One thread at a time writes the new records of all waiting logs to the directory's journal, and
+//! makes them durable with one sync. The other threads *flush* the logs that could not be synced that way: they sync those logs' own
+//! files, each log on one thread only. The next sync of a log starts as soon as the last one has ended, and covers everything that was
+//! appended meanwhile. The only timer is that of `flush.ms`. `flush_scheduler` selects each thread's job.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -99,7 +99,7 @@ impl Flusher {
         space.filter(|_| self.is_available())
     }
 
-    /// Measures the disk space, which may block. Discarded records count as free if they are evicted when space is needed.
+    /// Measures the disk space, which may block. Discarded records that are kept only until their space is needed count as free space.
     pub(crate) fn measure_space(&self) {
         let discarded = self.dir.discarded_bytes(|kept| kept.yields_space());
         let space = |(capacity, usable): (u64, u64)| Space {
@@ -163,13 +163,13 @@ impl Flusher {
         self.dir.is_online() && !self.is_hung()
     }
 
-    /// A health sample of the directory for the time since the last call. `is_outrun` is called only if commits were delayed.
-    /// Takes no lock that is held during IO.
+    /// A health sample of the directory for the time since the last call. `is_outrun` returns whether producers write faster than
+    /// the followers replicate, and is called only if commits were delayed. Takes no lock that is held during IO.
     pub(crate) fn sample(&self, scheduling: Duration, is_outrun: impl FnOnce() -> bool) -> Sample {
         let now = self.clock.monotonic();
         let disk = self.commit_syncs.lock().sample(now, self.queue.blocked_appends());
-        // A consumer's reads of old records cannot yield to commits as background work does, because the kernel's readahead fills
-        // the disk's queue.
+        // Slow commits during a consumer's disk reads count as overload. Unlike background work, those reads cannot pause for
+        // commits, because the kernel's readahead fills the disk's queue.
         let has_backfill = self.consumer_read_at.lock().is_some_and(|at| now < at + SILENCE);
         Sample {
             disk,
@@ -180,8 +180,8 @@ impl Flusher {
         }
     }
 
-    /// How long background `work`, such as "a move", must pause because of slow commits after `since`, the end of its last pause.
-    /// Sets `since` to the end of the new pause.
+    /// How long background work must pause because commits were slow after `since`, the end of its last pause. `work` names the
+    /// work, such as "a move". Sets `since` to the end of the new pause.
     pub(crate) fn pause_for_commits(&self, work: &'static str, since: &mut Duration) -> Duration {
         let now = self.clock.monotonic();
         let pause = self.commit_syncs.lock().pause_for(work, *since, now);
@@ -199,7 +199,7 @@ impl Flusher {
         self.commit_syncs.lock().background_work_since(since)
     }
 
-    /// Whether the directory is degraded: it alone has delayed commits, so its replicas stay out of the ISRs.
+    /// Whether the directory is degraded: it has delayed commits while other replicas did not, so its replicas stay out of the ISRs.
     pub(crate) fn is_degraded(&self) -> bool {
         self.is_degraded.load(Ordering::Relaxed)
     }

@@ -79,7 +79,8 @@ pub fn judge(answer: &Answer, log: &impl EndOfLog, same: i64) -> NextStep {
         (None, None) => log.end(),
     };
     if end <= answer.log_start && log.start().max(same) < answer.log_start {
-        // The leader has deleted all records that the follower would keep, and the epochs that could show whether they match.
+        // The leader has deleted all records that the follower would keep, together with their leader epochs, so the follower
+        // cannot verify that its records match the leader's.
         return NextStep::RestartAt(answer.log_start);
     }
     if answer.diverging.is_some() { NextStep::Truncate(end) } else { NextStep::Append }
@@ -97,9 +98,9 @@ pub fn truncation_point((epoch, leader_end): (i32, i64), log: &impl EndOfLog) ->
     .min(log.end())
 }
 
-/// The reason to record for discarding the diverged tail from `offset`. It is `Displaced` if the tail was written before an
-/// election that may have lost records, which followed the leader epoch `last_uncertain`. A tail that begins below the high
-/// watermark is always `Diverged`, and counts as an incident.
+/// The reason to record for discarding the diverged tail from `offset`. `last_uncertain` is the leader epoch before the last
+/// election that may have lost records. A tail that begins in that epoch or earlier is `Displaced`, unless it begins below the
+/// high watermark. Any other tail is `Diverged`, and counts as an incident.
 pub(crate) fn divergence_reason(log: &Log, offset: i64, last_uncertain: Option<i32>) -> Reason {
     let is_displaced =
         offset >= log.high_watermark() && last_uncertain.is_some() && log.epoch_at(offset) <= last_uncertain;

@@ -1,6 +1,6 @@
-//! The leader's side of a handover: a write with acks=1 waits for the ISR, like one with acks=all. So the followers need only
-//! reach the offset at which the handover began. No write is rejected before the leader has changed, because
-//! a producer would use up its retries on a leader that all metadata still names.
+//! The leader's side of a handover, which is a planned change of leader. During a handover, a write with acks=1 waits for the ISR, like
+//! one with acks=all. So the followers need only reach the offset at which the handover began. No write is rejected before the leader has
+//! changed, because the producer's metadata would still name this broker, and the producer would use up its retries here.
 
 use std::sync::atomic::Ordering;
 
@@ -8,8 +8,8 @@ use super::Partition;
 use super::leader::HandoverState;
 
 impl Partition {
-    /// Begins or prolongs a handover, which lasts until the leader changes or it expires. It is complete at once if this broker
-    /// does not lead, if no replica could take over, or if acks=1 always waits for the ISR.
+    /// Begins or prolongs a handover, which lasts until it expires or the leader changes. It is complete at once if this broker
+    /// does not lead, if no replica could take over, or if the topic is diskless, where acks=1 always waits for the ISR.
     pub(crate) fn hand_over(&self) -> HandoverState {
         let role = self.role.load();
         let Some(leading) = role.leading().filter(|_| !self.is_diskless()) else { return HandoverState::Complete };

@@ -1,4 +1,4 @@
-//! The partitions that [fetch sets](super::fetch_set) must resolve again after changes of the metadata. Pure.
+//! The partitions that [fetch sets](super::fetch_set) must resolve again after changes of the metadata. No I/O.
 
 use std::sync::Arc;
 
@@ -43,7 +43,8 @@ impl Invalidations {
         self.latest.clear();
     }
 
-    /// The invalidations after the first `count`; none if they are more than `limit`, or may concern any partition.
+    /// The invalidations after the first `count`. `None` if the caller must resolve all partitions again: there are more than
+    /// `limit`, some are no longer kept, or all partitions were invalidated.
     pub(crate) fn since(&self, count: u64, limit: usize) -> Option<impl Iterator<Item = &Invalidated>> {
         // `count` may exceed `self.count`, because a request may use an older topic registry than the previous request did.
         let missed = usize::try_from(self.count.checked_sub(count)?).ok()?;

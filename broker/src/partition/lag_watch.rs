@@ -37,7 +37,7 @@ impl View {
         watched.iter().filter_map(|partition| partition.upgrade()).filter(|partition| !partition.is_settled()).collect()
     }
 
-    /// Whether the producers of a partition in this directory outrun all of its followers.
+    /// Whether producers write to some partition in `directory` faster than any of its in-sync followers replicates it.
     pub(crate) fn is_outrun(&self, directory: &Arc<Flusher>) -> bool {
         let (watched, now) = (self.lag_watched.lock().clone(), self.now());
         watched.iter().filter_map(|partition| partition.upgrade()).any(|partition| {
@@ -47,8 +47,8 @@ impl View {
         })
     }
 
-    /// Proposes ISR changes for the partitions that have changed since the last call, or that were not settled then. Returns
-    /// how many it visited.
+    /// Proposes ISR changes for the partitions that have changed since the last call, or that then had a follower behind or
+    /// outside the ISR. Returns how many partitions it visited.
     pub(crate) fn check_lags(&self) -> usize {
         let watched = std::mem::take(&mut *self.lag_watched.lock());
         for partition in watched.iter().filter_map(|partition| partition.upgrade()) {

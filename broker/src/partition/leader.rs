@@ -8,11 +8,12 @@
 //! high watermark, the union of the old and the new ISR (the "maximal ISR" of KIP-497); for `min.insync.replicas`, the committed
 //! ISR.
 //!
-//! A follower joins only if it has reached the last computed high watermark, even one that is not in effect yet, and the start of
-//! this leader epoch, which covers what an earlier leader computed.
+//! A follower joins the ISR only if it has reached two offsets: the last computed high watermark, even if that is not applied to
+//! the log yet, and the start of this leader epoch, which is at or above any high watermark that an earlier leader computed.
 //!
-//! A replica that the controller has removed is still eligible. So the leader first *confirms* the smaller ISR, with a proposal
-//! that need not change it, and commits nothing until then.
+//! A replica that the controller has removed from the ISR can still be elected, as an eligible leader replica (ELR). So the
+//! leader commits nothing without that replica until it has *confirmed* the smaller ISR to the controller, with a proposal that
+//! may leave the ISR unchanged.
 
 mod handover;
 mod session;
@@ -78,10 +79,10 @@ pub struct Follower {
     fetched_before: Duration,
     /// The id of the fetch session that the last fetch continued, if any.
     session: Option<i32>,
-    /// The request times of the session that repeats the follower's last fetch. They count as if each request had named this
-    /// partition.
+    /// The request times of the follower's fetch session. Each request of the session counts as a repetition of the last fetch,
+    /// even if it does not name this partition.
     activity: Option<Arc<SessionActivity>>,
-    /// The latest time at which the follower is known to have followed this leader.
+    /// The latest time at which the follower is known to have regarded this broker as the leader.
     followed_at: Duration,
     /// The leader's log end offset at the follower's last fetch.
     leader_end_then: i64,
@@ -98,8 +99,8 @@ pub struct Follower {
     /// When the follower last made progress, if it is copying the log: it was empty or below the removal offset in this leader
     /// epoch, and has not caught up yet.
     copied_at: Option<Duration>,
-    /// The follower's log end offset when its copy began, if its log was not empty then. In that case, only the follower knows
-    /// whether it may keep its log.
+    /// The follower's log end offset when it began to copy the log (see `copied_at`), if its log was not empty then. In that
+    /// case, only the follower knows whether its earlier records are still valid after compaction (`removal/resume.rs`).
     resumed_from: Option<i64>,
     allowance: Allowance,
 }
@@ -140,7 +141,8 @@ impl Follower {
             Some(end) if offset == end && self.copied_at.is_some() => self.copied_at,
             _ if is_empty => Some(now),
             Some(end) if offset > end => self.copied_at.map(|_| now),
-            // If the follower has lost records, compaction may already have passed its new log end offset.
+            // The fetch offset went backwards, or no copy is in progress. A follower that has lost records no longer counts as
+            // copying, because compaction may already have passed its new log end offset.
             _ => None,
         };
     }
@@ -171,7 +173,7 @@ impl Follower {
         self.stands_since.max(self.requested_at).unwrap_or_default()
     }
 
-    /// Keeps the session's times so far, and ignores its later requests.
+    /// Unlinks the follower from its fetch session: keeps the request times so far, and ignores the session's later requests.
     fn leave_session(&mut self) {
         (self.caught_up_at, self.followed_at) = (self.caught_up_at(), self.followed_at());
         self.activity = None;
@@ -246,7 +248,7 @@ pub struct Leader {
     partition_epoch: i32,
     followers: Vec<Follower>,
     isr: Vec<i32>,
-    /// The metadata has an ELR or a last known ELR, and no proposal was committed since.
+    /// This leader must still confirm the ISR: the metadata has an ELR or a last known ELR, and no proposal was committed since.
     is_unconfirmed: bool,
     proposed: Option<Proposal>,
     proposals: u64,
@@ -310,12 +312,14 @@ impl Leader {
         self.stall_max = stall_max;
     }
 
-    /// The state of a diskless partition. Followers get the records of earlier epochs directly, so a failover waits for no upload.
+    /// Which records of a diskless partition are withheld from followers until their upload. Records of earlier leader epochs are
+    /// never withheld, so a failover waits for no upload.
     pub(crate) fn windows(&mut self) -> &mut Windows {
         self.windows.get_or_insert_with(|| Box::new(Windows::new(self.epoch_start)))
     }
 
-    /// The offset that a follower can have reached in a log that ends at `end`: it does not lag by what awaits an upload.
+    /// The highest offset that a follower can have reached in a log that ends at `end`. Diskless records that are withheld until
+    /// their upload do not count as lag.
     fn available_end(&self, end: i64, now: Duration) -> i64 {
         self.windows.as_ref().map_or(end, |windows| end.min(windows.first_withheld(self.committed, now)))
     }
@@ -362,7 +366,7 @@ impl Leader {
         self.isr.len() >= min_isr
     }
 
-    /// Whether only the confirmation of the ISR keeps the high watermark from advancing.
+    /// Whether the high watermark is blocked only because this leader has not yet confirmed the ISR to the controller.
     pub(super) fn awaits_confirmation(&self, min_isr: usize) -> bool {
         self.is_unconfirmed && self.has_min_isr(min_isr)
     }
@@ -372,7 +376,8 @@ impl Leader {
         self.committed
     }
 
-    /// Whether a follower in the maximal ISR has followed this leader since `then`, or the maximal ISR has no followers.
+    /// Whether a follower in the maximal ISR has regarded this broker as the leader at `then` or later, or the maximal ISR has no
+    /// followers.
     #[must_use]
     pub fn is_followed_since(&self, then: Duration) -> bool {
         let mut others = self.followers.iter().filter(|follower| self.counts(follower.id)).peekable();
@@ -380,7 +385,8 @@ impl Leader {
             || others.any(|follower| follower.followed_at() >= then && !follower.followed_at().is_zero())
     }
 
-    /// The log of a mirror now ends at `end`. A follower that had more counts again once it has truncated its log and fetched.
+    /// Records that the leader's log of a mirror topic was truncated to `end`. The offset of a follower beyond `end` is unknown
+    /// until that follower has truncated its log and fetched again.
     pub(crate) fn truncated_to(&mut self, end: i64) {
         self.epoch_start = self.epoch_start.min(end);
         self.committed = self.committed.min(end);
@@ -450,8 +456,8 @@ impl Leader {
     }
 
     /// Records the session of the follower's latest fetch. A fetch that continues a session proves that the follower received the
-    /// previous response, so it still followed when the previous fetch arrived. The arrival time of the latest fetch proves
-    /// nothing: a process that was paused finds old requests.
+    /// previous response, so it still regarded this broker as the leader when the previous fetch arrived. The arrival time of the
+    /// latest fetch proves nothing: if this process was paused, the request may have waited in the socket for a long time.
     pub fn went_on(&mut self, id: i32, session: Option<i32>) {
         let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id) else { return };
         if session.is_some() && follower.session == session {
@@ -585,8 +591,8 @@ impl Leader {
         follower.resumed_from
     }
 
-    /// Whether a follower keeps its log although it ends below the removal offset: it began empty, so that it has
-    /// missed nothing, or it is in the ISR, so that it may be elected at any moment.
+    /// Whether a follower may keep its log although it ends below the removal offset. It may if it began to copy with an empty
+    /// log, and so has missed no tombstone or marker, or if it is in the ISR, and so may be elected at any moment.
     pub(super) fn may_continue(&self, id: i32) -> bool {
         let began_empty = |follower: &Follower| follower.copied_at.is_some() && follower.resumed_from.is_none();
         self.counts(id) || self.followers.iter().any(|follower| follower.id == id && began_empty(follower))
@@ -620,8 +626,8 @@ impl Leader {
         // A proposal either expands or shrinks the ISR. Expansion comes first, because it does not depend on a timeout.
         let removed: Vec<i32> =
             if added.is_empty() { self.followers.iter().filter(out).map(|f| f.id).collect() } else { Vec::new() };
-        // Below `min.insync.replicas` the high watermark stops, so without this a removed follower would rejoin and leave in an
-        // endless cycle.
+        // A removed follower must make progress before it rejoins. Below `min.insync.replicas` the high watermark stops, so the
+        // follower would otherwise still have all committed records, and would rejoin and leave in an endless cycle.
         self.set_stuck(&removed);
         self.propose_change(around, added, removed)
     }
@@ -632,7 +638,7 @@ impl Leader {
         self.has_successor() && self.followers.iter().filter(|f| self.counts(f.id)).all(is_outrun)
     }
 
-    /// `last_request` returns when the last request of a broker arrived.
+    /// Records when each follower's broker last sent a request, which `last_request` returns for a broker id.
     pub(super) fn note_requests(&mut self, last_request: impl Fn(i32) -> Option<Duration>) {
         for follower in &mut self.followers {
             follower.requested_at = last_request(follower.id);
@@ -759,7 +765,8 @@ impl Leader {
         true
     }
 
-    /// Must follow [`Leader::new`] and [`Leader::learned`], before the high watermark is computed. Internal to Jackdaw.
+    /// Notes whether the partition has an ELR or a last known ELR, in which case this leader must confirm the ISR. Must be called
+    /// after [`Leader::new`] and [`Leader::learned`], before the high watermark is computed. Internal to Jackdaw.
     #[doc(hidden)]
     pub fn learn_elr(&mut self, image: &PartitionImage) {
         if image.partition_epoch == self.partition_epoch {

@@ -1,9 +1,9 @@
-//! The broker's state for batches of producers that their log does not know: which batches it has postponed, and how many
-//! more producers fit into memory. `api/produce/first_batch.rs` decides with it.
+//! The broker's state for batches from producers that are unknown to the log: which of these batches the broker has postponed,
+//! and how many more producers fit into memory. `api/produce/first_batch.rs` uses this state to decide whether to admit a batch.
 //!
-//! When active producers fill seven eighths of the limit, two reserves of a sixteenth each remain: one for logs with few
-//! producers, and one for principals with few. Logs do not store principals, so a principal's number is an estimate: its
-//! admissions to each topic, scaled down to the producers that are still active there.
+//! When active producers fill seven eighths of `producer.state.max.bytes`, two reserves of a sixteenth each remain: one for logs
+//! with few producers, and one for principals with few producers. Logs do not store principals, so a principal's producer count
+//! is an estimate: the producers admitted for it to each topic, scaled down to the producers that are still active in that topic.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

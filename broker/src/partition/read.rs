@@ -220,7 +220,8 @@ impl Partition {
         if read.is_redirect() {
             return Ok(());
         }
-        // A new leader may have more records, and an empty response would keep the consumer on this isolated broker.
+        // This broker reaches no other node, so a new leader may have more records. Return an error, because an empty response
+        // would keep the consumer on this broker.
         if consumer.is_isolated && offset >= read.bound && self.is_cut_off() {
             return Err(NotServed::NotLeader { leader: -1, epoch: self.leader_epoch() }.into());
         }
@@ -260,9 +261,10 @@ impl Partition {
         })
     }
 
-    /// The log start offset, if a follower outside of the ISR has an empty log that starts above it. The follower may have
-    /// skipped to a log start of the source that this log never had, and it has no leader epoch that would show that. It must
-    /// not join the ISR without the records in between. Topics that were never mirrored have much lower leader epochs.
+    /// This log's start offset, if a follower outside the ISR has an empty log that starts above it. In a mirror topic, the
+    /// follower may have skipped to a log start offset of the source cluster that this log never had, and an empty log has no
+    /// leader epoch that would reveal the divergence. The follower must not join the ISR without the records in between. Topics
+    /// that were never mirrored are excluded by their leader epochs, which are far below `EPOCH_MARGIN`.
     fn restart_of_empty_follower(&self, replica: i32, params: &Params) -> Option<i64> {
         let is_empty = params.last_fetched_epoch < 0 && params.log_start_offset >= params.fetch_offset;
         if !is_empty || self.leader_epoch() < EPOCH_MARGIN {
@@ -272,7 +274,8 @@ impl Partition {
         (params.fetch_offset > start && !self.with_leader(|leader| leader.counts(replica))?).then_some(start)
     }
 
-    /// Gives a remote read the local records from `offset` on, after a gap that compaction once left at the tiered end.
+    /// Fills `read` with the local records from `offset` on. This is for a read from tiered storage that found no records,
+    /// because compaction had removed those at the end of the tiered range.
     pub(crate) fn read_after_gap(&self, offset: i64, limit: Limit, read: &mut PartitionRead) -> Option<()> {
         let log = self.log();
         log.check_readable().ok()?;
@@ -401,8 +404,8 @@ impl Partition {
         }
     }
 
-    /// Loads what a read needs into the page cache: index, batch headers, records and transaction indexes. It blocks on the
-    /// disk. Errors are ignored: a read error takes the directory offline, and the read for the response repeats the others.
+    /// Loads what a read needs into the page cache: index, batch headers, records and transaction indexes. It blocks on the disk.
+    /// Errors are ignored: an I/O error takes the directory offline, and any other error recurs when the response is read.
     pub(crate) fn load_records(&self, offset: i64, max_bytes: usize, bound: i64, read_committed: bool) {
         let log = Arc::clone(&self.log());
         let Ok(slice) = log.read(offset, max_bytes, true, bound) else { return };

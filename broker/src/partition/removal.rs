@@ -1,12 +1,13 @@
 //! Coordinates compaction between replicas, so that none misses a tombstone or a transaction marker.
 //!
-//! Every replica compacts its own log. It removes an expired tombstone or marker once every assigned replica has it: the
-//! leader knows that offset from fetches, and sends it to its followers. For a replica that lacks it, removal is delayed
-//! by a bounded time. None of this is stored: an unknown offset only delays removal.
+//! Every replica compacts its own log. It removes an expired tombstone or marker once every assigned replica has it. The leader
+//! learns from fetches the offset that all replicas have reached, and sends it to its followers. A replica that lacks the record
+//! delays its removal only for a bounded time. That offset is not stored: while it is unknown, removal is only delayed.
 //!
-//! Each log does store its [removal offset](jackdaw_storage::Log::removal_offset). A follower whose log ends below that of
-//! its leader has to start over, unless it has copied its whole log from this leader in this leader epoch, or knows that its
-//! copy lacks nothing ([`resume`]). The leader removes nothing ahead of such a copy while it makes progress.
+//! Each log does store its [removal offset](jackdaw_storage::Log::removal_offset), below which compaction may have removed tombstones and
+//! markers. A follower whose log ends below its leader's removal offset has to *start over*: it discards its log and copies the leader's
+//! again. It need not if it has copied its whole log from this leader in this leader epoch, or knows that its copy lacks nothing
+//! ([`resume`]). While such a copy makes progress, the leader removes no tombstone or marker that the follower has not fetched yet.
 
 pub(crate) mod resume;
 
@@ -19,7 +20,8 @@ use super::Partition;
 use super::leader::Leader;
 use resume::{CopyState, Resume, Source, latest_epochs};
 
-/// A copy may pause for this long, as when its broker restarts, however short the configured wait is.
+/// A follower that is copying the log may make no progress for this long, for example during a restart, before the leader stops
+/// keeping tombstones and markers for it. This applies however short `log.cleaner.replica.wait.ms` is.
 const MIN_COPY_PAUSE: Duration = Duration::from_secs(600);
 
 /// Which expired tombstones and markers one round of compaction may remove from a replicated log.
@@ -92,9 +94,9 @@ impl Partition {
         (fetch_offset < removal_offset).then_some(BehindRemoval { removal_offset, must_start_over: !may_continue })
     }
 
-    /// On the leader: describes its log for a follower that fetches below the cleaned offset; otherwise `None`. Must be called
-    /// before the records are read. If the follower is below the removal offset, compaction then keeps the records that it still
-    /// needs, in case it continues its copy.
+    /// On the leader: describes the compaction state of this log for a follower that fetches below the cleaned offset; otherwise
+    /// `None`. Must be called before the records are read. If the follower is below the removal offset, compaction from now on
+    /// keeps the tombstones and markers that the follower has not fetched, in case the follower continues its copy.
     #[cold]
     pub(crate) fn copy_source(&self, replica: i32, params: &Params) -> Option<Box<Source>> {
         let (log, offset) = (self.log(), params.fetch_offset);

@@ -58,10 +58,10 @@ pub enum NotServed {
 pub(super) struct Role {
     pub(super) epoch: i32,
     pub(super) leader: i32,
-    /// This broker has led in all epochs from this one on.
+    /// The leader epoch since which this broker has been the leader without interruption.
     pub(super) leading_since: i32,
     pub(super) kind: Kind,
-    /// The log was busy when the last role ended, so the replica does not follow `leader` yet.
+    /// A write or truncation was in flight when the last role ended, so the replica does not follow `leader` yet.
     pub(super) is_suspended: bool,
 }
 
@@ -137,9 +137,9 @@ impl Partition {
         self.change_role(self.changing_role.lock(), view, image, leader, Duration::MAX).unwrap_or(RoleTask::Wait)
     }
 
-    /// [`Partition::update_role`] under its lock. A new leader whose log lacks tiered records waits as if there were no leader.
-    /// Returns `None`, and changes nothing, if the change needs the append lock and that is not free within `patience`.
-    /// Also `None` if the markers that an undeleted log needs cannot be appended.
+    /// The body of [`Partition::update_role`], for a caller that holds the role lock. A new leader whose log lacks tiered records waits
+    /// as if there were no leader. Returns `None`, and changes nothing, if the change needs the append lock and that is not free within
+    /// `patience`. Also `None` if the topic was undeleted and the markers that abort its open transactions cannot be appended.
     pub(crate) fn change_role(
         self: &Arc<Self>,
         changing: MutexGuard<'_, ()>,
@@ -153,7 +153,8 @@ impl Partition {
             return Some(self.task_of(&before));
         }
         let is_new_leader = leader == node && (before.leader, before.epoch) != (node, image.leader_epoch);
-        // Becoming the only replica needs an idle log, because an append in flight advances the high watermark by its old role.
+        // Becoming the only replica needs an idle log, because an append in flight still has the old role, and so would not raise
+        // the high watermark to the log end offset.
         let becomes_alone = *image.replicas == [node] && before.leading().is_some();
         let checks_head = is_new_leader && self.tier.exists();
         let needs_idle_log = leader != node || !before.leads() || becomes_alone || checks_head;
@@ -213,7 +214,7 @@ impl Partition {
         let starts_leading = is_new_leader && task == RoleTask::Lead;
         let undeleted_in = if starts_leading { self.unchecked_undeletion(view, &before) } else { None };
         if let Some(undeleted_in) = undeleted_in {
-            // The fence keeps the log idle without its lock.
+            // Once the log rejects appends of earlier leader epochs, it stays idle without the append lock, which the markers need.
             location.log.raise_fence(image.leader_epoch);
             drop(paused.take());
             self.abort_interrupted_transactions(view, &location, undeleted_in, image.leader_epoch)?;
@@ -306,7 +307,7 @@ impl Partition {
         role.leading().is_none_or(|leading| leading.state.lock().has_min_isr(self.min_isr(leading)))
     }
 
-    /// Whether the ELR is about to be cleared, because this leader confirms its ISR.
+    /// Whether this leader still has to confirm its ISR to the controller, which will clear the ELR.
     pub(crate) fn awaits_isr_confirmation(&self) -> bool {
         let role = self.role.load();
         role.leading().is_some_and(|leading| leading.state.lock().awaits_confirmation(self.min_isr(leading)))
@@ -362,8 +363,8 @@ impl Partition {
     /// Whether this log's end is known to be the partition's end. That is false on a follower, and on a leader that may have been
     /// replaced. It matters because a consumer resets its position if its offset is reported as beyond the end.
     pub fn knows_end(&self) -> bool {
-        // The active controller's own broker gets a confirmation only on demand, so without this case it would never know the
-        // end.
+        // A leader that is alone in the ISR has no follower to confirm its leadership, and on the active controller's node the
+        // controller confirms it only on demand. Without this case, such a leader would never know the partition's end.
         let is_undisputed = |leading: &Leading| self.is_alone_with_elr(leading) && !leading.view.is_unanswered();
         self.leadership_confirmed() || self.role.load().leading().is_some_and(is_undisputed)
     }
@@ -387,8 +388,8 @@ impl Partition {
         self.role.load().leading().is_some()
     }
 
-    /// Whether a sync of the log would delay a commit that involves other brokers. The sync of a follower that is catching up
-    /// does not, but it counts if `is_degraded`, because a degraded directory has no other samples.
+    /// Whether a sync of the log would delay a commit that involves other brokers. The sync of a follower that is catching up does not.
+    /// It still counts if `is_degraded`, because a degraded directory has no other syncs by which to measure its health.
     pub(super) fn delays_commits(&self, is_degraded: bool) -> bool {
         let log = self.log();
         let is_awaited = match self.role.load().kind {
@@ -518,7 +519,7 @@ impl Partition {
             }
             let now = Surroundings { high_watermark: self.log().high_watermark(), ..*around };
             let mut state = leading.state.lock();
-            // A corrupt leader must not end the eligibility of the replica that can replace it.
+            // A leader with a corrupt log must not confirm the ISR: that would clear the ELR, whose replicas could replace it.
             if state.awaits_confirmation(now.min_isr) && self.log().quarantine().is_some() {
                 return None;
             }
@@ -558,7 +559,8 @@ impl Partition {
         if let Some(proposal) = self.around(leading, propose) {
             leading.view.ask(self, proposal);
         }
-        // A replica that was about to join may be gone or stalled, which causes no event.
+        // The high watermark may be waiting for a follower that is about to join the ISR. No event reports that such a follower
+        // has stopped fetching, so check here.
         self.update_replicas();
         true
     }
@@ -589,7 +591,7 @@ impl Partition {
             return false;
         }
         location.log.raise_high_watermark(end);
-        // The log does not move while the lock is held.
+        // The log may have been moved since `location` was loaded. It cannot move again while `stays_alone` is held.
         let current = self.location.load();
         if !Arc::ptr_eq(location, &current) {
             current.log.raise_high_watermark(end);
@@ -635,7 +637,8 @@ impl Partition {
         let buffering =
             if is_uncommitted && !self.settings.write_caching() { Buffering::Deferred } else { Buffering::Off };
         let appended = location.log.append_fetched(epoch, batches, buffering, now_ms);
-        // Also after an error, which may leave some batches appended. The fetcher syncs before it acknowledges them.
+        // Do this even after an error, which may leave some batches appended. No sync is requested here, because the fetcher
+        // syncs before it acknowledges the batches.
         self.require_sync_of_markers(batches, location.log.log_end_offset());
         let end = appended?;
         self.traffic.add(Flow::ReplicationBytesIn, batches.iter().map(|batch| batch.bytes().len() as u64).sum());
@@ -676,7 +679,7 @@ impl Partition {
         self.truncate_for(epoch, offset, Reason::Diverged)
     }
 
-    /// [`Partition::truncate`] with the reason that the discarded records are listed with.
+    /// Like [`Partition::truncate`], and stores `reason` with the discarded records, for `jackdaw log discarded`.
     pub(crate) fn truncate_for(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
         // The role must not change meanwhile: a follower's truncation never applies to a log that this broker leads.
         let _stays = self.changing_role.lock();
@@ -694,7 +697,7 @@ impl Partition {
         self.restart_for(epoch, offset, Reason::Diverged)
     }
 
-    /// [`Partition::restart_at`] with the reason that the discarded records are listed with.
+    /// Like [`Partition::restart_at`], and stores `reason` with the discarded records, for `jackdaw log discarded`.
     pub(crate) fn restart_for(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);

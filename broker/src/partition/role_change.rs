@@ -1,8 +1,8 @@
 //! Changes of role that never wait for a disk.
 //!
-//! A new role needs an idle log, unless a leader only continues: a write or truncation of the old role would change the log
-//! end offset that the new one starts from. If the log is not idle, the replica is *suspended*: its old role ends at once,
-//! and it has none until a later attempt succeeds (`topics/role_retries.rs`).
+//! A new role needs a log with no write or truncation in flight, because that would change the log end offset that the new role
+//! starts from. The exception is a leader that remains the leader. If the log is busy, the replica is *suspended*: its old role
+//! ends at once, and it has no role until a later attempt succeeds (`topics/role_retries.rs`).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,8 +20,8 @@ use super::{NotDurable, Partition, RoleTask, View};
 const SLOW_DIRECTORY_PATIENCE: Duration = Duration::from_millis(1);
 
 impl Partition {
-    /// [`Partition::update_role`] that waits no longer than an append to the page cache takes. It also applies the mirror mode
-    /// of the topic's settings. After `false`, [`Partition::retry_role`] must follow until it succeeds.
+    /// [`Partition::update_role`] that waits no longer than an append to the page cache takes. It also applies the mirror mode of
+    /// the topic's settings. If it returns `false`, the caller must call [`Partition::retry_role`] until that succeeds.
     #[must_use]
     pub(crate) fn try_update_role(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage) -> bool {
         let is_slow = self.log().flusher().queue().is_slow();
@@ -77,8 +77,8 @@ impl Partition {
         self.role.load().is_suspended
     }
 
-    /// Replaces the role and returns the previous one, unless the current role has a later epoch. The log's epoch fence is raised
-    /// first, so that no append in the old epoch follows one in the new epoch.
+    /// Replaces the role and returns the previous one, unless the current role has a later epoch. It first raises the log's epoch fence,
+    /// the lowest leader epoch in which the log accepts appends, so that no append in the old epoch follows one in the new epoch.
     pub(super) fn set_role(&self, role: Role) -> Option<Arc<Role>> {
         let _role_stays = self.raising_alone.lock();
         if role.epoch < self.leader_epoch() {

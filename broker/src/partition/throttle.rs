@@ -1,4 +1,4 @@
-//! Pure: bounds for replication that is only catching up (the recovery rate, and Kafka's replication throttles).
+//! Rate limits for replicas that are catching up: the recovery rate, and Kafka's replication throttles. No I/O.
 
 use std::time::Duration;
 
@@ -18,12 +18,14 @@ pub(crate) fn recovery_rate(config: &Config) -> f64 {
 /// fast producers write.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Allowance {
-    /// How much of the produced total has been granted, and when. Boxed, because few replicas have it.
+    /// The value of `produced` up to which traffic has been exempted from the recovery rate, and when that was last updated.
+    /// Boxed, because few replicas have it.
     granted: Option<Box<(u64, Duration)>>,
 }
 
 impl Allowance {
-    /// How much of `sent` counts against the recovery rate, when the leader has `produced` in total. Both are bytes, or both offsets.
+    /// How much of `sent` counts against the recovery rate: the part that exceeds what was newly produced. `produced` is the
+    /// leader's running total. Both are bytes, or both offsets.
     pub(crate) fn excess(&mut self, sent: u64, produced: u64, now: Duration) -> u64 {
         let recent = self.granted.as_deref().filter(|(_, at)| now.saturating_sub(*at) < ALLOWANCE_TIMEOUT);
         let granted = recent.map_or(produced, |(granted, _)| produced.min(*granted));

@@ -1,9 +1,10 @@
-//! Aborts the transactions that were open in a log when its topic was deleted. Their coordinators skipped their markers.
+//! After a topic is undeleted, aborts the transactions that were open in its logs at the deletion. Their coordinators wrote no
+//! markers to the deleted topic.
 //!
-//! This precedes a leader's first append: a producer's next transaction would otherwise continue the open one, and both would get
-//! the same result. The log's leader epochs identify these transactions, so each new leader aborts those whose markers its
-//! predecessor did not replicate. The coordinators abort the transactions that are still running
-//! (`txn::Shard::abort_interrupted`).
+//! The abort markers precede a leader's first append. Otherwise a producer's next transaction would continue the open one, and
+//! both would be committed or aborted together. These transactions began in a leader epoch before the undeletion, so each new
+//! leader can find and abort those whose markers its predecessor did not replicate. The coordinators abort the transactions that
+//! are still running (`txn::Shard::abort_interrupted`).
 
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_protocol::records::{Batch, EndTransactionMarker};

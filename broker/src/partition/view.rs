@@ -105,7 +105,7 @@ pub struct View {
     heard_until: AtomicU64,
     selects_by_rack: bool,
     brokers: ArcSwap<Brokers>,
-    /// The leader epochs of undeletions, by topic id.
+    /// For each topic that was undeleted, by topic id: the leader epoch in which that happened.
     undeletions: Mutex<HashMap<Uuid, i32>>,
     largest_batch: AtomicUsize,
     /// The partitions for the next [`View::check_lags`].
@@ -223,8 +223,8 @@ impl View {
         self.heard_until.fetch_max(until, Ordering::AcqRel);
     }
 
-    /// Whether the lease from the controller's last confirmation is still valid. It expires during a freeze, which this process
-    /// could not otherwise detect.
+    /// Whether the lease from the controller's last confirmation is still valid. The lease also expires while this process is
+    /// paused, which the process could not otherwise detect.
     pub fn is_heard(&self) -> bool {
         self.clock.monotonic().as_millis() < u128::from(self.heard_until.load(Ordering::Acquire))
     }
@@ -260,11 +260,11 @@ impl View {
         self.has_full.notified().await;
     }
 
-    /// The replicas that are still blocked by a full disk or cannot upload, and for which `counts` is true.
+    /// The replicas that are still blocked by a full disk or cannot upload. `counts` filters them by topic id and partition index.
     pub(crate) fn full_partitions(&self, counts: impl Fn(Uuid, i32) -> bool) -> Vec<(Uuid, i32)> {
         let mut full = self.full.lock();
-        // Drop the entries of earlier leader epochs: under a new leader the replica may need no space, and otherwise reports
-        // again.
+        // Drop the entries of earlier leader epochs. Under a new leader the replica may need no more disk space; if it does, it
+        // is reported again.
         full.retain(|(id, index), (partition, epoch)| {
             let is_blocked =
                 partition.flusher().dir().is_full() || (partition.is_leader() && partition.tier().blocks_uploads());

@@ -24,7 +24,8 @@ const QUIET: u8 = 1;
 /// An append has begun since the watchdog's last check.
 const ACTIVE: u8 = 2;
 
-/// The workers share the limit in stripes of this size, so that the appends of many cores do not update one counter.
+/// The limit on appending workers is split into shares (`Stripe`) of this size, each with its own counter, so that the appends of
+/// many cores do not contend on one counter.
 const STRIPE_LIMIT: usize = 8;
 
 static NEXT_THREAD: AtomicUsize = AtomicUsize::new(0);
@@ -90,7 +91,7 @@ impl Workers {
         Arc::new(Workers { limit, stripes, activity, watchdog: OnceLock::new() })
     }
 
-    /// The most workers that may append to one directory: about half, so that a hung disk leaves the rest to the others.
+    /// The most workers that may append to one directory: about half, so that a hung disk leaves workers for the other directories.
     pub(super) fn limit_per_directory(&self) -> usize {
         self.limit.div_ceil(2).max(3)
     }

@@ -73,8 +73,8 @@ impl Assigned {
         Assigned { home: Some((dir, report_move)), traffic, ..Assigned::default() }
     }
 
-    /// Reports the partition's traffic class, unless it has caught up and already has the right fetcher. It stays assigned until
-    /// [`Assigned::take`].
+    /// Requests a move of the partition to a fetcher of class `traffic`, unless neither that class nor this fetcher's is
+    /// `CatchUp`. The partition stays assigned here until [`Assigned::take`].
     pub(super) fn report_traffic(&self, key: Key, traffic: Traffic) {
         let may_move = traffic == Traffic::CatchUp || self.traffic == Traffic::CatchUp;
         if let Some((_, report_move)) = self.home.as_ref().filter(|_| may_move) {
@@ -83,8 +83,8 @@ impl Assigned {
         }
     }
 
-    /// Reports the partition if its log has moved to another directory, or `diskless.enable` has changed. It stays assigned
-    /// until [`Assigned::take`].
+    /// Requests a move of the partition to another fetcher if its log has moved to another directory, or `diskless.enable` has
+    /// changed. The partition stays assigned here until [`Assigned::take`].
     pub(super) fn report_if_moved(&self, key: Key, partition: &Partition) {
         if let Some((dir, report_move)) = &self.home
             && (*dir != dir_of(partition) || self.traffic != self.traffic.of(partition))
@@ -112,8 +112,8 @@ impl Assigned {
         self.note(&mut state, key, true);
     }
 
-    /// Passes all partitions to a fetcher that replaces a failed one. The new fetcher waits for the jobs of its predecessor, as
-    /// after a move.
+    /// Passes all partitions to a fetcher that replaces a failed one. The new fetcher waits for its predecessor's append and
+    /// truncation jobs, as it does when a partition moves between fetchers.
     pub(super) fn assign_again(&self) {
         let State { partitions, changed, .. } = &mut *self.state.lock();
         for (key, followed) in partitions {

@@ -2,8 +2,8 @@
 //!
 //! Only followers verify the batches that a leader sends, and the protocol does not let them report a failure. So the leader
 //! verifies the next batches of a live follower that makes no progress. If one is corrupt, the leader's heartbeats request a
-//! leader change (`control_plane/lifecycle.rs`). That must happen before the followers leave the ISR, which could commit the
-//! batch.
+//! leader change (`control_plane/lifecycle.rs`). That must happen before the followers leave the ISR, because the leader could
+//! then commit the corrupt batch without them.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ struct Position {
 pub(super) async fn run(broker: Arc<Broker>) {
     let view = broker.topics.view();
     let interval = (view.lag_max() / CHECKS_PER_LAG).clamp(Duration::from_millis(10), INTERVAL);
-    // For how many checks each position has been unchanged.
+    // For how many consecutive checks each follower's fetch offset has been unchanged.
     let mut ages: HashMap<Position, u64> = HashMap::new();
     loop {
         tokio::time::sleep(interval).await;

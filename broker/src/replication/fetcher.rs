@@ -1,10 +1,10 @@
 //! A fetcher: one task that follows one leader for its share of the partitions in one log directory.
 //!
-//! A round syncs what the last one appended, requests records from the end of each log, and appends them. So a fetch offset
-//! means that this broker's disk has everything below it. A round touches only the partitions that changed (`replicas`).
-//! Below the leader's high watermark, a fetch offset acknowledges nothing, so a replica that is catching up syncs concurrently with
-//! its next requests and appends.
-//! A partition that has failed, is being truncated or waits for a slow disk leaves the fetch session and delays no other.
+//! The fetcher works in *rounds*. A round syncs what the last one appended, requests records from the end of each log, and
+//! appends them. So a fetch offset means that this broker's disk has everything below it. A round touches only the partitions
+//! that changed (`replicas`). Below the leader's high watermark, a fetch offset acknowledges nothing, so a replica that is
+//! catching up syncs concurrently with its next requests and appends. A partition that has failed, is being truncated or waits
+//! for a slow disk leaves the fetch session and delays no other.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,8 +43,8 @@ const PATIENCE: Duration = Duration::from_millis(5);
 /// If the leader does not end an interrupted long poll within this time, the fetcher closes the connection and restarts the
 /// session.
 const POLL_END_TIMEOUT: Duration = Duration::from_millis(100);
-/// The request after an interrupted one does not wait at the leader, and is interrupted only after this time. So a stream of
-/// new partitions cannot starve the others if the leader is far away or has much to send.
+/// After a new assignment has interrupted a Fetch, the next Fetch has a maximum wait of 0, and can be interrupted only after this
+/// time. So a stream of new partitions cannot starve the others if the leader is far away or has much to send.
 const LONG_PATIENCE: Duration = Duration::from_secs(1);
 /// After this time, a round continues without the partitions whose append or sync has not ended.
 const DISK_PATIENCE: Duration = Duration::from_millis(250);
@@ -52,8 +52,8 @@ const DISK_PATIENCE: Duration = Duration::from_millis(250);
 const JOB_POLL: Duration = Duration::from_millis(5);
 /// A partition with this many bytes in a response may have been limited by its fetch size.
 const BULK_BYTES: usize = 512 << 10;
-/// After a fetcher has appended this many bytes without waiting for their syncs, it waits once. The syncs for producers queue
-/// after those of a catch-up, so the latter must stay small.
+/// After a fetcher has appended this many bytes without waiting for their syncs, it waits once. The syncs that producers wait for
+/// queue after those of a replica that is catching up, so that replica must have little unsynced data.
 const OVERLAP_BYTES: usize = 1 << 20;
 /// The maximum number of concurrent truncations in one fetcher.
 const TRUNCATIONS_MAX: usize = 4;
@@ -92,7 +92,7 @@ pub(super) struct Fetcher {
     /// Some partition is out of the session and waits for a condition that sends no notification, so the fetcher must poll it.
     has_deferred: bool,
     pause: Pause,
-    /// When the first of the failures that `pause` counts occurred.
+    /// When the current series of failed requests began. `pause` is the backoff for that series.
     failing_since: Option<Duration>,
     /// The jitter that all backoffs share, so that partitions that have failed together are retried in one request.
     jitter: u32,
@@ -111,7 +111,7 @@ pub(super) struct Fetcher {
 #[derive(Default)]
 struct CatchUp {
     pace: CatchUpPace,
-    /// The bytes fetched since the last pause, and how many of them have reduced a replica's lag.
+    /// The bytes fetched since the fetcher last paused for slow commits, and how many of them have reduced a replica's lag.
     bytes: (usize, usize),
     resumed_at: Duration,
 }
@@ -263,7 +263,7 @@ impl Fetcher {
                 None => {}
             }
         }
-        // A slow sync is requested again in case it has failed, and not awaited.
+        // If the wait for a sync has already timed out, repeat the request in case the sync has failed, but do not wait again.
         for (logs, timeout) in [(slow, Duration::ZERO), (unsynced, DISK_PATIENCE)] {
             if !logs.is_empty() {
                 self.sync(logs, timeout).await;
@@ -324,7 +324,8 @@ impl Fetcher {
             |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers)).max(least);
         let params = match round::position(&followed, max_bytes) {
             Position::Synced(params) => params,
-            // Mirror topics are excluded, because a rewind can lower their high watermark within a leader epoch.
+            // Fetch without waiting for the sync, except for a mirror topic: a truncation on its leader can lower the high
+            // watermark within a leader epoch.
             Position::Unsynced if may_overlap && self.broker.topics.image().mirrors.topic(key.0).is_none() => {
                 self.overlapped.push(followed.partition.clone());
                 round::params(&followed, &followed.partition.log(), max_bytes)
@@ -338,7 +339,8 @@ impl Fetcher {
         let start = followed.partition.log().log_start_offset();
         if params.log_start_offset < start {
             self.log_starts.request_sync(key, followed.partition.clone());
-            // A new leader recognizes an empty log by the reported log start offset, so wait until that offset is durable.
+            // The log is empty. A new leader recognizes that by the reported log start offset, and only a durable one is
+            // reported, so wait for its sync.
             if start >= params.fetch_offset && !is_accepted {
                 self.defer(key);
                 return None;
@@ -349,8 +351,9 @@ impl Fetcher {
         None
     }
 
-    /// The raised fetch size for a busy replica, or 0. Producers wait for a replica in the ISR, so it may fill a whole response,
-    /// which saves round trips and syncs. A replica that is catching up keeps small fetches, which delay other partitions less.
+    /// A larger fetch size for a replica whose last response may have been limited by its fetch size; 0 to keep the usual size.
+    /// Producers wait for a replica in the ISR, so it may fill a whole response, which saves round trips and syncs. A replica
+    /// that is catching up keeps small fetches, which delay other partitions less.
     fn bulk_fetch_bytes(&self, key: &Key) -> usize {
         let (config, node) = (self.broker.config(), self.broker.node_id());
         let may_grow =
@@ -365,7 +368,7 @@ impl Fetcher {
         self.has_deferred = true;
     }
 
-    /// The maximum wait for the next Fetch. It is shortened if a partition that is out of the session could return earlier.
+    /// The maximum wait for the next Fetch. It is shortened if a partition that has left the fetch session could rejoin it earlier.
     fn longest_poll(&self, now: Duration) -> Duration {
         let limits = [
             self.replicas.next_pause_end().map(|end| end.saturating_sub(now)),
@@ -552,7 +555,8 @@ impl Fetcher {
                 let Some(followed) = self.replicas.get(&key).map(|replica| replica.followed.clone()) else { continue };
                 let dir = dir_of(&followed.partition);
                 if self.late_jobs.iter().any(|(late, _)| *late == dir) {
-                    // The leader resends discarded records unprompted, but not the offsets of a response without records.
+                    // The response is dropped, because an earlier append to this directory is still running. The leader resends
+                    // records by itself, but within a session it does not repeat the offsets of a response without records.
                     if data.records.as_ref().is_none_or(bytes::Bytes::is_empty) {
                         self.session.discard(key);
                     }

@@ -42,7 +42,7 @@ struct Fetchers {
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 /// Moving a partition interrupts both fetchers, so the replicas that catch up within this time return to their in-sync fetchers
-/// together. Until then, their commits wait for the catch-up of the others.
+/// together. Until then, they share a fetcher with replicas that are still catching up, which delays their commits.
 const RETURN_DELAY: Duration = Duration::from_millis(50);
 
 /// Maintains the assignment until its task is dropped, which also stops all fetchers.
@@ -50,7 +50,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
     let mut fetchers = Fetchers::new(broker.clone());
     loop {
         let until_return = fetchers.return_at.saturating_sub(broker.clock.monotonic());
-        // A change of `num.replica.fetchers` causes no role task, so the setting is also polled.
+        // A change of `num.replica.fetchers` produces no `RoleTask` that would wake this loop, so the setting is also polled.
         let tasks = tokio::select! {
             tasks = broker.topics.view().role_tasks() => tasks,
             Some((key, cause)) = fetchers.moved.recv() => {
@@ -99,7 +99,7 @@ impl Fetchers {
     /// The initial traffic class of a partition. A replica outside the ISR may be far behind, and even its first response must
     /// not delay the others.
     fn first_traffic(&self, partition: &Partition) -> Traffic {
-        // Read the quorum's catalog, because the metadata image is published only after the roles have changed.
+        // Read the ISR from the quorum's own metadata, because the broker publishes its metadata image only after the roles have changed.
         let catalog = self.broker.topics.quorum().catalog();
         let state = locate(catalog.image(), (partition.topic_id(), partition.index()));
         match Traffic::InSync.of(partition) {

@@ -1,10 +1,10 @@
 //! Sends the ISR changes that this broker's partitions propose to the controller: many in one AlterPartition request, one request
 //! at a time.
 //!
-//! One race remains, as in Kafka. A request to add a follower is delayed, and its retry is rejected because the follower is fenced.
-//! If the follower returns in the same broker epoch before the first request arrives, it joins without the records committed since,
-//! until its next fetch. A loss also needs the failure of the whole remaining ISR within that time. An empty change after each
-//! rejection would close the race, because it makes the first request stale.
+//! One race remains, as in Kafka. A request to add a follower is delayed, and its retry is rejected because the follower is fenced. If
+//! the follower is unfenced in the same broker epoch before the first request arrives, that request adds it to the ISR, where it lacks
+//! the records committed meanwhile until its next fetch. Those records are lost only if the whole remaining ISR also fails within that
+//! time. Proposing the unchanged ISR after each rejection would close the race, because that makes the first request stale.
 
 mod summary;
 
@@ -30,8 +30,8 @@ use summary::Summary;
 const WITHIN: Duration = Duration::from_secs(5);
 /// The pause before a request is retried.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Limits the size of a request. Fencing a broker needs an ISR confirmation for each of its partitions, and those with
-/// uncommitted records must not wait for the idle ones.
+/// Limits the size of a request. After a broker is fenced, the leader of each of its partitions must confirm the smaller ISR, and
+/// the partitions with uncommitted records must not wait for the proposals of the idle ones.
 const PROPOSALS_PER_REQUEST: usize = 1_000;
 
 type PendingProposals = HashMap<PartitionId, (Arc<Partition>, Proposal)>;

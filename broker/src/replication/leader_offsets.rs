@@ -28,7 +28,7 @@ const EARLIEST_TIMESTAMP: i64 = -2;
 /// A consumer's replica id, for which the latest offset is the high watermark.
 const CONSUMER: BrokerId = BrokerId(-1);
 
-/// The timestamp for an offset after which no record follows below the high watermark.
+/// Returned in place of a timestamp if there is no record between the requested offset and the high watermark.
 pub(crate) const NO_RECORD: i64 = i64::MAX;
 const UNKNOWN_TIME: i64 = -1;
 /// The maximum number of record timestamps in one response.
@@ -89,7 +89,8 @@ impl Leaders<'_> {
         found
     }
 
-    /// The [`record_time`] of each offset, in partitions that other brokers lead. A leader of an earlier release returns none.
+    /// The [`record_time`] of each offset, in partitions that other brokers lead. A leader that runs an earlier release of
+    /// Jackdaw returns no timestamps.
     pub(crate) async fn record_times(&self, offsets: &ByPartition<Vec<i64>>) -> ByPartition<Vec<i64>> {
         let mut requested = Vec::with_capacity(offsets.len());
         for ((id, index), offsets) in offsets {

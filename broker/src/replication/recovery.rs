@@ -11,8 +11,8 @@ use crate::partition::throttle::{Allowance, recovery_rate};
 pub(super) struct Recovery {
     /// The log end offset after the last response, if that left the replica below the leader's high watermark.
     end: Option<i64>,
-    /// The last two responses both left the replica behind. The fetch between them has shown the leader that the high watermark
-    /// must not wait for this replica.
+    /// The last two responses both left the replica below the high watermark. So the leader has seen a fetch with a backlog, and
+    /// no longer holds the high watermark back for this replica.
     is_known_to_lag: bool,
     /// The traffic that is exempt from the rate limit. It is counted in offsets, because a follower does not know how many bytes
     /// it lacks.

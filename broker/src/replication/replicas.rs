@@ -1,7 +1,7 @@
 //! A fetcher's state for each of its partitions, and the list of those that it must check before its next request.
 //!
-//! A partition is *stale* after a response has named it, after it has reported a change, and when its pause or its
-//! job has ended. All others keep their entry in the fetch session and cost a round nothing.
+//! A partition is *stale*, and must be checked, after a response has named it, after it has reported a change, and when its backoff or
+//! its append or truncation job has ended. All others keep their entry in the fetch session, and cause no work for a request.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

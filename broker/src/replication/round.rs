@@ -92,7 +92,8 @@ pub(super) enum RoundResult {
     Retry,
     /// The log must be truncated before the next request.
     Truncate(Truncation),
-    /// The leader has the next records only in tiered storage. An earlier release does not send its local start offset.
+    /// The leader has the next records only in tiered storage. `local_start` is the leader's local log start offset; `None` if
+    /// the leader runs an earlier release, which does not send it.
     MovedToTieredStorage { local_start: Option<i64> },
     /// The partition failed, and is fetched again after a backoff.
     BackOff,
@@ -139,7 +140,7 @@ pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) 
     if !log.flusher().is_available() || log.quarantine().is_some() {
         return Position::Unavailable;
     }
-    // Only this fetcher appends records that are not tiered, so no others can arrive after this check.
+    // No unsynced records can arrive after this check, because only this fetcher appends records that are not already in tiered storage.
     if partition.on_disk_of(&log) < log.log_end_offset() {
         return if has_disk(partition) { Position::Unsynced } else { Position::Unavailable };
     }
@@ -305,7 +306,7 @@ pub(super) fn truncate(followed: &Followed, truncation: Truncation, view: &View)
 
 fn report_discarded_acks(partition: &Partition, reason: Reason, view: &View) {
     let records = partition.take_discarded_acks();
-    // A truncation for compaction loses no records, because the log is copied from the leader again.
+    // A log that starts over because of the leader's compaction loses no records, because it is copied from the leader again.
     if records > 0 && reason != Reason::Compaction {
         view.count_discarded_acks(records);
         tracing::warn!(
@@ -392,8 +393,9 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
         }
         return RoundResult::BackOff;
     }
-    // A former leader may have truncated its file and appended to it while `sendfile` still had its pages queued. New batches
-    // after old ones would hide the divergence for good, because only the last epoch is compared (KAFKA-18723).
+    // Reject batches of a later leader epoch. A former leader may have truncated its file and appended to it while `sendfile`
+    // still had its pages queued. Appending those new batches after the truncated ones would hide the divergence permanently,
+    // because a fetch compares only the last epoch (KAFKA-18723).
     if let Some(later) = batches.iter().map(|batch| batch.header().leader_epoch()).find(|later| later > epoch) {
         if is_news(followed, &"later leader epoch") {
             tracing::warn!(
@@ -407,8 +409,8 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
     let end = if batches.is_empty() {
         Ok(partition.log().log_end_offset())
     } else {
-        // This log inherits the leader's compaction gaps, and may later serve other followers. So it also inherits the removal
-        // offset.
+        // The fetched records lack whatever the leader's compaction has removed, and this replica may later lead and serve them
+        // to other followers. So it adopts the leader's removal offset.
         let inherited = removal_offset.map_or(Ok(()), |offset| partition.log().raise_removal_offset(offset));
         inherited
             .map_err(AppendError::from)

@@ -58,8 +58,9 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         }
     }
 
-    /// Removes a partition whose part of a response was discarded. The leader repeats the high watermark and the log start
-    /// offset only after it has forgotten the partition, so the session restarts if the partition returns before that.
+    /// Removes a partition whose part of a response was discarded. The leader sends the high watermark and the log start offset
+    /// again only after a request has removed the partition from its session. So the session restarts if the partition is added
+    /// again before that request.
     pub(crate) fn discard(&mut self, key: K) {
         self.remove(&key);
         self.discarded.insert(key);

@@ -35,9 +35,9 @@ pub(crate) fn report_presence(broker: &Broker, leader: i32) {
     }
 }
 
-/// Reports the leader to the controller if it stays silent on a Fetch request, which it may hold for `wait`. The leader is not
-/// reported while the last request may still confirm its leadership ([`FOLLOWERS_ASK_WITHIN`]). The controller determines whether
-/// the leader is only busy.
+/// Reports the leader to the controller if it sends no response bytes for a Fetch request whose maximum wait is `wait`. The
+/// leader is not reported while it may still treat this follower's last request as proof of its leadership
+/// ([`FOLLOWERS_ASK_WITHIN`]). The controller determines whether the leader is only busy.
 pub(super) async fn watch(broker: &Broker, leader: i32, peer: &Peer, wait: Duration) -> Infallible {
     // Delay the first check until a long poll without records would have ended.
     let (mut limit, mut interval) = ((wait + SILENCE).max(FOLLOWERS_ASK_WITHIN), 3 * TICK);

@@ -1,4 +1,4 @@
-//! Pure: whether a leader can be replaced without losing a record that it has acknowledged.
+//! Decides whether a leader can be replaced without losing a record that it has acknowledged. No I/O.
 
 use std::time::Duration;
 
@@ -38,7 +38,8 @@ impl Leader {
         lag_max: Duration,
     ) -> HandoverState {
         let current = self.handover.filter(|it| now < it.expires_at);
-        // An earlier leader may have acknowledged what precedes this epoch. The log of a mirror can become shorter.
+        // The offset is at least the start of this epoch, because an earlier leader may have acknowledged the records before it.
+        // It is at most `end`, because the leader's log of a mirror topic can be truncated.
         let offset = current.map_or(offset.max(self.epoch_start), |it| it.offset).min(end);
         let began_at = current.map_or(now, |it| it.began_at);
         self.handover = Some(Handover { offset, began_at, expires_at: now + EXPIRY });

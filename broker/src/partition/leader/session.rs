@@ -22,16 +22,17 @@ impl Stamp {
 pub(crate) struct SessionActivity {
     /// When the last request arrived.
     pub(super) fetched_at: Stamp,
-    /// The follower still followed this leader at this time or later.
+    /// The latest time at which the follower is known to have regarded this broker as the leader.
     pub(super) followed_at: Stamp,
 }
 
 impl SessionActivity {
-    /// Records a request that arrived at `now`. Must be called after the request's changed and removed partitions were
-    /// recorded, because it counts for all others.
+    /// Records a request that arrived at `now`. Must be called after the request's changed and removed partitions were recorded,
+    /// because the request counts as an unchanged fetch of every partition that is still linked to the session.
     ///
-    /// An incremental request was sent after the previous response, so it proves that the follower still followed when the
-    /// previous request arrived. Its own arrival proves nothing: a process that was paused finds old requests.
+    /// An incremental request was sent after the previous response, so it proves that the follower still regarded this broker as
+    /// the leader when the previous request arrived. Its own arrival time proves nothing: if this process was paused, the request
+    /// may have waited in the socket for a long time.
     pub(crate) fn fetched(&self, now: Duration, is_incremental: bool) {
         if is_incremental {
             self.followed_at.set(self.fetched_at.get());

@@ -1,10 +1,11 @@
-//! Lets a follower continue its copy of a compacted log under another leader, which does not know where the copy came from and
-//! requires it to start over.
+//! Lets a follower continue to copy a compacted log after a change of leader. The new leader does not know where the follower's
+//! records came from, and so requires the follower to start over with an empty log.
 //!
-//! - **Tombstones.** Below its cleaned offset, a log has no record that supersedes an earlier one that it still holds. So a copy
-//!   needs no tombstone below the lowest cleaned offset of its sources, and may continue if the leader has removed none above.
-//! - **Markers.** A transaction that is open in the copy may have lost its marker in the leader's log, unless it was read from
-//!   that leader while it kept its markers for this follower. The follower truncates any other.
+//! - **Tombstones.** Below its cleaned offset, a log has no record that supersedes an earlier one that it still holds. So the
+//!   follower needs no tombstone below the lowest cleaned offset of the logs that it has copied from. It may continue if the
+//!   leader has removed no tombstone above that offset.
+//! - **Markers.** A transaction that is open in the follower's log may have lost its marker in the leader's log, unless the follower
+//!   fetched the transaction while this leader was keeping markers for it. The follower truncates any other open transaction.
 //!
 //! The follower keeps this state in memory only. After a restart, it can continue only under the same leader in the same leader
 //! epoch.
@@ -21,7 +22,7 @@ pub(crate) struct CopyState {
     /// The log end offset that this state is valid for. An append from any other source changes the log end offset, and
     /// invalidates it.
     end_offset: i64,
-    /// The copy holds no record that the leader's log supersedes below this offset.
+    /// No record that the leader's log has below this offset supersedes a record in the follower's log.
     clean_below: i64,
     /// The leader epochs, with their end offsets, of the leader that the follower last copied from.
     epochs: Vec<(i32, i64)>,
@@ -53,7 +54,8 @@ impl CopyState {
         self.end_offset = self.end_offset.min(end_offset);
     }
 
-    /// The value of `clean_below` relative to the log of `source`, whose records may differ after an unclean election.
+    /// The part of `clean_below` that is also valid for the log of `source`, whose records may differ after an unclean election.
+    /// `None` if the logs share no known leader epoch, or if this state is not for `end_offset`.
     fn clean_below(&self, end_offset: i64, source: &Source) -> Option<i64> {
         let end_of = |epoch| Some(self.epochs.iter().find(|known| known.0 == epoch)?.1);
         let shared_end = source.epochs.iter().find_map(|&(epoch, end)| Some(end_of(epoch)?.min(end)))?;

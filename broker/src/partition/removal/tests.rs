@@ -23,7 +23,7 @@ fn removal_waits_a_bounded_time_for_absent_replicas_and_never_overtakes_a_copy()
     assert!(!limits.allow(20, i64::MAX));
 }
 
-/// A rule that a history leaves out, to show that it is needed.
+/// The removal rule that a simulation disables, to show that the rule is needed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Without {
     Nothing,
@@ -68,7 +68,7 @@ impl Replica {
     }
 
     fn begin_round(&mut self, limits: RemovalLimits, now: Duration) {
-        // The last record is in the active segment.
+        // Compaction skips the active segment, which in this model holds only the last record.
         let dirty = self.cleaned..self.cleaned.max(self.end - 1);
         let last_offsets = self.log.range(dirty.clone()).map(|(offset, entry)| (entry.key, *offset)).collect();
         self.round = Some(Round { limits, now, dirty, last_offsets, next: 0 });
@@ -195,7 +195,7 @@ fn replicas_agree(seed: u64, without: Without) -> bool {
 #[test]
 fn replicas_agree_in_random_histories_and_each_rule_is_needed() {
     assert_eq!((0..400).find(|seed| !replicas_agree(*seed, Without::Nothing)), None);
-    // Only one history in 300 needs the inherited removal offset, so that search starts near a seed that does.
+    // Only one history in 300 fails without the inherited removal offset, so that case starts near a seed that is known to fail.
     for (without, first_seed) in [
         (Without::StartingOver, 0),
         (Without::InheritingTheRemovalOffset, 740),

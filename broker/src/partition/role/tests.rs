@@ -534,7 +534,7 @@ fn a_log_that_is_moved_while_its_leader_begins_the_next_epoch_rejects_appends_in
     from.is(1, 3);
     let future = to.flusher.dir().begin_move(&from.partition.log()).unwrap();
     let moved = future.take_over(|log| {
-        // The old log's append lock is held, and the new log has copied its fence.
+        // The old log's append lock is held, and the new log has already copied the lowest leader epoch that the old log accepts.
         assert!(from.partition.try_update_role(&from.view, &image(1, 4, &[1, 2, 3])));
         from.partition.move_to(log.clone(), to.flusher.clone());
     });

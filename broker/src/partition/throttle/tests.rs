@@ -26,7 +26,7 @@ fn an_answer_larger_than_a_second_allows_passes_and_is_paid_for_afterwards() {
 #[test]
 fn only_the_backlog_counts_against_the_recovery_rate() {
     let mut allowance = Allowance::default();
-    // The last response follows an interruption.
+    // The last response follows a gap longer than `ALLOWANCE_TIMEOUT`, so all of it counts as backlog.
     let responses = [(1000, 0), (1030, 1), (1180, 2), (1180, 3), (9000, 1000)];
     let counted = responses.map(|(produced, at)| allowance.excess(100, produced, Duration::from_secs(at)));
     assert_eq!(counted, [100, 70, 0, 50, 100]);

@@ -116,7 +116,7 @@ async fn a_fetcher_that_panics_is_replaced_by_one_that_takes_over_its_partitions
     let (broker, fetchers) = of_sixteen_partitions_with(&[("num.replica.fetchers", "1")]).await;
     let assigned = fetchers.by_place.values().next().unwrap();
     until("the fetcher has taken its partitions", || assigned.pending_changes() == 0).await;
-    // Hold the partitions as the first fetcher's jobs would, which may still be appending.
+    // Hold the partitions, as the failed fetcher's append jobs would if they were still running.
     let in_jobs = assigned.all();
     broker.broker().supervisor.inject_panic("replica-fetcher");
     let waiting = || assigned.all().iter().filter(|followed| !followed.turn.has_come()).count();
