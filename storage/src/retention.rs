@@ -17,8 +17,8 @@ pub(crate) mod total;
 
 use crate::config::LogConfig;
 
-/// What keeps records that are due by size or time: readers that have not come so far. Deletion up to the log start is
-/// not held up: somebody asked for it.
+/// A retention hold: it keeps records that retention by size or time would delete, until their readers have read them. It does not
+/// delay deletion up to the log start offset, because a client requested that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hold {
     /// The first offset to keep; `i64::MAX` where nobody holds anything.

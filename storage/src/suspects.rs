@@ -20,7 +20,7 @@ pub(crate) const SUSPECT_LOGS: &str = "suspect-logs";
 pub(crate) const POSSIBLE_LOSS: &str = "possible-loss.json";
 
 /// A file in the root of the directory: another disk of the broker is missing, and its replicas have not all been copied. It has
-/// a line for each missing directory id, or is empty if they are unknown.
+/// a line for each missing directory id and for each affected partition, or is empty if they are unknown.
 pub(crate) const MISSING_DISK: &str = "missing-disk";
 
 /// A file in a partition's directory, with two lines: the id of this copy of the log in decimal, and the id of the log directory

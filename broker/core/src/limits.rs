@@ -34,7 +34,7 @@
 //! - **A connection that the broker closes**: 2 s for the responses to completed requests.
 //! - **Connections**: `max.connections`, `max.connections.per.ip`, `connections.max.idle.ms`; nodes of the cluster are
 //!   exempt on their own listeners.
-//! - **Maps of segments**: half of `vm.max_map_count` for all directories, at most 16,384 for each. Once a second,
+//! - **Maps of segments**: half of `vm.max_map_count` for all directories. Once a second,
 //!   those of which more than about 4 MiB were read are unmapped, which frees their page tables.
 //! - **Tiered reads**: `remote.log.cache.bytes`: three quarters for blocks, one for manifests and indexes; a larger
 //!   batch is cached alone; 32 downloads in flight.
