@@ -187,10 +187,10 @@ fn fetch(
     look_up(ctx, group, wanted, require_stable).map(move |answer| {
         let fetched = answer.map_err(|error| errors::group(&error).error)?.into_iter();
         let seen = fetched.filter(|(topic, ..)| !is_all || viewer.sees_topic(topic));
-        let told = seen.map(|(topic, index, offset)| (topic, index, Ok(offset)));
+        let allowed = seen.map(|(topic, index, offset)| (topic, index, Ok(offset)));
         let denied = denied.unwrap_or_default().into_iter();
         let denied = denied.map(|it| (it.topic, it.partition, Err(ResponseError::TopicAuthorizationFailed)));
-        let all: FetchedPartitions = told.chain(denied).collect();
+        let all: FetchedPartitions = allowed.chain(denied).collect();
         limit.lock().take(response_bytes(&all)).map_err(|too_large| too_large.consumer_error())?;
         Ok(all)
     })

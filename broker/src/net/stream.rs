@@ -136,8 +136,8 @@ fn poll_send_plain(stream: &mut TcpStream, cx: &mut Context<'_>, slices: &[IoSli
     poll_write_slices(stream, cx, slices)
 }
 
-/// Writes slices over TLS. Rustls copies them and writes to the socket in one call, so the socket itself checks that no memory
-/// map faulted during the copy.
+/// Writes slices over TLS. A failed read of a mapped segment yields invalid bytes, which must not be sent. Rustls encrypts and
+/// writes in one call, so the check for such a fault is in `ReadAhead`, the wrapper of the socket that it writes to.
 fn poll_send_tls(
     stream: &mut TlsStream<ReadAhead>,
     cx: &mut Context<'_>,

@@ -12,7 +12,8 @@ use jackdaw_broker_core::budget::Largest;
 use jackdaw_security::Principal;
 use parking_lot::Mutex;
 
-/// The minimum number of postponed batches that a broker remembers.
+/// A new producer's batch that may have a predecessor gets a retriable error once. A broker remembers at least this many of these
+/// postponed batches, to accept their retries.
 const POSTPONED_BATCHES: usize = 1 << 16;
 
 /// A map by hash that keeps its `N` newest entries at least, and twice as many at most.

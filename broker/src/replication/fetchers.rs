@@ -163,7 +163,12 @@ impl Fetchers {
             self.places.insert(key, place);
             self.fetcher(place).put(
                 key,
-                Followed { partition, epoch, turn: FetcherToken::default(), told: LastLoggedFailure::default() },
+                Followed {
+                    partition,
+                    epoch,
+                    turn: FetcherToken::default(),
+                    last_failure: LastLoggedFailure::default(),
+                },
             );
         }
     }

@@ -29,12 +29,12 @@ impl LaggingReplica {
 pub(super) struct Progress {
     leader: i32,
     behind: HashMap<Key, LaggingReplica>,
-    told: Duration,
+    logged_at: Duration,
 }
 
 impl Progress {
     pub(super) fn new(leader: i32) -> Progress {
-        Progress { leader, behind: HashMap::new(), told: Duration::ZERO }
+        Progress { leader, behind: HashMap::new(), logged_at: Duration::ZERO }
     }
 
     /// Records that a replica is `lag` offsets behind, and logs the end of a long catch-up.
@@ -78,12 +78,12 @@ impl Progress {
 
     /// Periodically logs a summary of the replicas that have been behind for a long time.
     pub(super) fn tell(&mut self, now: Duration) {
-        if self.behind.is_empty() || now.saturating_sub(self.told) < EVERY {
+        if self.behind.is_empty() || now.saturating_sub(self.logged_at) < EVERY {
             return;
         }
         let long = || self.behind.values().filter(|behind| now.saturating_sub(behind.since) >= EVERY);
         let Some(last) = long().min_by_key(|behind| behind.percent()) else { return };
-        self.told = now;
+        self.logged_at = now;
         let missing: i64 = long().map(|behind| behind.target - behind.end).sum();
         tracing::info!(
             leader = self.leader,

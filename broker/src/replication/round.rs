@@ -33,7 +33,7 @@ pub(super) struct Followed {
     /// Keeps two fetchers from working on the partition at once when it moves between them.
     pub(super) turn: FetcherToken,
     /// The last failure that was logged for the partition.
-    pub(super) told: LastLoggedFailure,
+    pub(super) last_failure: LastLoggedFailure,
 }
 
 /// The last logged failure of a partition. It suppresses duplicates, because a failure recurs in each round until its cause is
@@ -289,7 +289,7 @@ pub(super) fn truncate(followed: &Followed, truncation: Truncation, view: &View)
     });
     match done {
         Ok(true) => {
-            followed.told.forget();
+            followed.last_failure.forget();
             partition.shorten_copy();
             report_discarded_acks(partition, reason, view);
             RoundResult::Fine { bytes: 0, lag: (high_watermark - partition.log().log_end_offset()).max(0) }
@@ -422,7 +422,7 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
                 partition.extend_copy(before, source, end);
             }
             if bytes > 0 {
-                followed.told.forget();
+                followed.last_failure.forget();
             }
             RoundResult::Fine { bytes, lag: (answer.high_watermark - end).max(0) }
         }
@@ -443,7 +443,7 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
 
 /// Whether a failure should be logged: not if an earlier round has logged it, nor if the log directory is offline or closing.
 fn is_news(followed: &Followed, failure: &impl ToString) -> bool {
-    has_disk(&followed.partition) && followed.told.is_new(failure.to_string())
+    has_disk(&followed.partition) && followed.last_failure.is_new(failure.to_string())
 }
 
 /// Whether the partition's log directory is online and not closing. An offline directory has already logged its failure.

@@ -34,7 +34,8 @@ const REJECTED_BATCHES: usize = 2048;
 /// error, because each `ProduceRun` has at least one request, and a client has at most five in flight.
 const REMEMBERED_RUNS: u32 = 1024;
 
-/// The `last_sequence` that marks an [`AppendError::OutOfOrderSequence`] as a postponed batch. A log never returns this value.
+/// The `last_sequence` that marks an [`AppendError::OutOfOrderSequence`] as a postponed batch: one that is rejected once,
+/// so that its client retries it after any predecessor. A log never returns this value.
 const POSTPONED: i32 = -2;
 /// The `last_sequence` that marks a batch as rejected because there is no memory for the state of its new producer.
 const NO_MEMORY: i32 = -3;

@@ -27,7 +27,7 @@ async fn broker_and_topic(settings: &[(&str, &str)], configs: &[(&str, &str)]) -
         epoch: partition.leader_epoch(),
         partition,
         turn: FetcherToken::default(),
-        told: LastLoggedFailure::default(),
+        last_failure: LastLoggedFailure::default(),
     };
     (broker, (followed.partition.topic_id(), 0), followed)
 }
@@ -40,7 +40,7 @@ async fn a_replica_that_was_taken_away_and_given_back_is_followed_though_the_rou
         let Followed { partition, epoch, .. } = &old;
         let (log, config) = (partition.log().clone(), partition.topic_config());
         let partition = Partition::new(partition.topic().clone(), key.0, 0, log, config, partition.flusher());
-        Followed { partition, epoch: *epoch, turn: FetcherToken::default(), told: LastLoggedFailure::default() }
+        Followed { partition, epoch: *epoch, turn: FetcherToken::default(), last_failure: LastLoggedFailure::default() }
     };
     assigned.put(key, new.clone());
     assigned.remove_same(&key, &old);
@@ -60,7 +60,7 @@ fn fetcher_of(broker: &TestBroker, partitions: impl IntoIterator<Item = (Key, Fo
 fn partition_of(broker: &TestBroker, index: i32) -> (Key, Followed) {
     let partition = broker.broker().topics.partition("t", index).unwrap();
     let (key, epoch) = ((partition.topic_id(), index), partition.leader_epoch());
-    (key, Followed { epoch, partition, turn: FetcherToken::default(), told: LastLoggedFailure::default() })
+    (key, Followed { epoch, partition, turn: FetcherToken::default(), last_failure: LastLoggedFailure::default() })
 }
 
 impl Fetcher {
@@ -292,7 +292,7 @@ async fn a_replica_in_sync_that_has_no_room_for_what_the_leader_sends_tells_the_
         epoch: partition.leader_epoch(),
         partition,
         turn: FetcherToken::default(),
-        told: LastLoggedFailure::default(),
+        last_failure: LastLoggedFailure::default(),
     };
     fetcher_of(&broker, [(key, followed)]).take(one_record(key.0)).await;
     assert_eq!(broker.broker().topics.view().full_partitions(|_, _| true), [key]);
