@@ -20,6 +20,7 @@ use crate::reference::NOTICE;
 
 /// The beginning of what is not typed as it stands, what is typed in its place, if anything, and why. A command ends with a line break.
 const NOT_HERE: &[(&str, &str, &str)] = &[
+    ("cargo run -- dev", "jackdaw dev", "is that command in a checkout"),
     ("cargo run", "", "builds, which takes a checkout: tests/packages/run types it"),
     ("cargo install", "", "the same"),
     ("packaging/make", "", "the same"),
@@ -546,7 +547,7 @@ fn run(name: &str) -> Vec<String> {
 
 fn judge(name: &str, number: usize, typed: &Typed, said: &str) -> Option<String> {
     let other = instead(&typed.command);
-    if serves(&typed.command).is_some() || other == Some("") {
+    if serves(other.unwrap_or(&typed.command)).is_some() || other == Some("") {
         return None;
     }
     let complain = |what: &str| Some(format!("{name}:{}: {}\n{what}", typed.line, typed.command));
