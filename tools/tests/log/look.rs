@@ -235,6 +235,28 @@ fn the_unsynced_end_of_a_sealed_segment_is_a_note_but_a_missing_segment_is_corru
 }
 
 #[test]
+fn leader_epochs_that_retention_removed_before_a_crash_restored_their_segment_are_no_corruption() {
+    let (mut broker, bases) = with_segments("retained");
+    let root = broker.data_dir().to_owned();
+    let write_epochs = |text: &str| std::fs::write(root.join("retained-0/leader-epoch-checkpoint"), text).unwrap();
+    let without_first_segment = format!("0\n1\n0 {}\n", bases[1]);
+    write_epochs(&without_first_segment);
+    verify(&root).expect(1);
+
+    std::fs::remove_file(root.join(".kafka_cleanshutdown")).unwrap();
+    for not_rebuilt in ["0\n0\n", &format!("0\n1\n7 {}\n", bases[1])] {
+        write_epochs(not_rebuilt);
+        verify(&root).expect(1);
+    }
+    write_epochs(&without_first_segment);
+    verify(&root).expect(0);
+
+    broker.start_again();
+    assert!(broker.stop().success());
+    verify(&root).expect(0);
+}
+
+#[test]
 fn a_missing_first_segment_is_reported() {
     let (broker, bases) = with_segments("orders");
     std::fs::remove_file(broker.data_dir().join(format!("orders-0/{:020}.log", 0))).unwrap();

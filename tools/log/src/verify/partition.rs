@@ -311,8 +311,11 @@ impl Walk<'_> {
         let Some(starts) = &self.epochs else { return };
         let at = starts.partition_point(|start| start.start_offset <= offset);
         let said = at.checked_sub(1).and_then(|at| starts.get(at)).map(|start| start.epoch);
-        // Below the start of the log the file has forgotten; while it is written to, it may not know yet.
-        let may_differ = offset < self.log_start || (!self.context.is_settled && offset >= self.recovery_point);
+        // Recovery rebuilds the epochs above the recovery point, and those before the file's first entry: a crash can restore a
+        // segment whose epochs retention has already removed from the file.
+        let precedes_first_entry = starts.first().is_some_and(|first| offset < first.start_offset);
+        let is_rebuilt = self.may_be_unsynced(offset) || (!self.context.is_settled && precedes_first_entry);
+        let may_differ = offset < self.log_start || is_rebuilt;
         if said != Some(epoch) && epoch >= 0 && !may_differ && !std::mem::replace(&mut self.epochs_wrong, true) {
             let said = said.map_or("no epoch".to_owned(), |epoch| format!("epoch {epoch}"));
             let path = path.with_file_name("leader-epoch-checkpoint");
