@@ -65,9 +65,11 @@ fn any_controller_listener_leads_to_the_active_controller() {
     let standby = active % 3 + 1;
     let controller = Tools::of_controller(cluster.controller_address(standby));
     assert_eq!(controller.ok("kafka-cluster cluster-id"), tools.ok("kafka-cluster cluster-id"));
-    let replication = controller.ok("kafka-metadata-quorum describe --replication");
-    let row = replication.lines().find(|line| line.starts_with(&format!("{standby} "))).unwrap();
-    let directory = row.split_whitespace().nth(1).unwrap();
+    let directory = cluster.wait_for("the standby's directory id", |_| {
+        let replication = controller.ok("kafka-metadata-quorum describe --replication");
+        let row = replication.lines().find(|line| line.starts_with(&format!("{standby} "))).unwrap();
+        row.split_whitespace().nth(1).filter(|id| *id != "AAAAAAAAAAAAAAAAAAAAAA").map(str::to_owned)
+    });
 
     controller
         .ok(&format!("kafka-metadata-quorum remove-controller -i {standby} --controller-directory-id={directory}"));
