@@ -2,10 +2,11 @@
 //! one, with and without it.
 
 use std::process::Command;
+use std::time::Instant;
 
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::commands;
 use jackdaw_test_support::kafka::{Kafka, LAST_WITH_ZOOKEEPER, OLD};
+use jackdaw_test_support::{PATIENCE, commands};
 
 /// What a command prints; it must succeed.
 fn jackdaw(address: &str, arguments: &[&str], input: &str) -> String {
@@ -20,10 +21,23 @@ fn sorted(text: &str) -> Vec<&str> {
     lines
 }
 
+/// Kafka confirms the creation of a topic before its brokers know the topic.
+fn wait_until_served(address: &str, topic: &str) {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let ended = commands::run(Command::new(binary()).args(["consume", topic, "-e", "-b", address]), "");
+        if ended.code == 0 {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{address} does not serve {topic}: {}", ended.err);
+    }
+}
+
 /// A topic's life, told to the broker at this address, which need not be the controller or lead anything.
 fn all_work(address: &str, topic: &str) {
     let run = |arguments: &[&str]| jackdaw(address, arguments, "");
     run(&["topic", "create", topic, "-p", "2", "-c", "retention.ms=600000000"]);
+    wait_until_served(address, topic);
     let alter = ["topic", "alter", topic, "-p", "3", "-c", "cleanup.policy=compact", "-d", "retention.ms"];
     let warnings = commands::run(Command::new(binary()).args(alter).args(["-b", address]), "").expect(0).err;
     let is_of_deletion: Vec<_> =
