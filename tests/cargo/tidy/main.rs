@@ -15,7 +15,6 @@ mod manual;
 mod names;
 mod order;
 mod paths;
-mod surface;
 mod tree;
 
 /// Fails with all findings at once.
