@@ -51,7 +51,6 @@ pub use shared::throttle::Throttled;
 pub use crate::errors;
 use shared::row::{Work, forwarded_row, row};
 
-#[doc(hidden)]
 pub use crate::compat::api::*;
 
 mod add_offsets_to_txn;

@@ -41,7 +41,6 @@ use crate::tiering::gate::TieringGate;
 use crate::tiering::reader::BucketReader;
 use crate::topics::Topics;
 
-#[doc(hidden)]
 pub use crate::compat::broker::*;
 
 /// The body of an answer that this node gives itself.

@@ -21,7 +21,6 @@ use tokio::sync::watch;
 use crate::peer::NodeIdentity;
 use crate::topics::MetadataQuorum;
 
-#[doc(hidden)]
 pub use crate::compat::cluster::*;
 
 /// A controller, and where it is reached.

@@ -35,7 +35,6 @@ pub mod coordinator;
 mod diskless;
 pub mod errors;
 mod http;
-#[doc(hidden)]
 pub mod loggers;
 pub mod metrics;
 mod mirror;
@@ -56,5 +55,4 @@ pub mod topics;
 mod transactions;
 
 pub use broker::Broker;
-#[doc(hidden)]
 pub use compat::*;

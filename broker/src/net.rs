@@ -25,5 +25,4 @@ pub use request_budget::RequestBudget;
 pub use tls::{Dial, NoTls, Tls};
 pub(crate) use unsent::counted;
 
-#[doc(hidden)]
 pub use crate::compat::net::*;

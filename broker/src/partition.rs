@@ -97,7 +97,6 @@ pub(crate) use workers::Workers;
 use crate::mirror::state::MirrorState;
 use crate::tiering::state::LazyTierState;
 
-#[doc(hidden)]
 pub use crate::compat::partition::*;
 
 /// The point at which a fetching client's log diverges from this log (KIP-595).

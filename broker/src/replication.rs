@@ -99,7 +99,6 @@ use crate::broker::Broker;
 use crate::spawn::{self, OnFailure};
 use crate::tiering::tasks::steps;
 
-#[doc(hidden)]
 pub use crate::compat::replication::*;
 pub(crate) use silence::report_presence;
 

@@ -155,13 +155,12 @@ impl Broker {
         Broker::start_with_progress(config, |_| {}, false).await
     }
 
-    /// Like [`Broker::start`], and calls `progress` with the description of each step. Internal to Jackdaw.
+    /// Like [`Broker::start`], and calls `progress` with the description of each step.
     /// With `is_held`, the node serves, but `/readyz` fails until [`Running::release_readiness`].
     ///
     /// A future is compiled in the crate that polls it, with every task that it spawns. Behind this function the server is
     /// compiled once, at this crate's level of optimization.
     #[inline(never)]
-    #[doc(hidden)]
     pub fn start_with_progress(
         config: Config,
         progress: fn(&str),
@@ -406,7 +405,6 @@ impl Broker {
 
 impl Running {
     /// Lets `/readyz` succeed on a node that was started with `is_held`.
-    #[doc(hidden)]
     pub fn release_readiness(&self) {
         self.metrics_listener.monitor.hold_readiness(false);
     }

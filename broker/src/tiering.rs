@@ -28,7 +28,6 @@ pub(crate) mod reader;
 pub(crate) mod reads;
 pub(crate) mod replica;
 pub(crate) mod state;
-#[doc(hidden)]
 pub mod stored;
 pub(crate) mod tasks;
 mod timeline;
@@ -109,27 +108,23 @@ pub fn view(topic_id: Uuid, partition: i32, head: &Head) -> Option<View> {
     view_of(PartitionId { topic_id, partition }, head)
 }
 
-/// Like [`view`], for backups too. Internal.
-#[doc(hidden)]
+/// Like [`view`], for backups too.
 pub fn view_of(partition: PartitionId, head: &Head) -> Option<View> {
     let manifest = head.manifest.as_deref()?.parse().ok()?;
     Some(View { partition, manifest, start_offset: head.log_start })
 }
 
-/// The series that is stored under this id. Internal.
-#[doc(hidden)]
+/// The series that is stored under this id.
 pub fn series_of(id: PartitionId) -> Series {
     if id.is_backup() { Series::Backup(id.index()) } else { Series::Tiered(id.index()) }
 }
 
-/// The head of the objects that are stored under this id. Internal.
-#[doc(hidden)]
+/// The head of the objects that are stored under this id.
 pub fn head_of(tiered: &Tiered, id: PartitionId) -> Option<&Head> {
     tiered.head_in(id.topic_id, series_of(id))
 }
 
-/// The heads of tiered records and of backups, with the ids under which their objects are stored. Internal.
-#[doc(hidden)]
+/// The heads of tiered records and of backups, with the ids under which their objects are stored.
 pub fn heads_in_store(tiered: &Tiered) -> impl Iterator<Item = (PartitionId, &Head)> {
     tiered.all_heads().map(|(topic_id, series, head)| match series {
         Series::Backup(partition) => (PartitionId::of_backup(topic_id, partition), head),

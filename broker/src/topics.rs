@@ -57,7 +57,6 @@ mod timed_disk;
 mod update;
 mod verdict;
 
-#[doc(hidden)]
 pub use crate::compat::topics::*;
 
 use std::collections::{BTreeMap, HashSet};

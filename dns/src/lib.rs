@@ -1,4 +1,4 @@
-//! Resolves the host names of all outbound connections. Internal to Jackdaw.
+//! Resolves the host names of all outbound connections.
 //!
 //! While the first of several name servers is down, each lookup takes seconds, which is longer than most callers can wait. So:
 //!
@@ -6,8 +6,6 @@
 //! - A name that has resolved before gets its last known addresses if the lookup is late or fails.
 //!
 //! Those addresses may belong to another host by now, so the caller must check which one has responded.
-
-#![doc(hidden)]
 
 use std::collections::HashMap;
 use std::io;

@@ -1,4 +1,4 @@
-//! Exponential backoff with jitter: the retry policy of Jackdaw's nodes and tools. Internal, and not a stable API.
+//! Exponential backoff with jitter: the retry policy of Jackdaw's nodes and tools.
 //!
 //! The caller sleeps and supplies the random numbers, so a simulation with a seeded generator is deterministic.
 

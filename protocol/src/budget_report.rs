@@ -1,4 +1,4 @@
-//! A node's nearly full budgets, in a tagged field of DescribeNode. Internal to Jackdaw.
+//! A node's nearly full budgets, in a tagged field of DescribeNode.
 
 use serde::{Deserialize, Serialize};
 

@@ -21,7 +21,6 @@
 //! These decoders are safe without the guard: a claimed count reserves little memory until its elements have arrived.
 
 mod macros;
-#[doc(hidden)]
 pub mod packed;
 mod spec;
 mod value;
@@ -36,7 +35,6 @@ use crate::guard::shape;
 use crate::messages::{ByteBuf, Message};
 
 /// What the macros' expansions need, so that other crates do not have to depend on it.
-#[doc(hidden)]
 pub mod support {
     pub use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! How long brokers delay commits, in tagged fields of BrokerHeartbeat and DescribeNode. Internal to Jackdaw.
+//! How long brokers delay commits, in tagged fields of BrokerHeartbeat and DescribeNode.
 
 use serde::{Deserialize, Serialize};
 

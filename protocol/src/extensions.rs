@@ -3,16 +3,12 @@
 //! Look here before an upgrade: nodes of two releases speak to each other then. No entry changes its meaning; a new field gets the
 //! next free tag of its message.
 
-#[doc(hidden)]
 mod field;
-#[doc(hidden)]
 pub mod fields;
-#[doc(hidden)]
 pub mod values;
 
 use std::ops::Range;
 
-#[doc(hidden)]
 pub use crate::compat::extensions::*;
 
 /// Key of the API Quorum, far from Kafka's. It is served on controller listeners only.
@@ -29,8 +25,7 @@ pub const MONITORING_KEYS: Range<i16> = 20_000..20_011;
 pub const OWN_SOFTWARE_NAME: &str = "jackdaw";
 
 /// ElectLeaders: the election type that elects [`fields::REPLICA`], uncleanly. It is a type of its own so that a controller that
-/// does not know the field rejects the request. Internal.
-#[doc(hidden)]
+/// does not know the field rejects the request.
 pub const ELECT_REPLICA: i8 = 0x4a;
 
 #[cfg(test)]

@@ -24,16 +24,12 @@
 
 #![deny(missing_docs)]
 
-#[doc(hidden)]
 pub mod address;
-#[doc(hidden)]
 pub mod backoff;
-#[doc(hidden)]
 pub mod budget_report;
 pub mod codec;
 mod compat;
 pub mod crc;
-#[doc(hidden)]
 pub mod delay_report;
 pub mod extensions;
 pub mod fetch;
@@ -44,18 +40,14 @@ pub mod login;
 pub mod messages;
 pub mod mirror_state;
 pub mod misuse;
-#[doc(hidden)]
 pub mod otlp;
 pub mod pattern;
 pub mod produce;
 pub mod records;
 pub mod splice;
-#[doc(hidden)]
 pub mod store_report;
-#[doc(hidden)]
 pub mod task_report;
 pub mod wire;
 
-/// A topic id and a partition index. Internal.
-#[doc(hidden)]
+/// A topic id and a partition index.
 pub type PartitionId = (uuid::Uuid, i32);

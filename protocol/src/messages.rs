@@ -50,8 +50,8 @@ mod transactions;
 
 /// Exports the described APIs under the names that `kafka-protocol` uses, and lists their shapes for the guard.
 macro_rules! described {
-    ($($file:ident: $($(#[$attribute:meta])* $api:ident),*;)*) => { pastey::paste! {
-        $($($(#[$attribute])* pub use $file::{
+    ($($file:ident: $($api:ident),*;)*) => { pastey::paste! {
+        $($(pub use $file::{
             [<$api:snake _request>], [<$api:snake _request>]::[<$api Request>],
             [<$api:snake _response>], [<$api:snake _response>]::[<$api Response>],
         };)*)*
@@ -63,14 +63,14 @@ macro_rules! described {
 described! {
     acls: DescribeAcls, CreateAcls, DeleteAcls;
     cluster: ApiVersions, AddRaftVoter, UnregisterController;
-    deleted_topics: #[doc(hidden)] DescribeDeletedTopics, #[doc(hidden)] AlterDeletedTopic;
+    deleted_topics: DescribeDeletedTopics, AlterDeletedTopic;
     groups: OffsetCommit, OffsetFetch, DeleteGroups;
-    handover: #[doc(hidden)] PrepareHandover;
+    handover: PrepareHandover;
     log_dirs: AlterReplicaLogDirs, DescribeLogDirs;
     mirrors: AlterMirror, DescribeMirrors, ReportMirrorPartitions;
     monitoring: DescribeClients, DescribeNode;
     partitions: ListOffsets, OffsetForLeaderEpoch;
-    schemas: #[doc(hidden)] SyncSchemas;
+    schemas: SyncSchemas;
     share_fetch: ShareFetch, ShareAcknowledge;
     share_state: WriteShareGroupState, ReadShareGroupStateSummary, DescribeShareGroupOffsets;
     streams: StreamsGroupHeartbeat, StreamsGroupDescribe, StreamsGroupTopologyDescriptionUpdate;

@@ -50,8 +50,7 @@ impl Misuse {
     }
 }
 
-/// Every kind, including those that the released [`Misuse`] lacks. Internal to Jackdaw.
-#[doc(hidden)]
+/// Every kind, including those that the released [`Misuse`] lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum AnyMisuse {
     /// A kind of release 0.2.0.

@@ -11,7 +11,6 @@ use crate::messages::StrBytes;
 use crate::splice::Appender;
 use crate::wire::put_varint;
 
-#[doc(hidden)]
 pub use crate::compat::produce::*;
 
 const THROTTLE_TIME_SINCE: i16 = 1;

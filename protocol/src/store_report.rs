@@ -1,5 +1,5 @@
 //! What a broker reports about its use of the object store, beyond tiered partitions: the value of
-//! [`STORE_REPORT`](crate::extensions::fields::STORE_REPORT). Internal to Jackdaw. New fields must be tagged.
+//! [`STORE_REPORT`](crate::extensions::fields::STORE_REPORT). New fields must be tagged.
 
 use crate::codec::{self, CodecError, StrBytes};
 

@@ -1,4 +1,4 @@
-//! The state of a node's background tasks, in a tagged field of DescribeNode. Internal to Jackdaw.
+//! The state of a node's background tasks, in a tagged field of DescribeNode.
 
 use serde::{Deserialize, Serialize};
 

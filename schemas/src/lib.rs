@@ -6,8 +6,6 @@
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
-#![doc(hidden)]
-
 pub mod api;
 mod avro;
 mod budget;

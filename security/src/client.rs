@@ -128,7 +128,6 @@ fn modules(properties: &Properties) -> Result<Vec<Entry>, NoEntrance> {
 }
 
 /// The Kerberos settings, if the properties use SASL with GSSAPI, which is the default mechanism.
-#[doc(hidden)]
 pub fn kerberos_client(properties: &Properties) -> Result<Option<kerberos::Client>, NoEntrance> {
     let has_sasl = given(properties, PROTOCOL).is_some_and(|name| name.to_ascii_uppercase().starts_with("SASL_"));
     let mechanism = given(properties, MECHANISM);

@@ -4,19 +4,16 @@
 //! them. [`jaas`] reads the lines in which Kafka's configurations name users. [`client_credentials`] describes the request for
 //! an OAuth token.
 
-#[doc(hidden)]
 pub mod allowed_urls;
 pub mod client;
 pub mod client_credentials;
 pub mod jaas;
 pub mod jwt;
-#[doc(hidden)]
 pub mod kerberos;
 pub mod oauth;
 pub mod plain;
 pub mod scram;
 pub mod token;
-#[doc(hidden)]
 pub mod unsigned_token;
 
 use std::fmt;

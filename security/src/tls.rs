@@ -21,11 +21,9 @@
 mod client_rules;
 mod elliptic;
 mod explain;
-#[doc(hidden)]
 pub mod fuzzing;
 mod java_regex;
 mod jks;
-#[doc(hidden)]
 pub mod key_cost;
 pub mod names;
 mod path;
@@ -34,7 +32,6 @@ mod pkcs12;
 mod policies;
 mod pss;
 pub mod reload;
-#[doc(hidden)]
 pub mod requested_keys;
 mod revocation;
 pub(crate) mod rules;

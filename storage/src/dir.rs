@@ -237,15 +237,13 @@ impl LogDir {
     }
 
     /// Whether the log is *suspect*: this startup, or an earlier one, has found that it may lack records that were once durable.
-    /// This is independent of quarantine for corruption. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// This is independent of quarantine for corruption.
     pub fn is_suspect(&self, topic: &str, partition: i32) -> bool {
         self.shared.suspects.contains(topic, partition)
     }
 
     /// Whether an operator has created the file `accept-outdated-logs`, to use this directory's logs although a missing disk may
-    /// have newer copies. Removes the file, so that it applies only once. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// have newer copies. Removes the file, so that it applies only once.
     pub fn take_acceptance_of_outdated_logs(&self) -> Result<bool, StorageError> {
         let (disk, path) = (&self.shared.disk, self.path().join(ACCEPT_OUTDATED_LOGS));
         let exists = disk.exists(&path)?;
@@ -257,8 +255,7 @@ impl LogDir {
     }
 
     /// Forgets which logs are [suspect](LogDir::is_suspect) or were missing at startup. To be called once the cluster no longer
-    /// relies on the records that they may lack. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// relies on the records that they may lack.
     pub fn clear_suspects(&self) -> Result<(), StorageError> {
         self.lost_logs.clear(&self.shared.disk)?;
         self.shared.suspects.clear(&self.shared.disk)?;
@@ -267,8 +264,7 @@ impl LogDir {
     }
 
     /// The lines that [`LogDir::set_missing_disks`] has stored, or the single line `unknown` if they could not be written or
-    /// read. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// read.
     pub fn missing_disks(&self) -> Vec<String> {
         match self.shared.disk.read_file(&self.path().join(MISSING_DISK)) {
             Ok(None) => Vec::new(),
@@ -278,8 +274,7 @@ impl LogDir {
     }
 
     /// Stores the broker's list of missing log directories, and of the partitions whose logs may have been in them, one per line.
-    /// Empty logs in this directory may replace those logs. An empty list removes the file. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Empty logs in this directory may replace those logs. An empty list removes the file.
     pub fn set_missing_disks(&self, ids: &[String]) -> Result<(), StorageError> {
         let (disk, path) = (&self.shared.disk, self.path().join(MISSING_DISK));
         if ids.is_empty() {
@@ -290,40 +285,34 @@ impl LogDir {
         disk.sync_dir(self.path())
     }
 
-    /// Reads the file of [`LogDir::write_suspensions`]. Marking all logs as suspect removes that file. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Reads the file of [`LogDir::write_suspensions`]. Marking all logs as suspect removes that file.
     pub fn read_suspensions(&self) -> Result<Option<Vec<u8>>, StorageError> {
         self.shared.disk.read_file(&self.path().join(SUSPENDED_REPLICAS))
     }
 
     /// Writes the file `suspended-replicas`, or removes it for `None`. In it, version 0.1.0 listed the replicas that are not
-    /// eligible as leader after a crash, until another replica confirms their logs. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// eligible as leader after a crash, until another replica confirms their logs.
     pub fn write_suspensions(&self, content: Option<&[u8]>) -> Result<(), StorageError> {
         write_suspensions(&self.shared.disk, content)
     }
 
-    /// The report that [`LogDir::write_loss_report`] stored, unless an operator has deleted it. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The report that [`LogDir::write_loss_report`] stored, unless an operator has deleted it.
     pub fn read_loss_report(&self) -> Result<Option<Vec<u8>>, StorageError> {
         self.shared.disk.read_file(&self.path().join(POSSIBLE_LOSS))
     }
 
-    /// Stores or removes the report of records that may be lost. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Stores or removes the report of records that may be lost.
     pub fn write_loss_report(&self, content: Option<&[u8]>) -> Result<(), StorageError> {
         self.shared.disk.check_open()?;
         write_loss_report(&self.shared.disk, content)
     }
 
-    /// The log end offsets that [`LogDir::write_log_ends`] stored. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The log end offsets that [`LogDir::write_log_ends`] stored.
     pub fn read_log_ends(&self) -> Result<Option<Vec<u8>>, StorageError> {
         self.shared.disk.read_file(&self.path().join(LOG_ENDS))
     }
 
-    /// Durably stores the end offsets of the logs of all directories. May be called after [`LogDir::close`]. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Durably stores the end offsets of the logs of all directories. May be called after [`LogDir::close`].
     pub fn write_log_ends(&self, content: &[u8]) -> Result<(), StorageError> {
         self.shared.disk.replace_file(&self.path().join(LOG_ENDS), content)?;
         self.shared.disk.sync_dir(self.path())
@@ -334,8 +323,7 @@ impl LogDir {
         self.shared.damaged_ranges()
     }
 
-    /// The number of partitions with a corrupt range. Costs nothing if there is none. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The number of partitions with a corrupt range. Costs nothing if there is none.
     pub fn corrupt_partitions(&self) -> usize {
         if !self.has_quarantined_logs() && !self.shared.has_found_corruption() {
             return 0;
@@ -517,8 +505,7 @@ impl LogDir {
     /// Stores the incarnation id with which this process is about to register. `registered` is the incarnation id in the broker's
     /// current registration. If that is the id which the previous startup stored here, that startup registered but ended before
     /// it learned its broker epoch. The previous broker epoch is then reset to -1, as after a crash, so that the outdated epoch
-    /// does not make the directory look like an old copy. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// does not make the directory look like an old copy.
     pub fn set_incarnation(&self, incarnation: Uuid, registered: Option<Uuid>) -> Result<(), StorageError> {
         let (disk, path, epoch) = (&self.shared.disk, self.path().join(PREVIOUS_EPOCH), self.previous_broker_epoch());
         if epoch < 0 {

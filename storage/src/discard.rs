@@ -4,8 +4,6 @@
 //! and a description. `entry` has the description, `keep` writes the files, `index` lists the entries, and `store` releases them.
 //! `space` has the rule by which deleted topics are evicted.
 //! Retention, compaction and DeleteRecords remove segments by themselves, because they are meant to erase records.
-//!
-//! Internal: the broker and the tools use this module, and it may change in any release.
 
 mod entry;
 mod index;

@@ -18,17 +18,14 @@ mod small;
 use std::io;
 
 pub use crate::epochs::EpochStart;
-#[doc(hidden)]
 pub use crate::journal::JOURNAL_FILES;
 pub use crate::journal::JournalFlaw;
-#[doc(hidden)]
 pub use crate::segment_list::{listed_segment_bases, start_marker_base};
 pub use batches::{BatchAt, Check, Damage, Item, SegmentReader};
 pub use entries::{
     INDEX_ENTRY_LEN, IndexEntry, TIME_ENTRY_LEN, TXN_ENTRY_LEN, TimeIndexEntry, index_entry, time_entry, txn_entry,
 };
 pub use journal::journal_flaw;
-#[doc(hidden)]
 pub use journal::replayed_records;
 pub use legacy::LegacyMessage;
 pub use name::{FileKind, abort_flag_base, abort_flag_name, loss_check_purpose, partition_dir, segment_file_name};

@@ -53,7 +53,6 @@ pub use scan::JournalFlaw;
 pub(crate) use scan::{FrameId, ScanOutcome, scan};
 
 /// The names of the two journal files.
-#[doc(hidden)]
 pub const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
 /// Empty marker files. Each exists while its journal file may hold frames, so that startup can distinguish a deleted journal from
 /// one that was never created.

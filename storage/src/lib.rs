@@ -64,7 +64,6 @@ mod compaction;
 mod compat;
 mod config;
 mod dir;
-#[doc(hidden)]
 pub mod discard;
 #[expect(clippy::disallowed_methods, reason = "this module is the only interface to the file system")]
 mod disk;
@@ -92,38 +91,28 @@ mod walk;
 mod write_time;
 
 pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
-#[doc(hidden)]
 pub use compat::*;
 pub use config::{LogConfig, LogDirOptions, TimestampType};
-#[doc(hidden)]
 pub use dir::has_unfinished_restore;
 pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,
 };
-#[doc(hidden)]
 pub use dir::{LogOrigin, StrayReach};
 pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};
-#[doc(hidden)]
 pub use disk::{MapFaults, check_records, copy_records, write_records};
-#[doc(hidden)]
 pub use disk::{is_locked, lower_thread_priority, set_mmap_threshold, trim_heap};
 pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
 pub use index::AbortedTxn;
-#[doc(hidden)]
 pub use journal::fuzzing;
-#[doc(hidden)]
 pub use log::excerpt::Excerpt;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};
-#[doc(hidden)]
 pub use log::{Buffering, PausedLog};
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
 pub use retention::total::{History, Span};
 pub use retention::{Hold, Reason};
-#[doc(hidden)]
 pub use segment::BufferBudget;
 pub use segment::SENDFILE_MIN;
-#[doc(hidden)]
 pub use segment::order::confirmed_batches;
 pub use tiering::{Boundary, LocalSegment, Tiering, Upload};

@@ -125,8 +125,7 @@ pub struct Log {
     damage: Option<Box<Damage>>,
 }
 
-/// Internal to Jackdaw. The append lock of a log: no append or truncation is in flight until this is dropped.
-#[doc(hidden)]
+/// The append lock of a log: no append or truncation is in flight until this is dropped.
 pub struct PausedLog<'a>(MutexGuard<'a, Writer>);
 
 /// The state under the append lock. Flushes and truncations use it too.
@@ -348,8 +347,7 @@ impl Log {
         self.segments.load().iter().map(|s| u64::from(s.end().size)).sum()
     }
 
-    /// The size of the log without the segments that are entirely below the local start offset. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The size of the log without the segments that are entirely below the local start offset.
     pub fn readable_size_bytes(&self) -> u64 {
         let (segments, start) = (self.segments.load(), self.local_start_offset());
         let first = segments.partition_point(|segment| segment.base() <= start).saturating_sub(1);

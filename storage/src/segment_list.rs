@@ -32,8 +32,7 @@ pub(crate) fn start_marker_name(base: i64) -> String {
     format!("segment-list-from-{base}")
 }
 
-/// The base offset in the name of a start marker. Internal to Jackdaw.
-#[doc(hidden)]
+/// The base offset in the name of a start marker.
 #[must_use]
 pub fn start_marker_base(name: &str) -> Option<i64> {
     let base = name.strip_prefix("segment-list-from-")?.parse().ok()?;
@@ -65,8 +64,7 @@ pub(crate) fn encode_segment_list(segments: &[ListedSegment]) -> Vec<u8> {
     [&VERSION[..], &crc32c(&body).to_be_bytes(), &body].concat()
 }
 
-/// The base offsets in the list of a partition, whose files `read` returns by name. Internal to Jackdaw.
-#[doc(hidden)]
+/// The base offsets in the list of a partition, whose files `read` returns by name.
 pub fn listed_segment_bases<E>(read: impl FnOnce(&str) -> Result<Option<Vec<u8>>, E>) -> Result<Vec<i64>, E> {
     let listed = read(SEGMENT_LIST)?.and_then(|bytes| decode_segment_list(&bytes)).unwrap_or_default();
     Ok(listed.iter().map(|segment| segment.base).collect())

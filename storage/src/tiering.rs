@@ -31,8 +31,7 @@ pub struct Boundary {
 }
 
 impl Boundary {
-    /// The producers that have an open transaction at this offset; `None` if the snapshot is corrupt. Internal.
-    #[doc(hidden)]
+    /// The producers that have an open transaction at this offset; `None` if the snapshot is corrupt.
     pub fn producers_in_transaction(&self) -> Option<Vec<i64>> {
         let states = crate::producers::decode_snapshot(&self.producers).ok()?.states();
         Some(states.iter().filter(|it| it.txn_start_offset.is_some()).map(|it| it.producer_id).collect())

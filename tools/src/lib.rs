@@ -79,7 +79,6 @@ enum Command {
 }
 
 /// The definition of the command line, for tests of suggested commands.
-#[doc(hidden)]
 pub fn command() -> clap::Command {
     help::group_commands(Cli::command().mut_subcommands(profile::select::add_option))
 }
@@ -102,7 +101,6 @@ fn parse(arguments: Vec<OsString>) -> Result<Command, output::CliError> {
 }
 
 /// Like [`run`], in a binary that was built from this commit.
-#[doc(hidden)]
 pub fn run_with_commit(commit: Option<&'static str>) -> ExitCode {
     set_commit(commit);
     run()

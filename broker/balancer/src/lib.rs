@@ -5,8 +5,6 @@
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
-#![doc(hidden)]
-
 pub mod disks;
 pub mod plan;
 pub mod status;

@@ -17,7 +17,6 @@ use std::ops::{Add, Sub};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
-#[doc(hidden)]
 pub use shares::{Claim, Largest, SHARE_FACTOR, Shares};
 
 /// A principal with less than this fraction of a part is not the reason why the part is full.
@@ -73,7 +72,6 @@ impl Sub for Usage {
 }
 
 /// One of the two parts of a budget.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Part {
     Stored,
@@ -123,7 +121,6 @@ pub struct OverBudget {
 impl OverBudget {
     /// Whether the requester holds too much itself, so that it should not retry. Otherwise others fill the budget, or
     /// loaded state exceeds it.
-    #[doc(hidden)]
     pub fn is_over_share(&self) -> bool {
         !self.is_retriable
     }
@@ -134,7 +131,6 @@ impl OverBudget {
     }
 
     /// The bytes of `usage` in the part that the request did not fit into.
-    #[doc(hidden)]
     pub fn part_of(&self, usage: Usage) -> usize {
         self.part.of(usage)
     }
@@ -189,7 +185,6 @@ impl Budget {
     }
 
     /// The limit of each part.
-    #[doc(hidden)]
     pub fn capacities(&self) -> Usage {
         let limit = self.limit.load(Relaxed);
         Usage { stored: limit - limit / 4, active: limit / 4 }
@@ -207,7 +202,6 @@ impl Budget {
     }
 
     /// Checks that `growth` fits into the share of `principal`.
-    #[doc(hidden)]
     pub fn check_share(&self, principal: &str, growth: Usage) -> Result<(), OverBudget> {
         self.check_parts(growth, |part, needed, used, capacity| {
             let shares = &self.shares[part as usize];
@@ -296,19 +290,16 @@ impl Budget {
     }
 
     /// Counts `usage`, which an account has recorded, for `principal`.
-    #[doc(hidden)]
     pub fn claim(&self, principal: &str, usage: Usage) -> Owner {
         Owner(Part::ALL.map(|part| self.shares[part as usize].claim(principal, part.of(usage))))
     }
 
     /// Names the principals that hold the most of the part that `error` is about, for a throttled log line.
-    #[doc(hidden)]
     pub fn holders(&self, error: &OverBudget) -> String {
         self.holders_of(error.part)
     }
 
     /// The same for any part.
-    #[doc(hidden)]
     pub fn holders_of(&self, part: Part) -> String {
         let shares = &self.shares[part as usize];
         let unclaimed = shares.unclaimed(part.of(self.usage()));
@@ -323,7 +314,6 @@ impl Budget {
 }
 
 /// The principal that an entry's usage counts for, until this is dropped.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Owner([Claim; 2]);
 

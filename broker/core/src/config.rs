@@ -26,15 +26,12 @@ mod invalid_value;
 mod listener;
 pub mod load;
 mod memory;
-#[doc(hidden)]
 pub mod protection;
 mod providers;
 pub mod quorum;
 pub mod remote;
 pub mod sasl;
-#[doc(hidden)]
 pub mod saved;
-#[doc(hidden)]
 pub mod schemas;
 pub mod size_rule;
 mod sources;
@@ -53,12 +50,10 @@ pub use broker::{Config, Roles};
 pub use error::{ConfigError, ConfigErrors};
 pub use listener::{Listener, SecurityProtocol};
 pub use load::Loaded;
-#[doc(hidden)]
 pub use memory::MIN_NODE_MEMORY;
 pub use memory::MemoryLimits;
 pub use quorum::Voter;
 pub use sources::{ConfigSources, read_file, read_named_file};
-#[doc(hidden)]
 pub use sources::{PLACEHOLDER_HEADER, is_placeholder, mounts::is_in_image, volumes::unused_volumes};
 pub use topic::{CompressionType, MirrorMode, TopicConfig};
 pub use transactions::TransactionSettings;

@@ -7,19 +7,17 @@
 //! - `liveness`: who is heard.
 //! - `size_rule`: every broker can fetch what any broker or topic accepts.
 //! - `reassign`: partitions move to other brokers, and back.
-//! - `balancer`: which reassignments the cluster starts by itself. Internal.
+//! - `balancer`: which reassignments the cluster starts by itself.
 //! - `leaders`: elections that were asked for, and preferred leaders.
-//! - `log_election`: elections that compare the logs of the replicas. Internal.
+//! - `log_election`: elections that compare the logs of the replicas.
 //! - `internal_topics`: the coordinators' topics grow to their replication factor.
-//! - `deleted_topics`: which deleted topics are kept, for how long, and how they return. Internal.
+//! - `deleted_topics`: which deleted topics are kept, for how long, and how they return.
 //! - `features`: feature levels rise only when all nodes support them.
 //! - `mirrors`: topics that are copied from another cluster, and their states.
 //! - `recovery`: what changes when a new quorum is formed from one surviving controller.
 //! - `restore`: the metadata of a cluster that is restored from its bucket.
 
-#[doc(hidden)]
 pub mod balancer;
-#[doc(hidden)]
 pub mod deleted_topics;
 pub mod disks;
 pub mod features;
@@ -27,7 +25,6 @@ pub mod internal_topics;
 pub mod isr;
 pub mod leaders;
 pub mod liveness;
-#[doc(hidden)]
 pub mod log_election;
 pub mod mirrors;
 pub mod reassign;
@@ -40,7 +37,6 @@ pub mod tiered;
 use crate::config::Config;
 use crate::metadata::record::ElectionDefaults;
 
-#[doc(hidden)]
 pub use crate::compat::controller::*;
 
 /// What holds for partitions whose topic says nothing, as this node is configured.

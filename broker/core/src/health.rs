@@ -1,4 +1,4 @@
-//! When a node counts as failed, and what follows. Pure, and internal to Jackdaw.
+//! When a node counts as failed, and what follows. Pure.
 //!
 //! There are three conditions. A node is *silent* if no byte of it arrives, *slow* if it alone delays commits, and *behind* by
 //! Kafka's lag. Load is none of them: a busy node sends requests, and its peers share its delays.

@@ -16,7 +16,6 @@ pub mod config;
 pub mod controller;
 pub mod fetch;
 pub mod group;
-#[doc(hidden)]
 pub mod health;
 pub mod latency;
 pub mod limits;
@@ -26,7 +25,6 @@ pub mod quota;
 pub mod share;
 mod topic_partition;
 pub mod txn;
-#[doc(hidden)]
 pub mod version;
 
 pub use topic_partition::{AsTopicPartition, TopicPartition};

@@ -85,7 +85,6 @@
 
 use std::time::Duration;
 
-#[doc(hidden)]
 pub use crate::compat::limits::*;
 
 /// Requests of one connection that may be in work or wait for their turn to be answered; beyond it the connection is not
@@ -163,7 +162,6 @@ pub const FRAME_PAUSE: Duration = Duration::from_secs(60);
 pub const LOGIN: Duration = Duration::from_secs(10);
 
 /// The time for all of those steps. Java's classic consumer advances them only while the application calls `poll`.
-#[doc(hidden)]
 pub const LOGIN_TOTAL: Duration = Duration::from_secs(120);
 
 /// The longest request before a login, unless `sasl.server.max.receive.size` is set: with its length in front it fills 32 KiB.
@@ -255,7 +253,6 @@ pub const CLEANER_REST_MIN: Duration = Duration::from_millis(10);
 pub const STOP_DEADLINE: Duration = Duration::from_secs(5);
 
 /// A leader stops waiting for a successor that sends no request for this long.
-#[doc(hidden)]
 pub const HANDOVER_SILENCE: Duration = Duration::from_secs(10);
 
 /// How long a stopping broker tries to hand its partitions over, once their followers have caught up.

@@ -25,29 +25,21 @@
 
 pub mod access;
 mod any_record;
-#[doc(hidden)]
 pub mod backups;
-#[doc(hidden)]
 pub mod balancer;
 pub(crate) mod brokers;
 pub mod catalog;
 pub mod checkpoint;
-#[doc(hidden)]
 pub mod codec;
-#[doc(hidden)]
 pub mod copy_ids;
-#[doc(hidden)]
 pub mod deleted_topics;
 pub mod election;
-#[doc(hidden)]
 pub mod eligibility;
 pub mod features;
 mod footprint;
 pub mod growth;
 pub mod image;
-#[doc(hidden)]
 pub mod lineage;
-#[doc(hidden)]
 pub mod losses;
 pub mod machine;
 pub mod mirrors;
@@ -58,18 +50,13 @@ pub mod placement;
 pub mod read_only;
 pub mod record;
 pub mod record_versions;
-#[doc(hidden)]
 pub mod rewinds;
 pub mod snapshot;
-#[doc(hidden)]
 pub mod stamps;
 pub mod tiered;
-#[doc(hidden)]
 pub mod write_times;
 
-#[doc(hidden)]
 pub use any_record::AnyRecord;
 pub use not_changed::{NotChanged, NotChangedCause};
 
-#[doc(hidden)]
 pub use crate::compat::metadata::*;

@@ -9,10 +9,7 @@
 
 pub mod batches;
 pub mod fetch_size;
-#[doc(hidden)]
 pub mod gaps;
-#[doc(hidden)]
 pub mod markers;
-#[doc(hidden)]
 pub mod probes;
 pub mod progress;

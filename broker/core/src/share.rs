@@ -4,7 +4,6 @@
 //! group, and has a [`session`] for each member.
 
 pub mod coordinator;
-#[doc(hidden)]
 pub mod history;
 pub mod partition;
 pub mod session;

@@ -1,4 +1,4 @@
-//! The version and the commit of this build. Internal to Jackdaw.
+//! The version and the commit of this build.
 //!
 //! The binary sets the commit at run time, so that a new commit recompiles no library.
 

@@ -50,8 +50,7 @@ struct Identity {
 }
 
 /// The cluster that the quorum's files in `directory` belong to; none if they are missing or unreadable, which a startup on them
-/// reports. Internal to Jackdaw.
-#[doc(hidden)]
+/// reports.
 pub fn stored_cluster_id(directory: &Path) -> Option<String> {
     let bytes = Directory::unopened(directory).load(IDENTITY).ok()??;
     serde_json::from_slice::<Identity>(&bytes).ok().map(|identity| identity.cluster)

@@ -65,7 +65,6 @@ mod writer;
 
 pub use directory::DirectoryId;
 pub use disk::{Append, Disk};
-#[doc(hidden)]
 pub use identity::stored_cluster_id;
 pub use journal::JournalError;
 pub use leadership::Leadership;
@@ -76,7 +75,6 @@ pub use observer::{ObserveError, Observer};
 pub use options::{Options, StartError, Voters};
 pub use recovery::{Recovery, Survivor};
 pub use store::{Command, Peer, Reply, Store, TypeConfig};
-#[doc(hidden)]
 pub use tasks::QuorumTask;
 pub use transport::{Call, CallError, NoTransport, Target, Transport};
 pub use wire::{MESSAGE_MAX, Refusal, WireError};

@@ -190,11 +190,10 @@ impl<M: Machine> Quorum<M> {
     }
 
     /// [`Quorum::start_wrapped`], for a node whose other files may show that a quorum has existed. `evidence` says so in
-    /// words; with it, founders with empty logs form no quorum. Internal to Jackdaw.
+    /// words; with it, founders with empty logs form no quorum.
     ///
     /// # Errors
     /// As [`Quorum::start`].
-    #[doc(hidden)]
     pub async fn start_with_evidence(
         options: Options,
         machine: M,
@@ -296,8 +295,7 @@ impl<M: Machine> Quorum<M> {
         Ok(Quorum { inner })
     }
 
-    /// Returns true when such a task has panicked, and false when the node has ended without that. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Returns true when such a task has panicked, and false when the node has ended without that.
     pub fn has_failed(&self, task: QuorumTask) -> impl Future<Output = bool> + Send + use<M> {
         self.inner.tasks.has_failed(task)
     }
@@ -399,8 +397,7 @@ impl<M: Machine> Quorum<M> {
     }
 
     /// Lets another voter lead, if there is one. Returns whether this leader has stepped down; it still votes, and resumes if none
-    /// is elected. Waits neither for a disk nor for the election. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// is elected. Waits neither for a disk nor for the election.
     pub fn resign(&self) -> bool {
         leadership::resign(&self.inner)
     }

@@ -22,7 +22,6 @@ use crate::writer::Writer;
 
 /// What the files of a surviving member hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Survivor {
     /// The cluster id.
     pub cluster: String,

@@ -3,8 +3,7 @@
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
-/// A long-lived task of the quorum. Internal to Jackdaw.
-#[doc(hidden)]
+/// A long-lived task of the quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum QuorumTask {
     /// Tracks the leader. Without it, the node cannot tell whether it may act as one.

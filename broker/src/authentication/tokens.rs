@@ -13,7 +13,6 @@ use jackdaw_security::sasl::scram::{Credential, Hash, MIN_ITERATIONS};
 use jackdaw_security::sasl::token::{TokenKey, fresh_id};
 use parking_lot::Mutex;
 
-#[doc(hidden)]
 pub use crate::compat::authentication_tokens::*;
 
 /// What this node knows of them beyond the metadata.

@@ -52,7 +52,6 @@ impl Partition {
 
 impl Registry {
     /// Waits until a connection is open, for at most `at_most`. Returns whether the registry stayed empty.
-    #[doc(hidden)]
     pub async fn stay_empty(&self, at_most: Duration) -> bool {
         let connected = async {
             while self.count() == 0 {
@@ -63,7 +62,6 @@ impl Registry {
     }
 
     /// Waits for `usual`, or for `at_most` if no connection is open in that time. Returns whether the registry stayed empty.
-    #[doc(hidden)]
     pub async fn rest(&self, usual: Duration, at_most: Duration) -> bool {
         let due = tokio::time::sleep(usual);
         let stayed_empty = self.stay_empty(at_most).await;
@@ -76,7 +74,6 @@ impl Registry {
 
 impl Answers {
     /// The length of [`Answers::out`]: the bytes that can be written now.
-    #[doc(hidden)]
     pub fn ready_bytes(&self) -> usize {
         self.out.len()
     }
@@ -84,7 +81,6 @@ impl Answers {
 
 impl Broker {
     /// The KiB of the request budget that a frame of this size takes, at most the whole budget.
-    #[doc(hidden)]
     pub fn request_budget_permits(&self, bytes: usize) -> u32 {
         let budget = self.config().queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
         u32::try_from(bytes.min(budget).div_ceil(1024)).unwrap_or(u32::MAX)

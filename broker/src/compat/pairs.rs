@@ -14,7 +14,6 @@ use crate::transactions::write_marker::{Marker, write_markers};
 
 impl Groups {
     /// `Self::fetch_offsets`.
-    #[doc(hidden)]
     pub fn fetch(
         &self,
         group: &GroupId,
@@ -25,7 +24,6 @@ impl Groups {
     }
 
     /// `Self::delete_partition_offsets`.
-    #[doc(hidden)]
     pub fn delete_offsets(
         &self,
         group: &GroupId,
@@ -37,7 +35,6 @@ impl Groups {
 
 impl Transactions {
     /// `Self::add_partitions_to_txn`.
-    #[doc(hidden)]
     pub fn add_partitions(
         &self,
         id: &TransactionalId,
@@ -49,7 +46,6 @@ impl Transactions {
     }
 
     /// `Self::verify_partitions`.
-    #[doc(hidden)]
     pub fn verify(
         &self,
         id: &TransactionalId,
@@ -60,7 +56,6 @@ impl Transactions {
     }
 
     /// `Self::add_or_verify_partitions`.
-    #[doc(hidden)]
     pub fn add_or_verify(
         &self,
         image: &Image,

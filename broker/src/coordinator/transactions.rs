@@ -33,7 +33,6 @@ use crate::topics::{Registry, Topics};
 use machine::{Decided, Outside};
 pub use partitions::{NotAdded, missing};
 
-#[doc(hidden)]
 pub use crate::compat::coordinator_transactions::*;
 
 /// The pauses between checks of whether a transaction has ended.

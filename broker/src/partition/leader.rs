@@ -559,7 +559,6 @@ impl Leader {
     /// have acknowledged a deletion up to `own`, so a follower that is new to this leader must apply that deletion before it
     /// joins the ISR. So must a follower that has restarted, perhaps with another log: the leader has no epochs below `own`, so
     /// it cannot detect a divergence there.
-    #[doc(hidden)]
     pub fn inherit_deletions(&mut self, id: i32, broker_epoch: i64, own: i64) {
         let is_new = |follower: &Follower| follower.end.is_none() || follower.broker_epoch < broker_epoch;
         if own < self.deleted || self.followers.iter().any(|follower| follower.id == id && is_new(follower)) {
@@ -766,8 +765,7 @@ impl Leader {
     }
 
     /// Notes whether the partition has an ELR or a last known ELR, in which case this leader must confirm the ISR. Must be called
-    /// after [`Leader::new`] and [`Leader::learned`], before the high watermark is computed. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// after [`Leader::new`] and [`Leader::learned`], before the high watermark is computed.
     pub fn learn_elr(&mut self, image: &PartitionImage) {
         if image.partition_epoch == self.partition_epoch {
             self.is_unconfirmed = !image.elr().is_empty() || !image.last_known_elr().is_empty();

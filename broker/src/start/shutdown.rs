@@ -26,11 +26,10 @@ pub(super) enum Abandoned {
 }
 
 impl Running {
-    /// Internal to Jackdaw. [`Running::stop`] for a caller that exits the process afterwards.
+    /// [`Running::stop`] for a caller that exits the process afterwards.
     ///
     /// # Errors
     /// A thread of the broker is stuck, so the runtime must not be awaited.
-    #[doc(hidden)]
     pub async fn stop_unless_stuck(self) -> Result<(), impl std::error::Error> {
         self.stop_within(limits::HANDOVER_DEADLINE + limits::STOP_DEADLINE).await
     }

@@ -1,4 +1,4 @@
-//! The topics whose objects the bucket has to keep: the existing ones, and those that can be undeleted. Pure. Internal.
+//! The topics whose objects the bucket has to keep: the existing ones, and those that can be undeleted. Pure.
 
 use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::metadata::image::Image;

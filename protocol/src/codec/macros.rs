@@ -17,7 +17,6 @@ macro_rules! structs {
     ) => {$(
         $(#[$meta])*
         #[derive(Debug, Clone, PartialEq)]
-        #[non_exhaustive]
         #[allow(missing_docs, reason = "the names are those of Kafka's schemas")]
         $vis struct $name {
             $($(#[$field_meta])* $vis $field: $type,)*

@@ -49,7 +49,6 @@ impl Spec {
 }
 
 /// What the generated code calls.
-#[doc(hidden)]
 impl Spec {
     pub const fn new(name: &'static str) -> Spec {
         Spec { name, since: 0, until: i16::MAX, null_since: 0, tag: -1, is_ignorable: false }
@@ -145,21 +144,18 @@ impl Spec {
 }
 
 /// Reads the tag and the content of one tagged field.
-#[doc(hidden)]
 pub fn read_tag<B: ByteBuf>(buf: &mut B) -> Result<(i32, Bytes), CodecError> {
     let (tag, size) = (read_varint(buf)?, read_varint(buf)?);
     Ok((tag.cast_signed(), buf.try_get_bytes(size as usize).map_err(|_| Problem::Truncated)?))
 }
 
 /// Stores a tagged field that the description does not have.
-#[doc(hidden)]
 #[cold]
 pub fn keep_unknown_tag(unknown: &mut BTreeMap<i32, Bytes>, tag: i32, content: Bytes) {
     unknown.insert(tag, content);
 }
 
 /// Writes a tagged section by ascending tag, merging the known fields with the unknown ones.
-#[doc(hidden)]
 pub struct TagWriter<'a> {
     unknown: &'a BTreeMap<i32, Bytes>,
     unknown_written: usize,

@@ -116,22 +116,17 @@ api! {
             /// The APIs that have had a request.
             apis: Vec<ApiStatistics>,
             /// Committed records that the broker has discarded: the first few incidents of each log directory.
-            #[doc(hidden)]
             discard_incidents: Vec<DiscardIncident> [tag 0],
             /// The same for records that may have been committed, and that an uncertain election has displaced.
-            #[doc(hidden)]
             unconfirmed_discards: Vec<DiscardIncident> [tag 3],
             /// One for each open log directory; none from an earlier release.
-            #[doc(hidden)]
             strays: Vec<StrayPartitions> [tag 8],
         }
-        #[doc(hidden)]
         pub struct StrayPartitions {
             log_dir: StrBytes,
             partitions: i32,
             bytes: i64,
         }
-        #[doc(hidden)]
         pub struct DiscardIncident {
             log_dir: StrBytes,
             /// Null if the principal may not describe the topic.

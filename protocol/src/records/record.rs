@@ -74,8 +74,7 @@ impl<'a> Record<'a> {
         RecordHeaders { left: self.header_count, rest: self.headers }
     }
 
-    /// Takes one record off the front of `body`, and is fast for one with short varints and no headers. Internal.
-    #[doc(hidden)]
+    /// Takes one record off the front of `body`, and is fast for one with short varints and no headers.
     #[inline(always)]
     pub fn take(body: &mut &'a [u8]) -> Result<Record<'a>, RecordError> {
         Record::take_ordinary(body).map_or_else(|| Record::read(body), Ok)

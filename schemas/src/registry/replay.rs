@@ -182,7 +182,6 @@ impl Registry {
     }
 
     /// Assigns none of the ids of `other` from now on.
-    #[doc(hidden)]
     pub fn skip_ids_of(&mut self, other: &Registry) {
         other.highest_ids.iter().for_each(|(context, id)| self.use_id(context.clone(), *id));
     }

@@ -1,4 +1,4 @@
-//! SASL GSSAPI (RFC 4752) with the system's MIT Kerberos library. Internal.
+//! SASL GSSAPI (RFC 4752) with the system's MIT Kerberos library.
 //!
 //! - `library`: loads the library at its first use, and wraps its calls. It has all of this crate's unsafe code.
 //! - `server`: verifies tickets with a keytab.
@@ -12,10 +12,8 @@
 //! - Only the first step of an exchange uses files or the KDC. It is `async`, and runs on a bounded number of blocking threads.
 //! - The principal comes from the ticket alone. As in Kafka, the client's authorization id is ignored.
 
-#[doc(hidden)]
 pub mod client;
 mod library;
-#[doc(hidden)]
 pub mod server;
 
 /// The bit for "no security layer". Kafka wraps no requests, and leaves their protection to TLS.

@@ -7,10 +7,8 @@
 //!
 //! `jackdaw_security::sasl::client_credentials` has the settings and the message formats.
 
-#[doc(hidden)]
 pub mod connection;
 mod http;
-#[doc(hidden)]
 pub mod sasl;
 mod tokens;
 

@@ -1,4 +1,4 @@
-//! The client side of SASL authentication, for the commands and for connections between nodes. Internal.
+//! The client side of SASL authentication, for the commands and for connections between nodes.
 //!
 //! It joins the requests of `jackdaw_protocol::login`, the mechanisms of `jackdaw_security::sasl::client` and this crate's
 //! tokens. The caller sets the timeout, and re-authenticates after the returned delay (KIP-368).

@@ -90,7 +90,6 @@ impl TokenEndpoint {
     }
 
     /// The endpoint of a client that gets Kerberos tickets instead of tokens.
-    #[doc(hidden)]
     pub fn of_kerberos(client: kerberos::Client) -> TokenEndpoint {
         TokenEndpoint::without_server(Issuer::Kdc(Box::new(client)))
     }
@@ -107,13 +106,11 @@ impl TokenEndpoint {
     }
 
     /// The Kerberos settings, if the mechanism is GSSAPI.
-    #[doc(hidden)]
     pub fn kerberos(&self) -> Option<&kerberos::Client> {
         if let Issuer::Kdc(client) = &self.issuer { Some(client) } else { None }
     }
 
     /// The contents of the tokens, if the client issues them itself.
-    #[doc(hidden)]
     pub fn unsigned_token(&self) -> Option<&UnsignedToken> {
         if let Issuer::Client(token) = &self.issuer { Some(token) } else { None }
     }

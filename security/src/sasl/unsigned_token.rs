@@ -1,5 +1,5 @@
 //! The unsigned tokens that a client creates for itself from the `unsecuredLogin*` options of `OAuthBearerLoginModule`. They
-//! prove nothing, and only a listener without signing keys accepts them. Internal.
+//! prove nothing, and only a listener without signing keys accepts them.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use serde_json::{Map, Number, Value};

@@ -9,7 +9,6 @@ use x509_cert::ext::pkix::{KeyUsage, SubjectAltName};
 use x509_cert::name::Name;
 use x509_cert::time::Validity;
 
-#[doc(hidden)]
 pub use super::rules::{NoRule, Rules};
 use super::x509::{self, ALTERNATIVE_NAMES, BASIC_CONSTRAINTS, Certificate, KEY_USAGE};
 

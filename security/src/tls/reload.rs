@@ -70,8 +70,7 @@ impl Active {
         self.dialer.as_ref()
     }
 
-    /// Internal: whether it rejects every peer's certificate, because the configured truststore or revocation list is unusable.
-    #[doc(hidden)]
+    /// Whether it rejects every peer's certificate, because the configured truststore or revocation list is unusable.
     pub fn trusts_no_peer(&self) -> bool {
         self.settings.trusts_no_peer
     }

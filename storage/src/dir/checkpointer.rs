@@ -21,16 +21,13 @@ const CHECKPOINT_BYTES_PER_LOG: u64 = 16 << 10;
 const JOURNAL_PERIODS: u32 = 15;
 
 impl LogDir {
-    /// Sets the callback that signals that [`LogDir::run_checkpointer`] is due. It may run under a log's lock. Internal to
-    /// Jackdaw.
-    #[doc(hidden)]
+    /// Sets the callback that signals that [`LogDir::run_checkpointer`] is due. It may run under a log's lock.
     pub fn set_checkpointer_waker(&self, wake: impl Fn() + Send + Sync + 'static) {
         self.shared.checkpointer.waker.get_or_init(|| Box::new(wake));
     }
 
     /// Flushes the logs that are due, and returns whether it must be called again within a second or so. Blocks for the disk, but
-    /// delays no append. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// delays no append.
     pub fn run_checkpointer(&self) -> Result<bool, StorageError> {
         let (shared, queue) = (&self.shared, &self.shared.checkpointer.queue);
         let progress = &mut *shared.checkpointer.progress.lock();

@@ -8,8 +8,7 @@ use crate::log::Log;
 
 impl LogDir {
     /// Prepares a batch of compactions: flushes `logs`, and writes the checkpoint files once for all of them. Otherwise
-    /// [`Log::compact_in_batch`] would write those files for each log. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// [`Log::compact_in_batch`] would write those files for each log.
     pub fn begin_compactions(&self, logs: &[Arc<Log>], is_replica: &dyn Fn(&Log) -> bool) -> Result<(), StorageError> {
         for log in logs {
             if is_replica(log) {
@@ -25,8 +24,6 @@ impl LogDir {
     }
 
     /// Stores the cleaned offsets of a batch of compactions. After a crash before this call, the compactions are repeated.
-    /// Internal to Jackdaw.
-    #[doc(hidden)]
     pub fn end_compactions(&self) -> Result<(), StorageError> {
         self.shared.settle_cleaned()
     }

@@ -18,39 +18,33 @@ const MAX_SKIPPED_BATCHES: usize = 10_000;
 
 impl LogDir {
     /// [`LogDir::detach`] for another reason than the deletion of the topic.
-    #[doc(hidden)]
     pub fn discard(&self, logs: &[Arc<Log>], reason: Reason) -> Result<(), StorageError> {
         self.shared.detach(logs, reason)
     }
 
     /// The entries of discarded records, except the logs of [topics that can be undeleted](LogDir::hold_soft_deleted). Never
     /// waits for the disk.
-    #[doc(hidden)]
     pub fn discarded(&self) -> Vec<Arc<Kept>> {
         self.shared.discarded.list()
     }
 
     /// The total size of the logs of [topics that can be undeleted](LogDir::hold_soft_deleted), and of the other entries that
     /// match `is_selected`. Never waits for the disk.
-    #[doc(hidden)]
     pub fn discarded_bytes(&self, is_selected: fn(&Kept) -> bool) -> u64 {
         self.shared.discarded.bytes(is_selected)
     }
 
     /// The disk space that the logs of deleted topics take. Never waits for the disk.
-    #[doc(hidden)]
     pub fn deleted_topic_bytes(&self) -> u64 {
         self.shared.discarded.deleted_topic_bytes()
     }
 
     /// Whether the disk is so full that only small deleted topics are kept for undeletion.
-    #[doc(hidden)]
     pub fn is_short_of_space(&self) -> Result<bool, StorageError> {
         is_short_of_space(&self.shared.disk)
     }
 
     /// The largest timestamp of the first batch in an entry of discarded records, if it has one and can be read.
-    #[doc(hidden)]
     pub fn first_discarded_timestamp(&self, kept: &Kept) -> Option<i64> {
         let (disk, path, start) = (&self.shared.disk, self.path().join(&*kept.name), kept.entry.kept_from);
         let segments = disk.list(&path).ok()?.into_iter().filter_map(|it| Some((base_of(&it.name, "log")?, it.len)));
@@ -68,13 +62,11 @@ impl LogDir {
 
     /// Sets whether a deleted topic can still be undeleted. While it can, its logs are *held*: [`LogDir::discarded`] omits them,
     /// so that periodic work skips them. They can still be evicted to free disk space.
-    #[doc(hidden)]
     pub fn hold_soft_deleted(&self, topic_id: Uuid, is_held: bool) {
         self.shared.discarded.hold(topic_id, is_held);
     }
 
     /// Whether an entry of discarded records still has all of its segments: an operator may have deleted some.
-    #[doc(hidden)]
     pub fn has_discarded(&self, kept: &Kept) -> Result<bool, StorageError> {
         let (disk, path) = (&self.shared.disk, self.path().join(&*kept.name));
         disk.check_online()?;
@@ -82,7 +74,6 @@ impl LogDir {
     }
 
     /// Describes the part of a soft-deleted log that can be restored; `None` if segments other than its first ones are missing.
-    #[doc(hidden)]
     pub fn verify_soft_deleted(&self, kept: &Kept) -> Result<Option<Entry>, StorageError> {
         if self.has_discarded(kept)? {
             return Ok(Some(kept.entry.clone()));
@@ -95,26 +86,22 @@ impl LogDir {
     }
 
     /// How often committed records were discarded since the directory was opened.
-    #[doc(hidden)]
     pub fn discard_incidents(&self) -> u64 {
         self.shared.discarded.incidents()
     }
 
     /// Sets the limits for discarded records. Never waits for the disk.
-    #[doc(hidden)]
     pub fn set_discard_limits(&self, limits: Limits) {
         self.shared.discarded.set_limits(limits);
     }
 
     /// Removes the entries that have expired, and evicts what exceeds the limits. To be called about once a second. Costs
     /// nothing without entries.
-    #[doc(hidden)]
     pub fn expire_discarded(&self, now_ms: i64) -> Result<(), StorageError> {
         self.shared.discarded.expire(&self.shared.disk, now_ms)
     }
 
     /// Deletes the records below `offset` of the entry `name`, and the entry itself if none is left.
-    #[doc(hidden)]
     pub fn delete_discarded_before(&self, name: &str, offset: i64) -> Result<(), StorageError> {
         self.shared.discarded.delete_before(&self.shared.disk, name, offset)
     }

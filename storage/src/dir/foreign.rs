@@ -32,8 +32,6 @@ pub(super) fn check(disk: &Disk, importing: bool) -> Result<(), OpenError> {
 }
 
 /// Whether a restore into this directory is unfinished. A restore uses the same marker file as `log import`, but leaves it empty.
-/// Internal to Jackdaw.
-#[doc(hidden)]
 pub fn has_unfinished_restore(path: &std::path::Path) -> bool {
     path.join(UNFINISHED_IMPORT).metadata().is_ok_and(|marker| marker.len() == 0)
 }

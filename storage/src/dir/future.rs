@@ -96,8 +96,7 @@ impl LogDir {
     }
 
     /// The [copy id](Log::read_copy_id) of the copy that an interrupted move of this partition left here. Startup has discarded
-    /// that copy, so it never replaced its source. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// that copy, so it never replaced its source.
     pub fn interrupted_copy_id(&self, topic: &str, partition: i32) -> Option<i64> {
         self.interrupted.copy_ids.get(&(topic.to_owned(), partition)).copied()
     }
@@ -109,8 +108,7 @@ impl FutureLog {
         &self.source
     }
 
-    /// [`Log::write_copy_id`] for the copy. The id is durable before the copy has its final name. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// [`Log::write_copy_id`] for the copy. The id is durable before the copy has its final name.
     pub fn write_copy_id(&self, id: i64) -> Result<(), StorageError> {
         self.log.write_copy_id(id)
     }

@@ -90,33 +90,27 @@ impl LogDir {
         done
     }
 
-    /// Like [`LogDir::flush_many`], but never waits for the files of other logs. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Like [`LogDir::flush_many`], but never waits for the files of other logs.
     pub fn flush_in_groups(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
         flush_in_groups(logs)
     }
 
-    /// The number of the journal's syncs so far. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The number of the journal's syncs so far.
     pub fn journal_frames(&self) -> u64 {
         self.shared.journal.frames()
     }
 
-    /// The size of the journal's frames, and that of its files. May wait for the disk. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The size of the journal's frames, and that of its files. May wait for the disk.
     pub fn journal_used_and_total_bytes(&self) -> (u64, u64) {
         self.shared.journal.used_and_total_bytes()
     }
 
-    /// Lets appends use [`Buffering`](crate::Buffering) within `budget`. Must precede the first append or read. Internal to
-    /// Jackdaw.
-    #[doc(hidden)]
+    /// Lets appends use [`Buffering`](crate::Buffering) within `budget`. Must precede the first append or read.
     pub fn set_buffer_budget(&self, budget: Arc<BufferBudget>) {
         self.shared.disk.buffer_budget.get_or_init(|| budget);
     }
 
-    /// The memory budget of the tail buffers, if it was set. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The memory budget of the tail buffers, if it was set.
     pub fn buffer_budget(&self) -> Option<&BufferBudget> {
         self.shared.disk.buffer_budget.get().map(|budget| &**budget)
     }

@@ -30,8 +30,7 @@ const UNKNOWN: &str = "gained:";
 /// A topic and a partition.
 type Name = (String, i32);
 
-/// How a gained log has reached its directory. Internal to Jackdaw.
-#[doc(hidden)]
+/// How a gained log has reached its directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogOrigin {
     /// An operator has copied or moved the log into the directory.
@@ -138,34 +137,29 @@ impl LostLogs {
 }
 
 impl LogDir {
-    /// Whether the directory had a log of this name that startup did not find. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Whether the directory had a log of this name that startup did not find.
     pub fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
         self.lost_offsets(topic, partition).is_some()
     }
 
-    /// Whether a log of this name may have had durable records here before this startup. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Whether a log of this name may have had durable records here before this startup.
     pub fn may_have_synced(&self, topic: &str, partition: i32) -> bool {
         self.has_lost_log(topic, partition)
             || self.shared.suspects.is_stored()
             || self.shared.synced_logs.may_contain(&self.shared.disk, topic, partition)
     }
 
-    /// The checkpointed log start offset and high watermark of a lost log. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The checkpointed log start offset and high watermark of a lost log.
     pub fn lost_offsets(&self, topic: &str, partition: i32) -> Option<Range<i64>> {
         self.lost_logs.0.lock().lost.get(&(topic.to_owned(), partition)).cloned()
     }
 
-    /// Whether startup has found a log that the directory is not known to have had. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Whether startup has found a log that the directory is not known to have had.
     pub fn has_gained_logs(&self) -> bool {
         !self.lost_logs.0.lock().gained.is_empty()
     }
 
-    /// The origin of `log`, if it is a gained log: one that startup found but the checkpoint did not list. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The origin of `log`, if it is a gained log: one that startup found but the checkpoint did not list.
     pub fn origin_of(&self, log: &Log) -> Option<LogOrigin> {
         self.lost_logs.0.lock().gained.get(&(log.topic().to_owned(), log.partition())).copied()
     }

@@ -6,8 +6,7 @@
 use super::LogDir;
 
 impl LogDir {
-    /// Rolls the active segments that are overdue for compaction. May block. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Rolls the active segments that are overdue for compaction. May block.
     pub fn roll_overdue_segments(&self, now_ms: i64) {
         // Take the queue before the checks, so that a concurrent change queues the log again.
         let keys = std::mem::take(&mut *self.shared.to_roll.lock());

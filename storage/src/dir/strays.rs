@@ -19,8 +19,7 @@ use crate::names::{base_of, partition_of};
 /// An empty marker file in a stray directory: a later log of its partition was created, so the stray must not be restored.
 const SUPERSEDED: &str = "superseded";
 
-/// How far a stray log extends. Of two strays, the one with the greater value was written last. Internal to Jackdaw.
-#[doc(hidden)]
+/// How far a stray log extends. Of two strays, the one with the greater value was written last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StrayReach {
     /// The last leader epoch, if it is known.
@@ -60,8 +59,7 @@ impl LogDir {
         }
     }
 
-    /// The strays of a partition that are not superseded. Costs no IO if there are none. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The strays of a partition that are not superseded. Costs no IO if there are none.
     pub fn strays_of(&self, topic_id: Uuid, partition: i32) -> Result<Vec<(StrayReach, PathBuf)>, StorageError> {
         let disk = &self.shared.disk;
         let reach = |path: PathBuf| -> Result<_, StorageError> {
@@ -81,8 +79,7 @@ impl LogDir {
         Ok(found)
     }
 
-    /// Marks the strays of a partition as superseded, before it gets a new log. Costs no IO if there are none. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Marks the strays of a partition as superseded, before it gets a new log. Costs no IO if there are none.
     pub fn supersede_strays(&self, topic_id: Uuid, partition: i32) -> Result<(), StorageError> {
         let disk = &self.shared.disk;
         for path in self.stray_paths(topic_id, partition) {
@@ -100,17 +97,14 @@ impl LogDir {
         Ok(())
     }
 
-    /// Whether any strays of the partition are known, which [`LogDir::strays_of`] may return. Costs no IO. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Whether any strays of the partition are known, which [`LogDir::strays_of`] may return. Costs no IO.
     pub fn has_strays_of(&self, topic_id: Uuid, partition: i32) -> bool {
         !self.stray_paths(topic_id, partition).is_empty()
     }
 
     /// Restores stray directories as the logs of the given topics and partitions, and marks those logs as
     /// [suspect](LogDir::is_suspect). Like the creation of a log, this must not run concurrently with another creation or
-    /// deletion of those names. After an error, the next startup loads the directories that were already renamed. Internal to
-    /// Jackdaw.
-    #[doc(hidden)]
+    /// deletion of those names. After an error, the next startup loads the directories that were already renamed.
     pub fn take_back(
         &self,
         strays: &[(PathBuf, Arc<str>, i32)],

@@ -29,15 +29,13 @@ pub(super) struct LogToRestore {
 }
 
 impl LogDir {
-    /// The soft-deleted log of a partition. Never waits for the disk. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The soft-deleted log of a partition. Never waits for the disk.
     pub fn soft_deleted(&self, topic_id: Uuid, partition: i32) -> Option<Arc<Kept>> {
         self.shared.discarded.soft_deleted(topic_id, partition)
     }
 
     /// Like [`LogDir::take_back`] for soft-deleted logs, which are not marked as suspect. Fails if any of them has changed, for
-    /// example by eviction, since [`LogDir::soft_deleted`] returned it. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// example by eviction, since [`LogDir::soft_deleted`] returned it.
     pub fn undelete(&self, logs: &[Undeleted], config: &Arc<LogConfig>) -> Result<Vec<Arc<Log>>, StorageError> {
         let (shared, disk) = (&self.shared, &self.shared.disk);
         if !shared.discarded.take(logs.iter().map(|log| &*log.kept)) {

@@ -20,7 +20,6 @@ const VERSION: u32 = 1;
 
 /// Why records leave a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Reason {
     /// The leader, or tiered storage, has other records at these offsets, or none.
     Diverged,

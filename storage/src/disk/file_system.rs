@@ -99,7 +99,6 @@ pub trait FileSystem: Send + Sync {
     }
 
     /// Gives a file a second name, which must be free.
-    #[doc(hidden)]
     fn hard_link(&self, from: &Path, to: &Path) -> io::Result<()> {
         fs::hard_link(from, to)
     }

@@ -39,7 +39,7 @@ impl DirLock {
     }
 }
 
-/// Whether Jackdaw or Apache Kafka has locked this `.lock` file. It takes no lock. Internal to Jackdaw.
+/// Whether Jackdaw or Apache Kafka has locked this `.lock` file. It takes no lock.
 pub fn is_locked(file: &File) -> io::Result<bool> {
     let mut conflict = EXCLUSIVE;
     fcntl(file, FcntlArg::F_OFD_GETLK(&mut conflict))?;

@@ -30,7 +30,7 @@ struct Inner {
 }
 
 /// Returns the free pages of the heap to the system. By itself, glibc's allocator keeps all that precede a live allocation. Locks
-/// one arena at a time. Does nothing with other C libraries. Internal to Jackdaw.
+/// one arena at a time. Does nothing with other C libraries.
 pub fn trim_heap() {
     #[cfg(target_env = "gnu")]
     #[expect(unsafe_code, reason = "rustix does not wrap the allocator")]
@@ -39,8 +39,7 @@ pub fn trim_heap() {
 }
 
 /// Gives each allocation of `bytes` or more a map of its own, which is unmapped when it is freed. By itself, glibc's allocator
-/// raises that threshold up to 32 MiB, and then keeps such buffers in each arena. Does nothing with other C libraries. Internal
-/// to Jackdaw.
+/// raises that threshold up to 32 MiB, and then keeps such buffers in each arena. Does nothing with other C libraries.
 pub fn set_mmap_threshold(bytes: u32) {
     // As when glibc raises it, an arena keeps twice as much free memory. Otherwise it would shrink after most requests.
     #[cfg(target_env = "gnu")]

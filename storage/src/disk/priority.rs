@@ -6,8 +6,7 @@ use rustix::process::{getpid, getpriority_process, setpriority_process};
 /// disks fill.
 const NICENESS: i32 = 5;
 
-/// Internal. Lowers the priority of the calling thread for good. Threads that it starts inherit that.
-#[doc(hidden)]
+/// Lowers the priority of the calling thread for good. Threads that it starts inherit that.
 pub fn lower_thread_priority() {
     // On Linux these calls read the main thread and change the caller. Where a sandbox denies them, the work runs at the usual priority.
     let _ = getpriority_process(Some(getpid())).and_then(|usual| setpriority_process(None, usual + NICENESS));

@@ -15,11 +15,10 @@ pub fn journal_flaw(file: &impl ReadAt, len: u64) -> io::Result<Option<JournalFl
 
 /// Passes the records that a startup would replay from these files, which come with their lengths, to `take`: the partition's
 /// directory, the base offset of the segment, the position there, and the bytes. `recovery_points` is the content of that
-/// checkpoint. Returns the directories whose creation is in the journal. Internal to Jackdaw.
+/// checkpoint. Returns the directories whose creation is in the journal.
 ///
 /// # Errors
 /// As for [`journal_flaw`].
-#[doc(hidden)]
 pub fn replayed_records(
     files: &[(impl ReadAt, u64)],
     recovery_points: &[u8],

@@ -171,8 +171,7 @@ pub fn abort_flag_base(name: &str) -> Option<i64> {
     base_of(name, ABORT_FLAG)
 }
 
-/// The purpose of a file by which startup detects lost data, whose [`FileKind`] is `Unknown`. Internal to Jackdaw.
-#[doc(hidden)]
+/// The purpose of a file by which startup detects lost data, whose [`FileKind`] is `Unknown`.
 #[must_use]
 pub fn loss_check_purpose(name: &str) -> Option<&'static str> {
     match name {

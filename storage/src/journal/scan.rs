@@ -20,7 +20,6 @@ const FLIPPED_BITS_MAX: u32 = 4;
 
 /// The first unreadable part of a journal file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct JournalFlaw {
     /// The position of the flaw in the file; 0 for the file header.
     pub position: u64,

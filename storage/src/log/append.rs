@@ -136,12 +136,11 @@ impl Log {
         self.append_gated(batches, (check, None), Buffering::Off, now_ms, out);
     }
 
-    /// Internal: [`Log::append_checked`], where `gate` can reject a client's batch whose producer the log does not know. With
+    /// [`Log::append_checked`], where `gate` can reject a client's batch whose producer the log does not know. With
     /// `Buffering::Deferred`, the batches may be only in the log's buffer on return, and not yet in the page cache.
     ///
     /// `gate` is called under the append lock, with the batch's header, the number of the log's producers, and whether an earlier
     /// batch of this call was rejected by the gate or for its size.
-    #[doc(hidden)]
     pub fn append_gated(
         &self,
         batches: &[Append<'_>],

@@ -22,9 +22,8 @@ impl Log {
         self.compaction_candidate_with_lag(now_ms, i64::MAX, 0)
     }
 
-    /// Internal. [`Log::compaction_candidate`] with a minimum compaction lag of at least `lag_ms` for the records from `offset`
+    /// [`Log::compaction_candidate`] with a minimum compaction lag of at least `lag_ms` for the records from `offset`
     /// on.
-    #[doc(hidden)]
     pub fn compaction_candidate_with_lag(
         &self,
         now_ms: i64,
@@ -112,9 +111,7 @@ impl Log {
         }
     }
 
-    /// Like `set_cleaned_offset`, but a higher offset is stored only with the next write of the checkpoint file. Internal to
-    /// Jackdaw.
-    #[doc(hidden)]
+    /// Like `set_cleaned_offset`, but a higher offset is stored only with the next write of the checkpoint file.
     pub fn advance_cleaned_offset(&self, offset: i64) -> Result<(), StorageError> {
         match self.shared.upgrade() {
             Some(shared) if !self.is_deleted() => shared.advance_cleaned_offset(self, offset),
@@ -141,8 +138,7 @@ impl Log {
     }
 
     /// Resets the compaction offsets of a log whose files are not the ones that the checkpoint files describe. Any rolled segment
-    /// may then lack tombstones and markers, and no segment is known to be compacted. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// may then lack tombstones and markers, and no segment is known to be compacted.
     pub fn reset_compaction(&self) -> Result<(), StorageError> {
         if self.segment_count() > 1 {
             self.raise_removal_offset(self.active_base())?;

@@ -61,8 +61,7 @@ impl Log {
 
     /// Runs [`Log::compact`], or [`Log::compact_replica`] if `may_remove` is given, but does not write the cleaned offset to
     /// disk. The caller must call [`LogDir::end_compactions`](crate::LogDir::end_compactions) for that before the next pass of
-    /// this log. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// this log.
     pub fn compact_in_batch(
         &self,
         dirty: &Dirty,

@@ -9,14 +9,12 @@ use crate::error::StorageError;
 use crate::suspects::{COPY_ID, read_copy_id};
 
 impl Log {
-    /// Reads the log's copy id. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Reads the log's copy id.
     pub fn read_copy_id(&self) -> Result<i64, StorageError> {
         read_copy_id(&self.disk, &self.path).map(|(id, _)| id)
     }
 
-    /// Reads the log's copy id, and the id of the log directory in which it was written. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Reads the log's copy id, and the id of the log directory in which it was written.
     pub fn read_copy_id_and_directory(&self) -> Result<(i64, Option<Uuid>), StorageError> {
         read_copy_id(&self.disk, &self.path)
     }
@@ -25,17 +23,13 @@ impl Log {
         format!("{id}\n{}\n", self.disk.directory_id.get().copied().unwrap_or_default()).into_bytes()
     }
 
-    /// Stores the copy id durably and atomically: a failure or a crash leaves the new id or the previous one. Internal to
-    /// Jackdaw.
-    #[doc(hidden)]
+    /// Stores the copy id durably and atomically: a failure or a crash leaves the new id or the previous one.
     pub fn replace_copy_id(&self, id: i64) -> Result<(), StorageError> {
         self.disk.replace_file(&self.path.join(COPY_ID), &self.encode_copy_id(id))?;
         self.disk.sync_dir(&self.path)
     }
 
-    /// Writes the copy id, which the next flush makes durable. A failure or a crash can leave the log without an id. Internal to
-    /// Jackdaw.
-    #[doc(hidden)]
+    /// Writes the copy id, which the next flush makes durable. A failure or a crash can leave the log without an id.
     pub fn write_copy_id(&self, id: i64) -> Result<(), StorageError> {
         if self.is_deleted() || self.is_moved() {
             return Err(self.deleted_error());

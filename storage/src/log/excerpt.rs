@@ -15,7 +15,6 @@ const MAX_FILES: usize = 16;
 const MAX_BYTES: u64 = 64 << 20;
 
 /// The batches of a range of offsets. [`io::Read`] returns them unverified, even if their segments are replaced meanwhile.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Excerpt {
     /// The offset after the last one that these batches cover.
@@ -31,8 +30,7 @@ pub struct Excerpt {
 
 impl Log {
     /// Opens the batches of `offsets` for a backup, or only the first ones if they exceed the size limits. The range must end on
-    /// a batch boundary, at or below the last stable offset. Blocks. Internal.
-    #[doc(hidden)]
+    /// a batch boundary, at or below the last stable offset. Blocks.
     pub fn excerpt(&self, offsets: Range<i64>) -> Result<Excerpt, ReadError> {
         self.check_here()?;
         let truncations = self.truncations();

@@ -26,29 +26,25 @@ impl PausedLog<'_> {
 }
 
 impl Log {
-    /// Internal to Jackdaw. Takes the append lock; `None` if that takes longer than `timeout`. [`Duration::MAX`] means no limit.
-    #[doc(hidden)]
+    /// Takes the append lock; `None` if that takes longer than `timeout`. [`Duration::MAX`] means no limit.
     pub fn pause(&self, timeout: Duration) -> Option<PausedLog<'_>> {
         self.writer.try_lock().or_else(|| self.writer.try_lock_for(timeout)).map(PausedLog)
     }
 
-    /// Internal to Jackdaw. Like [`Log::fence`], but does not wait for an append in flight, which may still complete in an older
+    /// Like [`Log::fence`], but does not wait for an append in flight, which may still complete in an older
     /// epoch. That append holds the append lock, so it precedes every append in `epoch`.
-    #[doc(hidden)]
     pub fn raise_fence(&self, epoch: i32) {
         self.fence.fetch_max(epoch, Ordering::AcqRel);
     }
 
-    /// Internal to Jackdaw. Whether new appends in this leader epoch are rejected.
-    #[doc(hidden)]
+    /// Whether new appends in this leader epoch are rejected.
     #[inline]
     pub fn is_fenced(&self, epoch: i32) -> bool {
         epoch < self.fence.load(Ordering::Acquire)
     }
 
-    /// Internal to Jackdaw. [`Log::set_high_watermark`] without a lock; [`Log::advance_stable_offset`] must follow. Returns
+    /// [`Log::set_high_watermark`] without a lock; [`Log::advance_stable_offset`] must follow. Returns
     /// whether the high watermark rose.
-    #[doc(hidden)]
     pub fn raise_high_watermark(&self, offset: i64) -> bool {
         let is_raised = self.offsets.raise_high_watermark(offset);
         if is_raised {
@@ -58,16 +54,14 @@ impl Log {
         is_raised
     }
 
-    /// Internal to Jackdaw. Whether the last stable offset waits for a transaction marker to fall below the high watermark.
-    #[doc(hidden)]
+    /// Whether the last stable offset waits for a transaction marker to fall below the high watermark.
     #[inline]
     pub fn has_unreplicated_marker(&self) -> bool {
         self.has_unreplicated.load(Ordering::Acquire)
     }
 
-    /// Internal to Jackdaw. Moves the last stable offset past the transactions whose markers are below the high watermark.
+    /// Moves the last stable offset past the transactions whose markers are below the high watermark.
     /// Returns false if the append lock is not free within `timeout`.
-    #[doc(hidden)]
     pub fn advance_stable_offset(&self, timeout: Duration) -> bool {
         let Some(PausedLog(mut writer)) = self.pause(timeout) else { return false };
         writer.producers.on_high_watermark(self.high_watermark());

@@ -42,8 +42,7 @@ impl Log {
         self.append_fetched(epoch, batches, Buffering::Off, now_ms)
     }
 
-    /// [`Log::append_as_follower`] with a choice of buffering. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// [`Log::append_as_follower`] with a choice of buffering.
     pub fn append_fetched(
         &self,
         epoch: i32,

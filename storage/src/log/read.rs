@@ -76,14 +76,12 @@ impl Log {
         }
     }
 
-    /// Internal. A copy of the batches that [`Log::read`] returns with `at_least_one`, for callers that decode them.
-    #[doc(hidden)]
+    /// A copy of the batches that [`Log::read`] returns with `at_least_one`, for callers that decode them.
     pub fn read_copy(&self, offset: i64, max_bytes: usize, upper_bound: i64) -> Result<Bytes, ReadError> {
         Ok(copy_records(&self.read(offset, max_bytes, true, upper_bound)?.bytes)?)
     }
 
-    /// Internal. Fails once any read in the log directory has failed, because further reads may block on the failing disk.
-    #[doc(hidden)]
+    /// Fails once any read in the log directory has failed, because further reads may block on the failing disk.
     #[inline]
     pub fn check_readable(&self) -> Result<(), StorageError> {
         self.disk.check_readable()
@@ -205,7 +203,6 @@ impl Log {
         Ok(())
     }
 
-    #[doc(hidden)]
     /// First unstable offset, for tests and metrics of hanging transactions.
     pub fn first_unstable_offset(&self) -> Option<i64> {
         Some(self.offsets.first_unstable()).filter(|&offset| offset != i64::MAX)

@@ -9,18 +9,16 @@ use crate::log_start::{LOG_START_FILE, decode_log_start, encode_log_start};
 
 impl Log {
     /// The durable log start offset: records below it stay deleted after a power failure. It catches up with the log start offset
-    /// at the next checkpoint or [`Log::sync_log_start`]. Internal.
-    #[doc(hidden)]
+    /// at the next checkpoint or [`Log::sync_log_start`].
     pub fn durable_log_start(&self) -> i64 {
         self.stored.durable_start().min(self.log_start_offset())
     }
 
-    /// Makes the result of [`Log::delete_records_before`] survive a power failure. Internal.
+    /// Makes the result of [`Log::delete_records_before`] survive a power failure.
     ///
     /// # Errors
     /// Fails on a full disk if the log start offset is within a segment, and purging the deleted segments frees no space for the
     /// file.
-    #[doc(hidden)]
     pub fn sync_log_start(&self) -> Result<(), StorageError> {
         // Flush a new log first: a power failure could lose its whole directory, and the journal would restore only the records,
         // not the log start offset.

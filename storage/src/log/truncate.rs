@@ -117,8 +117,7 @@ impl Log {
         self.truncate_for(offset, Reason::Diverged)
     }
 
-    /// [`Log::truncate_to`] with the reason to record for the discarded records. Internal.
-    #[doc(hidden)]
+    /// [`Log::truncate_to`] with the reason to record for the discarded records.
     pub fn truncate_for(&self, offset: i64, reason: Reason) -> Result<(), StorageError> {
         if offset >= self.log_end_offset() {
             return self.check_writable();
@@ -148,8 +147,7 @@ impl Log {
         self.restart_for(offset, start, Reason::Diverged)
     }
 
-    /// [`Log::restart_at`] with the reason to record for the discarded records. Internal.
-    #[doc(hidden)]
+    /// [`Log::restart_at`] with the reason to record for the discarded records.
     pub fn restart_for(&self, offset: i64, start: i64, reason: Reason) -> Result<(), StorageError> {
         let _not_cleaning = self.pause_cleaning();
         let _not_journaled = self.leave_journal()?;

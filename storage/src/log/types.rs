@@ -20,8 +20,7 @@ pub struct Append<'a> {
     pub origin: Origin,
 }
 
-/// How a small append reaches its segment file. Internal to Jackdaw.
-#[doc(hidden)]
+/// How a small append reaches its segment file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Buffering {
     /// The append is written to the file immediately.

@@ -83,8 +83,7 @@ impl Log {
         }))
     }
 
-    /// Verifies the batches of [`Log::next_upload`], and reports corruption as a read does. Blocks. Internal.
-    #[doc(hidden)]
+    /// Verifies the batches of [`Log::next_upload`], and reports corruption as a read does. Blocks.
     pub fn verify_upload(&self, from: i64) -> Result<(), StorageError> {
         let intact_until = Cell::new(from);
         let verified = self.with_segments(|segments| {
@@ -106,8 +105,7 @@ impl Log {
     }
 
     /// The time of the first append to the segment that has the next record at or after `offset`, in ms. If that is unknown, as
-    /// for a rolled segment, the file's modification time. Blocks. Internal.
-    #[doc(hidden)]
+    /// for a rolled segment, the file's modification time. Blocks.
     pub fn segment_written_ms(&self, offset: i64) -> Result<Option<i64>, StorageError> {
         self.with_segments(|segments| {
             let Some(segment) = first_from(segments, offset) else { return Ok(None) };

@@ -8,11 +8,10 @@ use crate::walk::{Walker, Want};
 
 impl Log {
     /// The offset of the first corrupt batch among those that a fetch of `max_bytes` at `from` gets in `leader_epoch`. Reports
-    /// the corruption as a read does. Blocks. Internal.
+    /// the corruption as a read does. Blocks.
     ///
     /// # Errors
     /// The segment cannot be read.
-    #[doc(hidden)]
     pub fn find_corrupt_batch(
         &self,
         from: i64,

@@ -64,8 +64,7 @@ impl PendingSnapshots {
 }
 
 impl Log {
-    /// Queues the log for a flush by the checkpointer, even if nothing was appended. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Queues the log for a flush by the checkpointer, even if nothing was appended.
     pub fn flush_in_background(&self) {
         self.queue_for_flush(&mut self.writer.lock());
     }

@@ -10,7 +10,7 @@ use crate::index::floor_by_offset_in;
 
 /// The prefix of `batches` whose base offsets can be trusted. The CRC does not cover the base offset, and a read verifies it only
 /// for its first batch. So the prefix ends before the first batch that is out of order. Its last batch is also left for the next
-/// read if it follows an offset gap, because no successor confirms its offset. Internal to Jackdaw.
+/// read if it follows an offset gap, because no successor confirms its offset.
 #[must_use]
 pub fn confirmed_batches(batches: &[Batch]) -> &[Batch] {
     let in_order = |pair: &&[Batch]| pair[0].header().last_offset() < pair[1].header().base_offset();

@@ -25,8 +25,7 @@ pub(super) const BUFFER_MAX: usize = 64 << 10;
 /// The budget charges 1/`LIST_SHARE` of a buffer's capacity for its list of batches, which is enough for the smallest batches.
 const LIST_SHARE: usize = 4;
 
-/// The memory that the buffers of a node share. Internal to Jackdaw.
-#[doc(hidden)]
+/// The memory that the buffers of a node share.
 #[derive(Debug)]
 pub struct BufferBudget {
     limit: usize,

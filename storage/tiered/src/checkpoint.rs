@@ -99,8 +99,7 @@ fn decompress(frame: &[u8]) -> io::Result<Bytes> {
     Ok(metadata.into())
 }
 
-/// The name of a broker's settings. The broker replaces the object when they change. Internal.
-#[doc(hidden)]
+/// The name of a broker's settings. The broker replaces the object when they change.
 #[derive(Clone, Copy, Debug)]
 pub struct SettingsId {
     /// The owner number of its cluster.
@@ -169,8 +168,7 @@ impl OffsetsId {
         Ok(OffsetsId::list_with_times(store).await?.into_iter().map(|(id, _)| id).collect())
     }
 
-    /// All copies in the bucket, with the times of their uploads in milliseconds. Internal.
-    #[doc(hidden)]
+    /// All copies in the bucket, with the times of their uploads in milliseconds.
     pub async fn list_with_times(store: &Store) -> Result<Vec<(OffsetsId, i64)>> {
         let listed = store.list(OFFSETS_DIR).await?;
         Ok(listed.iter().filter_map(|object| Some((OffsetsId::parse(&object.key)?, object.modified_ms))).collect())

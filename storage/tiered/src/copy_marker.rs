@@ -1,5 +1,5 @@
 //! A file in a node's directory that shows whether the directory was copied. The bucket cannot show that: while the
-//! original is down, a recent backup looks like its restart. Internal.
+//! original is down, a recent backup looks like its restart.
 //!
 //! The file contains its own creation time, which no tool that copies files preserves on Linux. A snapshot of the whole
 //! disk does preserve it. All functions block.

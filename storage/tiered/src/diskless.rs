@@ -1,4 +1,4 @@
-//! The shared objects through which the leaders of diskless partitions pass new batches to their followers. Internal.
+//! The shared objects through which the leaders of diskless partitions pass new batches to their followers.
 //!
 //! - `object`: pure. The format of an object, and of the pointers into it.
 //! - `download`: pure. The ranges that cover some pointers, and the verification of their bytes.

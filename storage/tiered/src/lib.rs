@@ -42,29 +42,20 @@
 
 mod cache;
 pub mod checkpoint;
-#[doc(hidden)]
 pub mod copy_marker;
-#[doc(hidden)]
 pub mod diskless;
 mod error;
-#[doc(hidden)]
 pub mod fuzzing;
 mod layout;
 pub mod mock;
 pub mod owner;
-#[doc(hidden)]
 pub mod ownership;
-#[doc(hidden)]
 pub mod probe;
 mod remote;
-#[doc(hidden)]
 pub mod restore_point;
-#[doc(hidden)]
 pub mod schemas;
-#[doc(hidden)]
 pub mod stamps;
 mod store;
-#[doc(hidden)]
 pub mod store_settings;
 pub mod sweep;
 

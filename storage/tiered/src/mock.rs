@@ -157,8 +157,7 @@ impl MockS3 {
         });
     }
 
-    /// Lets conditional writes replace existing objects, as some stores do. Internal.
-    #[doc(hidden)]
+    /// Lets conditional writes replace existing objects, as some stores do.
     pub fn ignore_conditions(&self) {
         self.state.lock().bucket.ignores_conditions = true;
     }
@@ -176,7 +175,6 @@ impl MockS3 {
     }
 
     /// All objects at one instant, with their keys.
-    #[doc(hidden)]
     pub fn objects(&self) -> Vec<(String, Bytes)> {
         let bucket = &self.state.lock().bucket;
         bucket.keys().filter_map(|key| Some((key.strip_prefix(PREFIX)?.to_owned(), bucket.object(key)?))).collect()

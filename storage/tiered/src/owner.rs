@@ -40,28 +40,24 @@ fn key(number: u32) -> String {
 }
 
 /// Whether two tokens belong to one cluster. The first half of a token identifies the cluster, and the second half the
-/// store that it has claimed. Internal.
-#[doc(hidden)]
+/// store that it has claimed.
 pub fn is_of_same_cluster(one: Uuid, other: Uuid) -> bool {
     one.as_u64_pair().0 == other.as_u64_pair().0
 }
 
-/// A new token of the same cluster. Internal.
-#[doc(hidden)]
+/// A new token of the same cluster.
 pub fn token_for_another_store(token: Uuid) -> Uuid {
     Uuid::from_u64_pair(token.as_u64_pair().0, Uuid::new_v4().as_u64_pair().1)
 }
 
-/// The token of this owner number. Internal.
-#[doc(hidden)]
+/// The token of this owner number.
 pub async fn token(store: &Store, number: u32) -> Result<Uuid> {
     let key = key(number);
     let stored = unseal(MAGIC, &key, store.get(&key).await?)?;
     Uuid::from_slice(&stored).map_err(|_| Error::corrupt(&key, "it has no token"))
 }
 
-/// The highest owner number. Internal.
-#[doc(hidden)]
+/// The highest owner number.
 pub async fn latest(store: &Store) -> Result<Option<u32>> {
     Ok(numbers(store).await?.into_iter().max())
 }
@@ -71,8 +67,7 @@ async fn numbers(store: &Store) -> Result<Vec<u32>> {
     Ok(listed.iter().filter_map(|object| object.key.rsplit('/').next()?.parse().ok()).collect())
 }
 
-/// Reads all owner objects. Internal.
-#[doc(hidden)]
+/// Reads all owner objects.
 pub async fn list(store: &Store) -> Result<Owners> {
     let mut owners = Owners::default();
     for number in numbers(store).await? {
@@ -86,8 +81,7 @@ pub async fn list(store: &Store) -> Result<Owners> {
 }
 
 /// Gives the bucket to `token`, with a number above `previous` that no object has used. Fails with [`Error::AlreadyExists`] if
-/// the owners are no longer those that the caller has checked. Internal.
-#[doc(hidden)]
+/// the owners are no longer those that the caller has checked.
 pub async fn hand_over(store: &Store, checked: &Owners, previous: u32, token: Uuid) -> Result<u32> {
     let mut used = vec![previous];
     used.extend(CheckpointId::list(store).await?.iter().map(|(id, _)| id.owner));
@@ -102,8 +96,7 @@ pub async fn hand_over(store: &Store, checked: &Owners, previous: u32, token: Uu
     Ok(number)
 }
 
-/// Whether the store rejects a second creation of this owner's object. That has the same bytes, so it is harmless. Internal.
-#[doc(hidden)]
+/// Whether the store rejects a second creation of this owner's object. That has the same bytes, so it is harmless.
 pub async fn has_conditional_writes(store: &Store, own: Claim) -> Result<bool> {
     store.rejects_creation(&key(own.number), seal(MAGIC, own.token.as_bytes())).await
 }

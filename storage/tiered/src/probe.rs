@@ -1,4 +1,4 @@
-//! Lets a command that knows only the bucket and a token get the metadata of the fenced cluster with that token. Internal.
+//! Lets a command that knows only the bucket and a token get the metadata of the fenced cluster with that token.
 //!
 //! The request `probes/TOKEN` holds a random id, and the response is `probes/ID`. Both are deleted afterwards.
 

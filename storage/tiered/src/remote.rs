@@ -98,8 +98,7 @@ impl Remote {
     }
 
     /// The size of [`Remote::segments`], for which at most one page is downloaded; `None` unless an object begins or ends at
-    /// the view's start offset. Internal.
-    #[doc(hidden)]
+    /// the view's start offset.
     pub async fn bytes_from(&self, view: View) -> Result<Option<u64>> {
         let (manifest, offset) = (self.manifest(view.partition, view.manifest).await?, view.start_offset);
         let mut rest = manifest.advance(offset, &[])?;

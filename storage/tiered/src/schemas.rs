@@ -1,4 +1,4 @@
-//! Copies of the Schema Registry's state, for a restore. The broker defines their contents. Internal.
+//! Copies of the Schema Registry's state, for a restore. The broker defines their contents.
 //!
 //! ```text
 //! schemas/TOPIC-ID/OWNER-EPOCH-OFFSET

@@ -1,5 +1,5 @@
 //! The objects `stamps/OWNER-TOKEN/SEQUENCE`, with which an owner renews its claim. Each holds a random number and is created
-//! conditionally, so of two copies of a cluster only one can continue the sequence. Internal.
+//! conditionally, so of two copies of a cluster only one can continue the sequence.
 
 use bytes::Buf;
 use uuid::Uuid;

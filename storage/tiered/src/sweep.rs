@@ -132,8 +132,7 @@ impl Inventory {
     }
 
     /// Has the scan mark the [`RestorePoints::unused`] objects, and keep the group offsets that a restore of `as_of` or of a later
-    /// checkpoint goes back to. Internal.
-    #[doc(hidden)]
+    /// checkpoint goes back to.
     pub async fn apply_restore_points(
         &mut self,
         points: &RestorePoints<'_>,

@@ -3,7 +3,6 @@
 //! One thread of all those processes runs at a time: it has the *baton*. `tests/simulation/preload/src/` turns its system calls into
 //! changes of this state, and `tests/simulation/src/simulate/` injects the faults. [`scheduler`], [`network`] and [`disks`] are pure.
 
-#![doc(hidden)]
 #![allow(clippy::disallowed_methods, reason = "the shared memory is a file")]
 #![expect(unsafe_code, reason = "memory is shared between processes")]
 

@@ -42,8 +42,7 @@ pub struct Status {
 }
 
 impl Status {
-    /// Whether an unclean election may find a leader: the `named` replica, or else any. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Whether an unclean election may find a leader: the `named` replica, or else any.
     pub fn has_candidate(&self, named: Option<i32>) -> bool {
         let is_candidate = |it: &Replica| !matches!(&*it.state, "absent" | "offline");
         self.replicas.iter().filter(|it| named.is_none_or(|named| named == it.broker)).any(is_candidate)

@@ -81,8 +81,7 @@ pub fn problems(status: &Status) -> Vec<Problem> {
     problems
 }
 
-/// A warning for each broker that reports lost or corrupt records. They are no [`problems`], because waiting does not end them. Internal.
-#[doc(hidden)]
+/// A warning for each broker that reports lost or corrupt records. They are no [`problems`], because waiting does not end them.
 pub fn loss_warnings(status: &Status) -> Vec<String> {
     let reports_loss = |it: &NodeStats| {
         it.possible_losses.or(it.corrupt_partitions).is_some()
@@ -93,8 +92,7 @@ pub fn loss_warnings(status: &Status) -> Vec<String> {
     affected.map(|node| format!("broker {} may have lost records; `jackdaw doctor` has the details", node.id)).collect()
 }
 
-/// A warning for a voter that was removed and not added again. It is no problem, because an operator may intend it. Internal.
-#[doc(hidden)]
+/// A warning for a voter that was removed and not added again. It is no problem, because an operator may intend it.
 pub fn quorum_warnings(status: &Status) -> Vec<String> {
     let is_voter = |node: &&Node| matches!(node.quorum, Some("leader" | "follower"));
     let voters = status.nodes.iter().filter(is_voter).count();

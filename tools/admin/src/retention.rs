@@ -14,7 +14,6 @@ use crate::survey::Survey;
 pub const PROTECTION: &str = "deletion.protection.enable";
 
 /// Those of these topics that are protected, as far as the principal may describe their configs. Each has a message with the fix.
-#[doc(hidden)]
 pub async fn protected(client: &Client, topics: &[&str]) -> BTreeMap<String, String> {
     let configs = settings::of_topics(&Survey::new(client), topics, &[PROTECTION]).await;
     let protected = configs.into_iter().filter(|(_, values)| values.0.get(PROTECTION).is_some_and(|it| it == "true"));

@@ -15,7 +15,6 @@
 //!
 //! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
-#![doc(hidden)]
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
 mod args;

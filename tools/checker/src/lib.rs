@@ -21,7 +21,6 @@ mod anomalies;
 pub mod entry;
 mod exercised;
 mod history;
-#[doc(hidden)]
 pub mod ledger;
 mod quiet_periods;
 mod read;

@@ -3,8 +3,6 @@
 //! A build script would recompile its whole package after each commit, and every test program that uses the package's
 //! library. A macro recompiles only the crate that calls it, which is `tools/src/main.rs`.
 
-#![doc(hidden)]
-
 use std::env;
 use std::path::Path;
 use std::process::Command;

@@ -26,7 +26,6 @@
 //! - The console of `serve` and `dev` is a child process with limited memory, so no fault in it ends a broker
 //!   (`supervisor.rs`). It connects through a listener, and is never given the broker's credentials (`embedded.rs`).
 
-#![doc(hidden)]
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
 mod access;

@@ -10,13 +10,11 @@ use crate::metadata::persistent_map::{PersistentMap, Summary};
 
 impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> PersistentMap<K, V, S> {
     /// [`BTreeMap::clear`].
-    #[doc(hidden)]
     pub fn clear(&mut self) {
         *self = Self::new();
     }
 
     /// [`BTreeMap::retain`].
-    #[doc(hidden)]
     pub fn retain(&mut self, keep: impl FnMut(&K, &mut V) -> bool) {
         let mut entries = BTreeMap::from(std::mem::take(self));
         entries.retain(keep);
@@ -24,25 +22,21 @@ impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> PersistentMap<K, V, S> {
     }
 
     /// [`BTreeMap::entry`].
-    #[doc(hidden)]
     pub fn entry(&mut self, key: K) -> btree_map::Entry<'_, K, V> {
         self.as_mut().entry(key)
     }
 
     /// [`BTreeMap::first_entry`].
-    #[doc(hidden)]
     pub fn first_entry(&mut self) -> Option<btree_map::OccupiedEntry<'_, K, V>> {
         self.as_mut().first_entry()
     }
 
     /// [`BTreeMap::last_entry`].
-    #[doc(hidden)]
     pub fn last_entry(&mut self) -> Option<btree_map::OccupiedEntry<'_, K, V>> {
         self.as_mut().last_entry()
     }
 
     /// [`BTreeMap::get_mut`].
-    #[doc(hidden)]
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -51,19 +45,16 @@ impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> PersistentMap<K, V, S> {
     }
 
     /// [`BTreeMap::iter_mut`].
-    #[doc(hidden)]
     pub fn iter_mut(&mut self) -> btree_map::IterMut<'_, K, V> {
         self.as_mut().iter_mut()
     }
 
     /// [`BTreeMap::values_mut`].
-    #[doc(hidden)]
     pub fn values_mut(&mut self) -> btree_map::ValuesMut<'_, K, V> {
         self.as_mut().values_mut()
     }
 
     /// [`BTreeMap::range_mut`].
-    #[doc(hidden)]
     pub fn range_mut<Q: Ord + ?Sized, R: RangeBounds<Q>>(&mut self, range: R) -> btree_map::RangeMut<'_, K, V>
     where
         K: Borrow<Q>,
@@ -72,19 +63,16 @@ impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> PersistentMap<K, V, S> {
     }
 
     /// [`BTreeMap::pop_first`].
-    #[doc(hidden)]
     pub fn pop_first(&mut self) -> Option<(K, V)> {
         self.as_mut().pop_first()
     }
 
     /// [`BTreeMap::pop_last`].
-    #[doc(hidden)]
     pub fn pop_last(&mut self) -> Option<(K, V)> {
         self.as_mut().pop_last()
     }
 
     /// [`BTreeMap::remove_entry`].
-    #[doc(hidden)]
     pub fn remove_entry<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(K, V)>
     where
         K: Borrow<Q>,
@@ -93,7 +81,6 @@ impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> PersistentMap<K, V, S> {
     }
 
     /// [`BTreeMap::extract_if`].
-    #[doc(hidden)]
     pub fn extract_if<F, R>(&mut self, range: R, extract: F) -> btree_map::ExtractIf<'_, K, V, R, F>
     where
         F: FnMut(&K, &mut V) -> bool,
@@ -103,7 +90,6 @@ impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> PersistentMap<K, V, S> {
     }
 
     /// [`BTreeMap::split_off`].
-    #[doc(hidden)]
     pub fn split_off<Q: Ord + ?Sized>(&mut self, key: &Q) -> BTreeMap<K, V>
     where
         K: Borrow<Q>,
@@ -112,19 +98,16 @@ impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> PersistentMap<K, V, S> {
     }
 
     /// [`BTreeMap::append`], from either type of map.
-    #[doc(hidden)]
     pub fn append(&mut self, other: &mut (impl Default + IntoIterator<Item = (K, V)>)) {
         self.extend(std::mem::take(other));
     }
 
     /// [`BTreeMap::into_keys`].
-    #[doc(hidden)]
     pub fn into_keys(self) -> btree_map::IntoKeys<K, V> {
         BTreeMap::from(self).into_keys()
     }
 
     /// [`BTreeMap::into_values`].
-    #[doc(hidden)]
     pub fn into_values(self) -> btree_map::IntoValues<K, V> {
         BTreeMap::from(self).into_values()
     }

@@ -8,7 +8,6 @@ use crate::txn::{self, Ending, TxnError, TxnVersion};
 
 impl group::shard::Shard {
     /// [`Self::fetch_offsets_below`].
-    #[doc(hidden)]
     pub fn fetch_below(
         &self,
         below: i64,
@@ -20,7 +19,6 @@ impl group::shard::Shard {
     }
 
     /// [`Self::delete_partition_offsets`].
-    #[doc(hidden)]
     pub fn delete_offsets(
         &mut self,
         group: &GroupId,
@@ -33,7 +31,6 @@ impl group::shard::Shard {
 
 impl txn::Shard {
     /// [`Self::add_partitions_to_txn`].
-    #[doc(hidden)]
     pub fn add_partitions(
         &mut self,
         id: &str,
@@ -47,7 +44,6 @@ impl txn::Shard {
     }
 
     /// [`Self::verify_partitions`].
-    #[doc(hidden)]
     pub fn verify(
         &self,
         id: &str,
@@ -59,7 +55,6 @@ impl txn::Shard {
     }
 
     /// [`Self::markers_written`].
-    #[doc(hidden)]
     pub fn partition_ended(&mut self, ending: &Ending, partitions: &[(Arc<str>, i32)], step: &mut txn::Step) {
         self.markers_written(ending, partitions, step)
     }

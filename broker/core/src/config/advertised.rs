@@ -63,8 +63,6 @@ pub(super) fn complete(values: &mut Values, env: &Env) -> Vec<String> {
 
 impl Config {
     /// The host that a sole controller registers for a listener that advertises none, so that other brokers can join it.
-    /// Internal to Jackdaw.
-    #[doc(hidden)]
     pub fn host_for_joining_brokers(&self, listener: &Listener) -> Option<String> {
         let can_be_joined = !self.controller_listeners.is_empty();
         (can_be_joined && listener.advertised_host.is_none() && has_no_host(&self.values, listener)).then(host_name)?

@@ -6,8 +6,7 @@ use super::broker::Config;
 use super::error::ConfigError;
 use super::values::Values;
 
-/// The setting with which a node does not start without an authorizer. Internal.
-#[doc(hidden)]
+/// The setting with which a node does not start without an authorizer.
 pub const REQUIRED: &str = "authorizer.required";
 pub(super) const CLASS: &str = "authorizer.class.name";
 const SUPER_USERS: &str = "super.users";
@@ -38,8 +37,7 @@ pub fn asked_for(config: &Config) -> Option<Authorization> {
     })
 }
 
-/// Fails if the cluster requires an authorizer, and this node neither has one nor opts out in its static settings. Internal.
-#[doc(hidden)]
+/// Fails if the cluster requires an authorizer, and this node neither has one nor opts out in its static settings.
 pub fn check_required(config: &Config) -> Result<(), String> {
     let values = &config.values;
     let opts_out = values.fixed.get(REQUIRED).is_some_and(|given| given.value.trim().eq_ignore_ascii_case("false"));

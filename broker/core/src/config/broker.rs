@@ -154,8 +154,7 @@ impl Config {
         self.values.effective(name)
     }
 
-    /// The value of a setting, unless it has its default. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The value of a setting, unless it has its default.
     pub fn given(&self, name: &str) -> Option<&str> {
         self.values.given(name)
     }
@@ -248,8 +247,7 @@ impl Config {
         }
     }
 
-    /// The rack that `client.rack.networks` gives an address. It parses the setting for each call. Internal.
-    #[doc(hidden)]
+    /// The rack that `client.rack.networks` gives an address. It parses the setting for each call.
     pub fn rack_of_address(&self, address: std::net::IpAddr) -> Option<String> {
         super::diskless::rack_of(&self.values, address)
     }
@@ -281,8 +279,7 @@ impl Config {
         (self.values.size("controller.quota.window.num"), self.values.size("controller.quota.window.size.seconds"))
     }
 
-    /// `log.discarded.retention.ms` and `log.discarded.max.disk.percent`. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// `log.discarded.retention.ms` and `log.discarded.max.disk.percent`.
     pub fn discard_limits(&self) -> Limits {
         const PERCENT: &str = "log.discarded.max.disk.percent";
         Limits {

@@ -16,7 +16,6 @@ use super::table;
 use super::tls;
 use super::values::Values;
 
-#[doc(hidden)]
 pub use crate::compat::config_dynamic::*;
 
 /// Of the settings for one broker, this alone has nothing to do with listeners.

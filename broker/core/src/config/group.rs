@@ -2,7 +2,6 @@
 //! overrides.
 
 pub(super) mod assignors;
-#[doc(hidden)]
 pub mod backoff;
 mod kinds;
 

@@ -53,8 +53,7 @@ impl Config {
         load(sources, None)
     }
 
-    /// Like [`Config::load`], with the default budgets for a machine or container of this size. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// Like [`Config::load`], with the default budgets for a machine or container of this size.
     pub fn load_for_memory(sources: &ConfigSources, memory_bytes: Option<u64>) -> Result<Loaded, ConfigErrors> {
         load(sources, memory_bytes)
     }

@@ -8,8 +8,7 @@ const REQUESTS: &str = "queued.max.request.bytes";
 const MIB: u64 = 1 << 20;
 /// The memory that the table's defaults are meant for. Together they can use about three quarters of it.
 const FULL_MEMORY: u64 = 4096 * MIB;
-/// The lowest value of `node.memory.bytes`. Smaller budgets would reject ordinary use. Internal to Jackdaw.
-#[doc(hidden)]
+/// The lowest value of `node.memory.bytes`. Smaller budgets would reject ordinary use.
 pub const MIN_NODE_MEMORY: u64 = 64 * MIB;
 
 /// Lowers the budgets that are not set in proportion to the node's memory, and returns a note if it does.

@@ -14,14 +14,11 @@ pub const URL: &str = "remote.log.storage.url";
 pub const ENABLE: &str = "remote.storage.enable";
 /// The topic setting without which [`ENABLE`] cannot become false.
 pub const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
-/// The broker setting that suspends expiry and sweeping. Internal.
-#[doc(hidden)]
+/// The broker setting that suspends expiry and sweeping.
 pub const DELETION_HOLD: &str = "log.deletion.hold.until.ms";
-/// The value of [`DELETION_HOLD`] from a restore until the active controller sets the time. Internal.
-#[doc(hidden)]
+/// The value of [`DELETION_HOLD`] from a restore until the active controller sets the time.
 pub const HOLD_NOT_STARTED: i64 = -1;
-/// The topic setting that enables backups. Internal.
-#[doc(hidden)]
+/// The topic setting that enables backups.
 pub const BACKUP: &str = "remote.backup.enable";
 pub(crate) const BACKUP_DEFAULT: &str = "log.remote.backup.enable";
 
@@ -46,8 +43,7 @@ pub struct RemoteSettings {
     pub request_timeout_ms: u64,
     /// `remote.log.cache.bytes`
     pub cache_bytes: usize,
-    /// `remote.log.upload.buffer.bytes`. Internal.
-    #[doc(hidden)]
+    /// `remote.log.upload.buffer.bytes`.
     pub upload_buffer_bytes: usize,
     /// `remote.log.checkpoint.interval.ms`
     pub checkpoint_interval_ms: u64,
@@ -65,8 +61,7 @@ pub struct RemoteSettings {
     pub fetch_max_wait_ms: u64,
     /// `remote.list.offsets.request.timeout.ms`
     pub list_offsets_timeout_ms: u64,
-    /// `follower.fetch.last.tiered.offset.enable`. Internal.
-    #[doc(hidden)]
+    /// `follower.fetch.last.tiered.offset.enable`.
     pub follower_skips_tiered: bool,
 }
 
@@ -106,8 +101,7 @@ impl RemoteSettings {
 }
 
 impl Config {
-    /// `log.deletion.hold.until.ms`. Internal.
-    #[doc(hidden)]
+    /// `log.deletion.hold.until.ms`.
     pub fn deletion_hold_until_ms(&self) -> i64 {
         self.values.long(DELETION_HOLD)
     }

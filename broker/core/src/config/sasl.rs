@@ -1,6 +1,5 @@
 //! SASL: what the listeners accept, and how this node logs in at others.
 
-#[doc(hidden)]
 pub mod kerberos;
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The settings of a broker that the metadata lacks, as it saves them in the bucket for a restore. Pure. Internal.
+//! The settings of a broker that the metadata lacks, as it saves them in the bucket for a restore. Pure.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The settings of the Schema Registry, of its topic, and of the validation of records. Internal.
+//! The settings of the Schema Registry, of its topic, and of the validation of records.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -186,13 +186,11 @@ fn is_empty_dir(dir: &Path) -> bool {
     std::fs::read_dir(dir).is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|it| is_ignored(it.file_name()))))
 }
 
-/// The first line of the `meta.properties` that `kafka-storage format` leaves for start scripts. Internal to Jackdaw.
-#[doc(hidden)]
+/// The first line of the `meta.properties` that `kafka-storage format` leaves for start scripts.
 pub const PLACEHOLDER_HEADER: &str =
     "# Written by kafka-storage format. The broker replaces this file at its first startup.\n";
 
-/// Whether `meta_properties` is from `kafka-storage format`, and not from a broker. Internal to Jackdaw.
-#[doc(hidden)]
+/// Whether `meta_properties` is from `kafka-storage format`, and not from a broker.
 pub fn is_placeholder(meta_properties: &Path) -> bool {
     read_file(meta_properties).is_ok_and(|bytes| bytes.starts_with(PLACEHOLDER_HEADER.as_bytes()))
 }

@@ -96,11 +96,9 @@ pub struct TopicConfig {
     pub producer_id_expiration_ms: i64,
     /// From the metadata. Retention applies only to a writable topic: a mirror's log start offset follows the source's.
     pub mirror: MirrorMode,
-    /// `remote.backup.enable`. Internal.
-    #[doc(hidden)]
+    /// `remote.backup.enable`.
     pub backup: bool,
-    /// `remote.backup.interval.ms`. Internal.
-    #[doc(hidden)]
+    /// `remote.backup.interval.ms`.
     pub backup_interval_ms: i64,
     schema_policy: Option<SchemaPolicy>,
     diskless: bool,
@@ -130,16 +128,14 @@ impl TopicConfig {
         Self::read(overrides, &broker.values)
     }
 
-    /// How the Schema Registry restricts producers, if it does. Internal.
-    #[doc(hidden)]
+    /// How the Schema Registry restricts producers, if it does.
     #[inline]
     pub fn schema_policy(&self) -> Option<SchemaPolicy> {
         self.schema_policy
     }
 
     /// Whether `diskless.enable` applies. It does not to the Schema Registry's topic, or to that of a mirror, whose leader may
-    /// truncate its log. Internal.
-    #[doc(hidden)]
+    /// truncate its log.
     pub fn is_diskless(&self) -> bool {
         self.diskless && self.mirror == MirrorMode::Writable && self.schema_policy != Some(SchemaPolicy::Managed)
     }

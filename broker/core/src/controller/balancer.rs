@@ -1,4 +1,4 @@
-//! The balancer's decisions on the active controller. Pure, and internal to Jackdaw.
+//! The balancer's decisions on the active controller. Pure.
 //!
 //! A round builds the planner's input (`model`) from the metadata, the brokers' reports (`loads`) and their recent changes
 //! (`brokers`, `offline_logs`). It plans without the command lock, so `decision` starts only the moves whose premises still hold.
@@ -73,7 +73,6 @@ impl Balancer {
     }
 
     /// Notes the brokers with a degraded log directory. They get neither replicas nor leaders, but can be drained.
-    #[doc(hidden)]
     pub fn observe_degraded(&mut self, brokers: BTreeSet<i32>, now: Duration) {
         if self.degraded != brokers {
             (self.degraded, self.outdated_at) = (brokers, Some(now));

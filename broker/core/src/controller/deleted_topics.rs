@@ -1,4 +1,4 @@
-//! Decides soft deletions, undeletions and purges ([`crate::metadata::deleted_topics`]). Pure, and internal to Jackdaw.
+//! Decides soft deletions, undeletions and purges ([`crate::metadata::deleted_topics`]). Pure.
 
 use uuid::Uuid;
 
@@ -59,7 +59,6 @@ pub fn is_enabled(image: &Image, config: &Config) -> bool {
 }
 
 /// Whether deleted topics are erased only because the cluster is not marked as new.
-#[doc(hidden)]
 pub fn is_off_by_default(image: &Image, config: &Config) -> bool {
     configured(image, config).is_none() && !deleted_topics::is_default(image) && retention_ms(image, config) > 0
 }

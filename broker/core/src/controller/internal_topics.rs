@@ -40,8 +40,7 @@ pub fn all_required(config: &Config) -> [Required; 3] {
     [offsets, transactions, share_state]
 }
 
-/// The requirements of the built-in Schema Registry's topic. Internal to Jackdaw.
-#[doc(hidden)]
+/// The requirements of the built-in Schema Registry's topic.
 pub fn required_of_schemas(config: &Config) -> Required {
     let [offsets, _] = required(config);
     Required { topic: schemas::TOPIC, min_isr: (offsets.replicas > 2).then_some(2), ..offsets }
@@ -73,8 +72,7 @@ pub fn lacks_replicas(image: &Image, required: &Required) -> bool {
 }
 
 /// The partitions to which replicas were being added, with the replicas that they had before. One that has these again was
-/// cancelled by an operator. The metadata does not keep that, so each controller observes it. Internal to Jackdaw.
-#[doc(hidden)]
+/// cancelled by an operator. The metadata does not keep that, so each controller observes it.
 #[derive(Clone, Debug, Default)]
 pub struct Growths(BTreeMap<(Uuid, i32), Vec<i32>>);
 
@@ -115,8 +113,7 @@ pub fn grow(image: &Image, required: &Required, defaults: ElectionDefaults) -> V
     grow_unless_cancelled(image, required, defaults, &Growths::default())
 }
 
-/// [`grow`], except for the partitions whose reassignment an operator has cancelled. Internal to Jackdaw.
-#[doc(hidden)]
+/// [`grow`], except for the partitions whose reassignment an operator has cancelled.
 pub fn grow_unless_cancelled(
     image: &Image,
     required: &Required,

@@ -7,7 +7,6 @@ use crate::metadata::election::{Election, Goal, least, rules, settle};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, Record};
 
-#[doc(hidden)]
 pub use crate::compat::controller_leaders::*;
 
 /// Which leader shall be elected.
@@ -100,8 +99,7 @@ pub fn balance(image: &Image, defaults: ElectionDefaults) -> Vec<Record> {
     balance_without(image, defaults, &BTreeSet::new())
 }
 
-/// [`balance`] that elects none of the `skipped` brokers. Internal.
-#[doc(hidden)]
+/// [`balance`] that elects none of the `skipped` brokers.
 pub fn balance_without(image: &Image, defaults: ElectionDefaults, skipped: &BTreeSet<i32>) -> Vec<Record> {
     pass(image, Wanted::Preferred, defaults, |_, partition| {
         let first =

@@ -131,14 +131,12 @@ impl Liveness {
         Liveness { session, unresponsive_timeout: FIRST_PROBE_FAILED, sessions, backoffs, looked: Duration::ZERO }
     }
 
-    /// Sets how long a broker may respond neither to its followers nor to probes. Internal.
-    #[doc(hidden)]
+    /// Sets how long a broker may respond neither to its followers nor to probes.
     pub fn set_unresponsive_timeout(&mut self, timeout: Duration) {
         self.unresponsive_timeout = timeout;
     }
 
-    /// They outlast a term. Internal.
-    #[doc(hidden)]
+    /// They outlast a term.
     pub fn backoffs(&mut self) -> &mut Backoffs {
         &mut self.backoffs
     }
@@ -174,8 +172,7 @@ impl Liveness {
     }
 
     /// This controller has just started, perhaps after a power failure of all nodes. No follower reports a dead leader then, so
-    /// each broker is probed until its first heartbeat. Internal.
-    #[doc(hidden)]
+    /// each broker is probed until its first heartbeat.
     pub fn probe_until_heard(&mut self, now: Duration) {
         self.sessions.values_mut().filter(|it| it.dial_at.is_some()).for_each(|it| it.expected_since = Some(now));
     }
@@ -253,8 +250,7 @@ impl Liveness {
         due
     }
 
-    /// A probe has ended so late that this process may have missed the response. It is repeated. Internal.
-    #[doc(hidden)]
+    /// A probe has ended so late that this process may have missed the response. It is repeated.
     pub fn probe_was_late(&mut self, broker: i32, epoch: i64) {
         if let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch == epoch) {
             (session.asking, session.is_silent) = (false, false);

@@ -44,7 +44,6 @@ mod reports;
 mod states;
 mod tiering;
 
-#[doc(hidden)]
 pub use definition::set_source_brokers;
 pub use definition::{Definition, alter, altered, create, defined, delete};
 pub use error::{MirrorError, TopicError};
@@ -52,10 +51,8 @@ pub use follow::{SourceTopic, Surroundings, follow};
 pub use lineage::{EPOCH_MARGIN, is_epoch_too_close};
 pub use plan::{Outcome, Plan, Previous};
 pub use reports::{Event, Report, fail, report};
-#[doc(hidden)]
 pub use states::check_compared;
 pub use states::{failover, pause, promote, resume, rewind};
-#[doc(hidden)]
 pub use tiering::tier_new_topics;
 
 #[cfg(test)]

@@ -53,15 +53,13 @@ pub fn cluster_records(image: &Image, node: i32) -> Vec<Record> {
     fenced.chain([Record::ProducerIdsAllocated { broker: node, next }]).collect()
 }
 
-/// Whether the cluster comes from a recovery or a restore, as its skipped producer ids show. Internal.
-#[doc(hidden)]
+/// Whether the cluster comes from a recovery or a restore, as its skipped producer ids show.
 pub fn is_recovered(image: &Image) -> bool {
     image.next_producer_id >= PRODUCER_ID_MARGIN
 }
 
 /// Advances the leader epochs and producer ids in the records of a recovery or a restore by the wall clock. A fixed margin
-/// would give a second recovery from the same copy those of the first, which the logs and the producers already have. Internal.
-#[doc(hidden)]
+/// would give a second recovery from the same copy those of the first, which the logs and the producers already have.
 pub fn skip_by_clock(records: &mut [Record], now_ms: i64) {
     let elapsed_ms = now_ms.saturating_sub(CLOCK_START_MS).max(0);
     let seconds = elapsed_ms / 1_000;

@@ -1,9 +1,7 @@
 //! Who may be a broker of this cluster, what its heartbeats lead to, and how it leaves. Pure: the metadata and the
 //! request in; records, or a refusal that says what to do, out.
 
-#[doc(hidden)]
 pub mod successors;
-#[doc(hidden)]
 pub mod suspects;
 
 use std::collections::BTreeMap;
@@ -19,7 +17,6 @@ use crate::metadata::image::{Configs, Image};
 use crate::metadata::record::{ElectionDefaults, Endpoint, Record, Registration};
 use crate::metadata::record_versions;
 
-#[doc(hidden)]
 pub use crate::compat::controller_registration::*;
 
 /// What a broker asks for when it starts.
@@ -406,11 +403,10 @@ pub fn beat_among(
     beat_with_hung(image, offline, full, beat, &[], defaults)
 }
 
-/// [`beat_among`], for a heartbeat that names the offline partitions whose logs are intact, on a disk that hangs. Internal.
+/// [`beat_among`], for a heartbeat that names the offline partitions whose logs are intact, on a disk that hangs.
 ///
 /// # Errors
 /// As [`beat`].
-#[doc(hidden)]
 pub fn beat_with_hung(
     image: &Image,
     offline: &Offline,

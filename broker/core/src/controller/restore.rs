@@ -189,8 +189,7 @@ fn placeholder(broker: i32) -> Record {
     Record::BrokerRegistered { broker, registration, unclean: false, defaults }
 }
 
-/// Whether a restore has registered the broker, which has not run since. Internal.
-#[doc(hidden)]
+/// Whether a restore has registered the broker, which has not run since.
 pub fn awaits_first_startup(image: &Image, broker: i32) -> bool {
     image.brokers.get(&broker).is_some_and(|it| it.registration.epoch == -1 && it.registration.incarnation.is_nil())
 }

@@ -103,8 +103,7 @@ impl<T: Default> Partitions<T> {
         has_advanced
     }
 
-    /// The slot of a partition, if it is in the table. Internal to Jackdaw.
-    #[doc(hidden)]
+    /// The slot of a partition, if it is in the table.
     pub fn slot(&self, topic: TopicKey, partition: i32) -> Option<usize> {
         self.slots.get(&(topic, partition)).copied()
     }

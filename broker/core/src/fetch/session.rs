@@ -19,7 +19,6 @@ use uuid::Uuid;
 
 use shards::Shards;
 
-#[doc(hidden)]
 pub use crate::compat::fetch_session::*;
 
 /// Session id of "no session".
@@ -212,20 +211,17 @@ impl Sessions {
 
     /// Ends a session when this connection closes. A follower abandons a request by closing its connection, so it may never
     /// learn the id of its session.
-    #[doc(hidden)]
     pub fn bind_to_connection(&self, id: i32, connection: u64) {
         self.cache.lock().by_connection.insert(connection, id);
     }
 
     /// The state of the session that is bound to a connection.
-    #[doc(hidden)]
     pub fn of_connection<S: Any + std::marker::Send + Sync>(&self, connection: u64) -> Option<Arc<S>> {
         let id = *self.cache.lock().by_connection.get(&connection)?;
         self.shards.state(id)?.downcast().ok()
     }
 
     /// Closes the session that is bound to a connection, if there is one.
-    #[doc(hidden)]
     pub fn connection_closed(&self, connection: u64) {
         let id = self.cache.lock().by_connection.remove(&connection);
         self.close(id.unwrap_or(NO_SESSION));

@@ -113,7 +113,6 @@ pub enum GroupError {
 
 impl GroupError {
     /// Whether the group or its principal holds too much, so that a retry does not help.
-    #[doc(hidden)]
     pub fn is_over_share(&self) -> bool {
         match self {
             GroupError::OverBudget(error) => error.is_over_share(),

@@ -10,12 +10,10 @@ mod endpoints;
 mod group;
 pub mod heartbeat;
 pub mod layout;
-#[doc(hidden)]
 pub mod member_settings;
 mod reconcile;
 pub mod records;
 mod static_members;
-#[doc(hidden)]
 pub mod task_offsets;
 pub mod tasks;
 pub mod topology;

@@ -1,4 +1,4 @@
-//! The record type that the metadata store commits and every node applies. Internal to Jackdaw, so it may grow.
+//! The record type that the metadata store commits and every node applies.
 
 use jackdaw_protocol::PartitionId;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,6 @@ use super::record::Record;
 use super::{balancer, copy_ids, stamps, tiered, write_times};
 
 /// One change of the metadata. A new variant is stored under its name; the skipped ones have their forms in [`super::codec`].
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum AnyRecord {

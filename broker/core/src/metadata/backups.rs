@@ -1,4 +1,4 @@
-//! The backups of partitions that are not tiered, as the metadata stores them. Pure. Internal.
+//! The backups of partitions that are not tiered, as the metadata stores them. Pure.
 //!
 //! A backup is a second [`Series`] of its partition, with its own [`Head`]. So it is committed, fenced, checkpointed and swept
 //! like tiered records, and a partition that becomes tiered keeps it until those have caught up. Its `uploaded_ms` is a time

@@ -1,7 +1,7 @@
 //! What the next controller needs to continue the balancer's work. It derives the remaining moves from this state.
 //!
 //! Earlier releases ignore the state. Without it, the balancer's moves look like
-//! a user's, and complete as those do. Internal to Jackdaw.
+//! a user's, and complete as those do.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -216,8 +216,7 @@ impl Catalog {
         &mut self.image
     }
 
-    /// Applies one committed record. Internal.
-    #[doc(hidden)]
+    /// Applies one committed record.
     pub fn apply_any(&mut self, record: &AnyRecord) -> Result<(), ApplyError> {
         match record {
             AnyRecord::Released(record) => self.apply_released(record)?,

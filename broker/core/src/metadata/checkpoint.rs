@@ -1,6 +1,5 @@
 //! What a cluster stores in its bucket for a restore: the metadata without secrets, and the offsets of groups. Pure.
 
-#[doc(hidden)]
 pub mod offsets;
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The stored form of commands, and of the parts of a [`snapshot`](super::snapshot) that differ from the image. Internal.
+//! The stored form of commands, and of the parts of a [`snapshot`](super::snapshot) that differ from the image.
 //!
 //! Earlier releases stop at an unknown record, skip an unknown field and drop it from their snapshots, and refuse to start with
 //! an unknown feature above level 0. So some metadata was released in forms that do not name it. Only this file knows them.

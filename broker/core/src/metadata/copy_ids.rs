@@ -1,4 +1,4 @@
-//! Which copy of a replica's log is the current one. Internal to Jackdaw.
+//! Which copy of a replica's log is the current one.
 //!
 //! A broker gets a second copy when it moves a log, or replaces one whose disk is absent. Either disk may be absent at the next
 //! startup, so only the metadata can say which copy counts. Each copy has an id, and the broker records it here *before* the copy

@@ -1,4 +1,4 @@
-//! Deleted topics that can still be undeleted. Pure, and internal to Jackdaw.
+//! Deleted topics that can still be undeleted. Pure.
 //!
 //! A *soft deletion* moves a topic out of the image's topics, so its name is free, and no client can see it. Its id stays known until it is
 //! purged: brokers keep its logs as discarded records, and the coordinators and the bucket keep what belongs to that id.

@@ -1,4 +1,4 @@
-//! What `jackdaw.election.version=1` adds to Kafka's rules for the ELR. Every node computes the same from them. Internal to Jackdaw.
+//! What `jackdaw.election.version=1` adds to Kafka's rules for the ELR. Every node computes the same from them.
 //!
 //! - A replica whose broker is fenced or restarts joins the ELR, however large the ISR still is. The leader commits nothing
 //!   without it until an AlterPartition request has *confirmed* the smaller ISR, which clears the ELR. A leader that has crashed

@@ -29,8 +29,7 @@ pub const SHARE_VERSION: Feature = Feature { name: "share.version", min: 0, max:
 pub const STREAMS_VERSION: Feature = Feature { name: "streams.version", min: 0, max: 1, may_fall: true };
 
 /// Whether clients are shown eligible leader replicas (KIP-966). Elections use them at every level, because recovery from a
-/// crash relies on them. Internal to Jackdaw.
-#[doc(hidden)]
+/// crash relies on them.
 pub const ELR_VERSION: Feature = Feature { name: "eligible.leader.replicas.version", min: 0, max: 1, may_fall: true };
 /// Level 1 means that voters can be added and removed (KIP-853), which holds for every quorum.
 const KRAFT_VERSION: Feature = Feature { name: "kraft.version", min: 0, max: 1, may_fall: false };
@@ -40,12 +39,10 @@ pub(crate) const ELECTION_VERSION: Feature =
     Feature { name: "jackdaw.election.version", min: 0, max: 1, may_fall: true };
 
 /// At level 1, the cluster only reads its bucket. Only `jackdaw cluster restore --drill` sets it. It is not in [`ALL`], so no request
-/// can change it, and earlier releases refuse to start with it. Internal to Jackdaw.
-#[doc(hidden)]
+/// can change it, and earlier releases refuse to start with it.
 pub const DRILL: Feature = Feature { name: "jackdaw.restore.drill", min: 0, max: 1, may_fall: true };
 
-/// Whether the cluster has the feature [`DRILL`]. Internal to Jackdaw.
-#[doc(hidden)]
+/// Whether the cluster has the feature [`DRILL`].
 pub fn is_drill(image: &Image) -> bool {
     image.features.contains_key(DRILL.name)
 }
@@ -64,8 +61,7 @@ pub const ALL: &[Feature] = &[
     TRANSACTION_VERSION,
     ELECTION_VERSION,
 ];
-/// Those that Kafka's clients and tools know. Internal to Jackdaw.
-#[doc(hidden)]
+/// Those that Kafka's clients and tools know.
 pub const OF_KAFKA: &[Feature] = ALL.split_at(ALL.len() - 1).0;
 
 /// The features that are off until a record sets their level, each with the generation (`record_versions::READS`) from which nodes

@@ -111,13 +111,11 @@ impl EntryType {
 }
 
 /// The name of each type of entry that `metadata.max.bytes.per.type` limits, and the bytes that it uses.
-#[doc(hidden)]
 pub fn usage_by_type(image: &Image) -> [(&'static str, usize); 9] {
     EntryType::ALL.map(|entry_type| (entry_type.plural(), entry_type.total(image)))
 }
 
 /// A limit that principals without cluster permissions can fill, with their own topics or groups.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SharedLimit {
     /// `max.partitions.per.broker`, in partitions.
@@ -165,7 +163,6 @@ impl SharedLimit {
 ///
 /// # Errors
 /// The first limit that the change would exceed.
-#[doc(hidden)]
 pub fn check_any(image: &Image, records: &[AnyRecord], limits: &MemoryLimits) -> Result<(), OverLimit> {
     let limit = limits.metadata_bytes_per_type;
     let mut changes: BTreeMap<EntryType, (usize, usize)> = BTreeMap::new();

@@ -1,5 +1,4 @@
 //! Distinguishes an earlier version of the metadata from that of a copy of the cluster, such as a started backup. Pure.
-//! Internal.
 
 use super::image::Image;
 

@@ -36,7 +36,6 @@ pub enum CommandResult {
 /// each stands for itself: all in one command, they would keep the quorum from its heartbeats, and might not fit into its
 /// log. All else is carried out whole: also where one partition changes twice, since both changes were decided on one state, and
 /// may name two leaders for one epoch.
-#[doc(hidden)]
 pub fn records_per_command(records: &[AnyRecord]) -> usize {
     let mut changed = HashSet::new();
     let stand_alone = records.iter().all(|record| match record.released() {

@@ -144,8 +144,7 @@ impl Mirrors {
         self.topic(id).filter(|topic| topic.state != MirrorState::Stopped)
     }
 
-    /// Whether a partition may have records that a rewind is to truncate. They must not be tiered. Internal.
-    #[doc(hidden)]
+    /// Whether a partition may have records that a rewind is to truncate. They must not be tiered.
     pub fn may_rewind(&self, id: Uuid, partition: i32) -> bool {
         self.read_only(id).is_some_and(|topic| {
             matches!(topic.state, MirrorState::Failed | MirrorState::Rewinding)
@@ -159,7 +158,6 @@ impl Mirrors {
     }
 
     /// Why a topic of this name is not created automatically: it would keep the source's from being copied.
-    #[doc(hidden)]
     pub fn reservation(&self, topic: &str) -> Option<String> {
         let (mirror, _) = self.by_name.iter().find(|(_, it)| !it.state.is_final() && it.matches_topic(topic))?;
         Some(format!("it matches mirror {mirror}: create it at the source, or here with `jackdaw topic create`"))
@@ -211,7 +209,6 @@ impl Mirror {
 
 impl MirrorPartition {
     /// Whether its records are known to be the source's.
-    #[doc(hidden)]
     pub fn is_matched(&self) -> bool {
         !self.is_adopted || self.caught_up_ms.is_some()
     }
@@ -219,7 +216,6 @@ impl MirrorPartition {
 
 impl MirrorTopic {
     /// Whether it awaits a rewind, so that each leader has to find the records that only this cluster has.
-    #[doc(hidden)]
     pub fn needs_comparison(&self) -> bool {
         let cause = self.problem.as_ref().map(|problem| problem.cause);
         self.state == MirrorState::Failed && matches!(cause, Some(Cause::Diverged | Cause::TombstonesExpired))

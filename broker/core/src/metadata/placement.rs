@@ -64,8 +64,7 @@ pub(crate) fn broker_setting<'a>(image: &'a Image, broker: i32, name: &str) -> O
 }
 
 /// Whether all log directories of a broker are cordoned (KIP-1066). The setting decides where it can, because the broker's
-/// heartbeats report a change later, or not at all while it is down. Internal to Jackdaw.
-#[doc(hidden)]
+/// heartbeats report a change later, or not at all while it is down.
 pub fn is_cordoned(image: &Image, broker: i32) -> bool {
     let Some(known) = image.brokers.get(&broker) else { return false };
     let file = &known.registration.settings;

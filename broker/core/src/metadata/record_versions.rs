@@ -107,7 +107,6 @@ pub fn of(image: &Image) -> u16 {
 
 /// Whether all nodes can read the records. Brokers have said it when they registered, `voters` when they answered node `own`,
 /// which decides.
-#[doc(hidden)]
 pub fn check_any(
     image: &Image,
     records: &[AnyRecord],
@@ -134,7 +133,6 @@ pub fn check_any(
 
 /// Whether all nodes keep the truncations of a rewind. Every node can read its record, so a voter that is down does not
 /// hold up a failback.
-#[doc(hidden)]
 pub fn check_rewind(image: &Image, own: i32, voters: BTreeMap<i32, Option<u16>>) -> Result<(), Unread> {
     let mut nodes = with_brokers(image, voters).into_iter();
     let earlier = nodes.find(|(node, reads)| *node != own && reads.is_some_and(|reads| reads < KEEPS_REWINDS));

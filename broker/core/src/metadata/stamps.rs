@@ -1,4 +1,4 @@
-//! The newest stamp that the cluster has drawn for its bucket (`broker/src/tiering/tasks/bucket/renewal.rs`). Pure. Internal.
+//! The newest stamp that the cluster has drawn for its bucket (`broker/src/tiering/tasks/bucket/renewal.rs`). Pure.
 
 use serde::{Deserialize, Serialize};
 

@@ -46,8 +46,7 @@ impl Head {
         self.manifest.is_none()
     }
 
-    /// Whether a record was tiered since tiering was last enabled, even if all have expired. Internal.
-    #[doc(hidden)]
+    /// Whether a record was tiered since tiering was last enabled, even if all have expired.
     pub fn has_had_records(&self) -> bool {
         !self.is_empty() || self.uploaded_ms > 0
     }
@@ -63,8 +62,7 @@ impl Head {
     }
 }
 
-/// One of the two series of objects that a partition can have, with the partition's index. Each has a head. Internal.
-#[doc(hidden)]
+/// One of the two series of objects that a partition can have, with the partition's index. Each has a head.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Series {
     /// A copy of a log that is not tiered.
@@ -81,8 +79,7 @@ impl Series {
     }
 }
 
-/// The offsets and the last leader epoch of a [`Head`]. Internal.
-#[doc(hidden)]
+/// The offsets and the last leader epoch of a [`Head`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Extent {
     pub log_start: i64,
@@ -96,8 +93,7 @@ impl From<&Head> for Extent {
     }
 }
 
-/// The state of a partition's backup. `metadata::backups` has its rules. Internal.
-#[doc(hidden)]
+/// The state of a partition's backup. `metadata::backups` has its rules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backup {
     /// What the next upload builds on.
@@ -166,8 +162,7 @@ impl Tiered {
         changed(&before.heads, &self.heads)
     }
 
-    /// Like [`Tiered::head`], for backups too. Internal.
-    #[doc(hidden)]
+    /// Like [`Tiered::head`], for backups too.
     pub fn head_in(&self, topic: Uuid, series: Series) -> Option<&Head> {
         match series {
             Series::Backup(partition) => self.backup(topic, partition).map(|backup| &backup.head),
@@ -175,15 +170,13 @@ impl Tiered {
         }
     }
 
-    /// Like [`Tiered::heads`], followed by those of backups. Internal.
-    #[doc(hidden)]
+    /// Like [`Tiered::heads`], followed by those of backups.
     pub fn all_heads(&self) -> impl Iterator<Item = (Uuid, Series, &Head)> {
         let backups = self.backups.iter().map(|((topic, index), it)| (*topic, Series::Backup(*index), &it.head));
         self.heads().map(|(topic, index, head)| (topic, Series::Tiered(index), head)).chain(backups)
     }
 
-    /// Like [`Tiered::changed_since`], for backups too. Internal.
-    #[doc(hidden)]
+    /// Like [`Tiered::changed_since`], for backups too.
     pub fn series_changed_since<'a>(&'a self, before: &'a Tiered) -> impl Iterator<Item = (Uuid, Series)> {
         let backups = changed(&before.backups, &self.backups).map(|(topic, index, _)| (topic, Series::Backup(index)));
         self.changed_since(before).map(|(topic, index, _)| (topic, Series::Tiered(index))).chain(backups)

@@ -1,7 +1,7 @@
 //! The last write time that each log directory has reported. A directory that starts with an earlier one was rolled back.
 //!
 //! Earlier releases skip the times. They leave the image's version alone,
-//! so they are not published and make no other command stale. Internal to Jackdaw.
+//! so they are not published and make no other command stale.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

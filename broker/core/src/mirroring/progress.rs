@@ -73,7 +73,6 @@ pub struct Tracker {
     /// The session whose responses repeat the last one for this partition.
     session: Option<Arc<Contact>>,
     /// The gaps that wait for a recheck. They outlast a leadership, so a pause does not cancel it.
-    #[doc(hidden)]
     pub unchecked: Unchecked,
     error: Option<Arc<str>>,
     bytes: u64,
@@ -122,7 +121,6 @@ impl Tracker {
 
     /// When the log was last caught up or empty. The source's cleaner had not yet reached any tombstone or marker that the
     /// log still needs, or it would have removed the records that these apply to.
-    #[doc(hidden)]
     #[must_use]
     pub fn needed_since_ms(&self) -> Option<i64> {
         let since_ms = self.caught_up_ms().max(self.copy_began_ms)?;
@@ -131,7 +129,6 @@ impl Tracker {
 
     /// Takes the topic's current `delete.retention.ms`. An increase does not save the tombstones that the source's cleaner
     /// has already reached, so it backdates [`Tracker::needed_since_ms`] until the log has caught up again.
-    #[doc(hidden)]
     pub fn set_delete_retention(&mut self, retention_ms: i64) {
         if let Some(before) = self.delete_retention_ms.replace(retention_ms).filter(|before| *before < retention_ms) {
             let backdated = self.needed_since_ms().map(|since_ms| since_ms.saturating_sub(retention_ms - before));

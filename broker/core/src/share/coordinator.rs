@@ -162,15 +162,13 @@ impl Shard {
         self.execute_with_history(key, command, None, step)
     }
 
-    /// The history of the log that the state of `key` refers to. Internal.
-    #[doc(hidden)]
+    /// The history of the log that the state of `key` refers to.
     pub fn history(&self, key: &ShareKey) -> Option<&EpochHistory> {
         self.entries.get(key)?.current.history.as_ref()
     }
 
     /// The records that bind Kafka's state to the imported logs, whose last leader epochs `epoch_of` returns. The stored
-    /// epochs do not serve for that: Kafka keeps the one in which it loaded the share partition. Internal.
-    #[doc(hidden)]
+    /// epochs do not serve for that: Kafka keeps the one in which it loaded the share partition.
     pub fn import_records(&self, epoch_of: &dyn Fn(&ShareKey) -> Option<i32>) -> Vec<Record> {
         let record = |(key, Entry { current, .. }): (&ShareKey, &Entry)| {
             let update = Update {
@@ -186,8 +184,7 @@ impl Shard {
         self.entries.iter().filter_map(record).collect()
     }
 
-    /// Like [`Shard::execute`], and an initialization or a read also stores `history`. Internal.
-    #[doc(hidden)]
+    /// Like [`Shard::execute`], and an initialization or a read also stores `history`.
     pub fn execute_with_history(
         &mut self,
         key: &ShareKey,

@@ -1,4 +1,4 @@
-//! Which records the offsets in a share partition's state refer to. Internal.
+//! Which records the offsets in a share partition's state refer to.
 //!
 //! A log that loses records reuses their offsets in a later leader epoch. So the state is stored with the log's leader
 //! epochs, and the next leader finds the offset at which its log diverges from them, as a follower does (KIP-279).

@@ -161,13 +161,11 @@ impl SharePartition {
     }
 
     /// Sets whether the group pauses released records. If so, finished records do not count for [`Limits::record_locks`].
-    #[doc(hidden)]
     pub fn set_has_backoff(&mut self, has_backoff: bool) {
         self.has_backoff = has_backoff;
     }
 
     /// Starts the backoff of the records that the write in flight releases. Like a lock, it is not stored.
-    #[doc(hidden)]
     pub fn delay_released(&mut self, backoff: RedeliveryBackoff, now_ms: u64) {
         self.window.update_all(|range| {
             if range.state == State::Available && matches!(range.store, Store::Writing(_)) {

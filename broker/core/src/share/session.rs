@@ -102,7 +102,6 @@ impl<S: Clone> Sessions<S> {
     }
 
     /// [`Sessions::open`] within the share of `principal`. Its first session may take the last slot.
-    #[doc(hidden)]
     pub fn open_as(
         &mut self,
         principal: Option<&str>,
@@ -179,7 +178,6 @@ impl<S: Clone> Sessions<S> {
     }
 
     /// Names the principals that hold the most, for a throttled log line.
-    #[doc(hidden)]
     pub fn holders(&self) -> String {
         format!("sessions: {}; partitions: {}", self.session_shares.largest(), self.partition_shares.largest())
     }

@@ -12,7 +12,6 @@ use super::{Ending, Partitions, Step, TimerChange, TransactionalId, TxnError, Tx
 use crate::AsTopicPartition;
 use crate::budget::{Account, Owner, Usage};
 use eviction::Queue;
-#[doc(hidden)]
 pub use eviction::Requester;
 
 /// The transactional ids of one partition, in memory.
@@ -92,7 +91,6 @@ impl Shard {
     }
 
     /// [`Shard::init`] within the share of `requester`, which then owns the id.
-    #[doc(hidden)]
     pub fn init_as(
         &mut self,
         requester: Option<Requester<'_>>,
@@ -210,7 +208,6 @@ impl Shard {
 
     /// Aborts the transactions that have been running in an undeleted topic since before its deletion. The leaders abort their
     /// earlier records, so they could commit only a part.
-    #[doc(hidden)]
     pub fn abort_interrupted(&mut self, former_name: &str, deleted_ms: i64, step: &mut Step) {
         /// Covers the skew between clocks, and the time until all leaders knew of the deletion.
         const MARGIN_MS: i64 = 5000;

@@ -49,7 +49,6 @@ pub trait Forwarded: Handler + ControllerRequest {
     }
 
     /// The topics whose tiering the request disables. This broker compares their replicas before it forwards the request.
-    #[doc(hidden)]
     fn disables_tiering(&self, _ctx: &Context<'_>) -> Vec<Uuid> {
         Vec::new()
     }

@@ -71,7 +71,7 @@ pub(super) fn wait_for_writes() {
     }
 }
 
-/// Internal. Detects whether any map of the process has failed since a moment.
+/// Detects whether any map of the process has failed since a moment.
 #[derive(Clone, Copy, Debug)]
 pub struct MapFaults(usize);
 
@@ -95,7 +95,7 @@ impl MapFaults {
     }
 }
 
-/// Internal. Fails if `records` belong to a failed map, whose directory is then offline. Otherwise, everything that was read
+/// Fails if `records` belong to a failed map, whose directory is then offline. Otherwise, everything that was read
 /// from them so far came from their file.
 #[inline]
 pub fn check_records(records: &[u8]) -> Result<(), StorageError> {
@@ -116,13 +116,13 @@ fn check_map_of(records: &[u8]) -> Result<(), StorageError> {
     }
 }
 
-/// Internal. A copy of `records`, which no later read error can change. Fails as [`check_records`] does.
+/// A copy of `records`, which no later read error can change. Fails as [`check_records`] does.
 pub fn copy_records(records: &[u8]) -> Result<Bytes, StorageError> {
     let copy = Bytes::copy_from_slice(records);
     check_records(records).map(|()| copy)
 }
 
-/// Internal. Calls `write`, which passes `slices` to the kernel, unless one belongs to a failed map. If the kernel cannot read
+/// Calls `write`, which passes `slices` to the kernel, unless one belongs to a failed map. If the kernel cannot read
 /// one, its directory goes offline.
 ///
 /// `write` must neither wait for the socket nor read the slices itself: the SIGBUS handler waits for it. So if the kernel waits

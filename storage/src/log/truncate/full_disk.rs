@@ -17,12 +17,11 @@ use crate::walk::{Walker, Want};
 
 impl Log {
     /// Does as much of [`Log::truncate_for`] (with `restarts`, of [`Log::restart_for`]) as needs no free disk space. Returns
-    /// whether the log became shorter. Internal.
+    /// whether the log became shorter.
     ///
     /// The log is truncated after its last batch below `offset`. If all batches should be removed, the first one is kept, and
     /// removing the others frees the space for a new segment. A segment is kept whole if a reader holds the bytes to be
     /// truncated.
-    #[doc(hidden)]
     pub fn truncate_in_place(&self, offset: i64, restarts: bool, reason: Reason) -> Result<bool, StorageError> {
         // Check the free space again: the failed segment copy marked the disk as full, but there may still be space to save the
         // truncated records.

@@ -29,20 +29,17 @@ pub struct PartitionId {
 }
 
 impl PartitionId {
-    /// The id under which the backup of a partition is stored. Internal.
-    #[doc(hidden)]
+    /// The id under which the backup of a partition is stored.
     pub fn of_backup(topic_id: Uuid, index: i32) -> PartitionId {
         PartitionId { topic_id, partition: !index }
     }
 
-    /// Whether this is the backup of a partition. Internal.
-    #[doc(hidden)]
+    /// Whether this is the backup of a partition.
     pub fn is_backup(&self) -> bool {
         self.partition < 0
     }
 
-    /// The partition's index in its topic, for a backup too. Internal.
-    #[doc(hidden)]
+    /// The partition's index in its topic, for a backup too.
     pub fn index(&self) -> i32 {
         self.partition.max(!self.partition)
     }

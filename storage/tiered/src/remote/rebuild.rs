@@ -27,8 +27,7 @@ fn may_precede(earlier: ObjectId, later: ObjectId) -> bool {
 
 impl Remote {
     /// What [`Remote::segments`] would return for a view that ends at `end_offset`, without its manifest. `None` if an object
-    /// is missing too, or the objects are ambiguous. It costs a request for each object. Internal.
-    #[doc(hidden)]
+    /// is missing too, or the objects are ambiguous. It costs a request for each object.
     pub async fn rebuild_segments(&self, view: View, end_offset: i64) -> Result<Option<Vec<SegmentRef>>> {
         let listed = stream::iter(self.store.list(&view.partition.dir()).await?);
         let mut trailers = listed.map(|object| self.trailer(object)).buffered(CONCURRENT_TRAILERS);

@@ -53,8 +53,7 @@ impl Drop for Reusable {
 }
 
 impl Remote {
-    /// Sets the limit on the parts of all uploads in flight, which is at least one part. Internal.
-    #[doc(hidden)]
+    /// Sets the limit on the parts of all uploads in flight, which is at least one part.
     #[must_use]
     pub fn with_upload_memory(self, bytes: usize) -> Remote {
         Remote { upload_memory: Arc::new(Semaphore::new(bytes.clamp(PART_BYTES, Semaphore::MAX_PERMITS))), ..self }
@@ -117,8 +116,7 @@ impl Remote {
         Ok(manifest)
     }
 
-    /// Writes the manifest `id` with exactly these contiguous segment objects, even if some are missing. Internal.
-    #[doc(hidden)]
+    /// Writes the manifest `id` with exactly these contiguous segment objects, even if some are missing.
     pub async fn publish_listing(&self, partition: PartitionId, id: ObjectId, segments: &[SegmentRef]) -> Result<()> {
         self.write_manifest(partition, id, &mut Manifest::default().advance(0, segments)?).await.map(drop)
     }

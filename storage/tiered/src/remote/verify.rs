@@ -13,8 +13,7 @@ const CONCURRENT_PARTITIONS: usize = 16;
 
 impl Remote {
     /// The partitions whose manifest or oldest object is missing, which are the first that another owner deletes. With
-    /// `may_rebuild`, a tiered partition needs no manifest if it has its oldest and newest objects. Internal.
-    #[doc(hidden)]
+    /// `may_rebuild`, a tiered partition needs no manifest if it has its oldest and newest objects.
     pub async fn swept(&self, views: Vec<View>, may_rebuild: bool) -> Result<Vec<PartitionId>> {
         let check = |view: View| async move {
             match self.verify_oldest(view).await {

@@ -10,7 +10,6 @@
 //! Each exported function has the contract of the C function that it replaces, and each trapped call that of its system call.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-#![doc(hidden)]
 #![expect(unsafe_code, reason = "it replaces functions of libc")]
 #![allow(unsafe_op_in_unsafe_fn, reason = "these functions only use their arguments as their C contracts allow")]
 

@@ -10,8 +10,7 @@ const IMAGE_ROOT: &str = "JACKDAW_IMAGE_ROOT";
 
 pub(in crate::config) type Env = BTreeMap<String, String>;
 
-/// Whether this process runs in Jackdaw's container image. Internal to Jackdaw.
-#[doc(hidden)]
+/// Whether this process runs in Jackdaw's container image.
 pub fn is_in_image(env: &Env) -> bool {
     env.contains_key(IMAGE_ROOT)
 }

@@ -97,8 +97,7 @@ pub(super) fn data_dir(env: &Env, preferred: Option<&str>) -> Option<String> {
     dirs.iter().find(has_data).or(dirs.first()).cloned()
 }
 
-/// A message for each volume that looks meant for data, and that `config` does not use. Internal to Jackdaw.
-#[doc(hidden)]
+/// A message for each volume that looks meant for data, and that `config` does not use.
 pub fn unused_volumes(config: &Config, env: &Env) -> Vec<String> {
     let volumes = mounted(env);
     let local = |dir: &Path| path(env, &dir.to_string_lossy());

@@ -61,7 +61,6 @@ impl Settings {
     }
 
     /// Whether the balancer does not heal only because the cluster is not marked as new.
-    #[doc(hidden)]
     pub fn plans_by_default(config: &Config, image: &Image) -> bool {
         config.get("balancer.mode").is_none_or(|mode| mode.trim().is_empty()) && !is_new_cluster(image)
     }

@@ -183,7 +183,6 @@ pub fn alter(
 
 /// Stores the `HOST:PORT` of the source's brokers, as a client of `bootstrap_servers` has read them. The plan is empty if
 /// they are stored already, or if the mirror has other bootstrap servers by now.
-#[doc(hidden)]
 pub fn set_source_brokers(catalog: &Catalog, name: &str, bootstrap_servers: &[String], brokers: &[String]) -> Plan {
     let mut source_brokers: Vec<String> = brokers.iter().filter(|it| it.len() <= MAX_ENTRY_BYTES).cloned().collect();
     source_brokers.sort_unstable();

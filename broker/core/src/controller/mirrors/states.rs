@@ -145,7 +145,6 @@ pub fn rewind(
 ///
 /// # Errors
 /// A partition of a diverged topic, or one that a failback has adopted, has not been compared with the source yet.
-#[doc(hidden)]
 pub fn check_compared(image: &Image, name: &str, topics: &[String]) -> Result<(), MirrorError> {
     let named: BTreeSet<&str> = topics.iter().map(String::as_str).collect();
     let compares = |leader: i32| image.brokers.get(&leader).is_none_or(|it| it.registration.reads >= COMPARES);

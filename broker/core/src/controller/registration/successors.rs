@@ -1,4 +1,4 @@
-//! The changes of the ELR that a broker of version 0.1.0 requests after a crash, during a rolling upgrade. Pure. Internal to Jackdaw.
+//! The changes of the ELR that a broker of version 0.1.0 requests after a crash, during a rolling upgrade. Pure.
 //!
 //! It transfers its eligibility to a *successor*: a replica that has its whole log, and more. If it cannot compare its log, it
 //! *suspends* its eligibility, and resumes it later. Meanwhile the last known ELR notes it like a broker without its disk.

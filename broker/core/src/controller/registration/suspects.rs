@@ -1,7 +1,7 @@
 //! Suspect replicas: those that may have lost acknowledged records. When their broker registers, they leave the ISR and the ELR. Pure.
 //!
 //! A broker reports the replicas whose logs it found missing or incomplete. After an unclean shutdown, the replicas of topics
-//! with `write.caching=true` are suspect too, and so are all replicas on an older copy of the broker's disks. Internal to Jackdaw.
+//! with `write.caching=true` are suspect too, and so are all replicas on an older copy of the broker's disks.
 //!
 //! A disk that a broker returns without may only need to be mounted, so no comparison of logs elects without it. The last known
 //! ELR records this. While a replica is eligible, it lists the brokers that returned without a disk, and no suspect replica.

@@ -34,7 +34,6 @@ pub(super) struct PendingGrowth {
 
 impl Shard {
     /// Stands for the principal of a step that no client has requested.
-    #[doc(hidden)]
     pub const NO_PRINCIPAL: &str = "\0";
 
     /// Charges the shard to `budget` from now on, including the state that it has already loaded.
@@ -43,7 +42,6 @@ impl Shard {
     }
 
     /// Runs a request of `principal`, for whose share the growth counts. Without a principal, it counts for the group's last one.
-    #[doc(hidden)]
     pub fn on_behalf_of<T>(&mut self, principal: &str, request: impl FnOnce(&mut Shard) -> T) -> T {
         let name = match principal {
             Shard::NO_PRINCIPAL => "",
@@ -58,7 +56,6 @@ impl Shard {
     }
 
     /// The memory of each group, including its pending offsets and its share state.
-    #[doc(hidden)]
     pub fn usage_by_group(&self) -> impl Iterator<Item = (&GroupId, Usage)> {
         let pending = |id: &GroupId| self.pending_charges.get(id).map(Charge::held).unwrap_or_default();
         let only_pending = self.pending_charges.iter().filter(|(id, _)| !self.groups.contains_key(*id));
@@ -67,7 +64,6 @@ impl Shard {
     }
 
     /// The principals that have the most groups in this shard.
-    #[doc(hidden)]
     pub fn principals_with_most_groups(&self) -> Largest {
         self.ledger.group_counts.largest()
     }

@@ -78,7 +78,6 @@ impl Shard {
 
     /// [`Shard::copy_offsets`], but an offset advances only as far as it is `released`. A group's first offset is not held
     /// back: without one, its consumers may start at the end of the log.
-    #[doc(hidden)]
     pub fn copy_released_offsets(
         &mut self,
         group: &GroupId,
@@ -142,7 +141,6 @@ impl Shard {
 
     /// The copies that go when the source no longer has them. `since_ms` returns [`MirroredOffset::since_ms`] for the topics
     /// of one mirror. A group with members or local commits has moved here, and keeps its offsets.
-    #[doc(hidden)]
     pub fn unused_copies(&self, group: &str, since_ms: &dyn Fn(&str) -> Option<i64>) -> Vec<(Arc<str>, i32)> {
         let is_idle = self.has_copies && !self.transactions.hold_any(group);
         let Some(present) = self.groups.get(group).filter(|it| is_idle && it.membership.is_empty()) else {
@@ -161,13 +159,11 @@ impl Shard {
     }
 
     /// [`Record::value`] for a record of the latest step, with its marks.
-    #[doc(hidden)]
     pub fn stored_value(&self, record: &Record) -> Option<Vec<u8>> {
         self.marked_value(record, self.has_copies)
     }
 
     /// [`Shard::stored_value`] for a record of a transaction, which is never a copy.
-    #[doc(hidden)]
     pub fn stored_transactional_value(&self, record: &Record) -> Option<Vec<u8>> {
         self.marked_value(record, false)
     }
@@ -187,7 +183,6 @@ impl Shard {
     }
 
     /// [`Shard::replay`] for a record that was decoded from `stored`, which may have marks.
-    #[doc(hidden)]
     pub fn replay_stored(&mut self, record: Record, stored: Option<&[u8]>) -> Result<(), RecordError> {
         if !self.load_marks(&record, stored).is_copy {
             return self.replay(record);
@@ -198,7 +193,6 @@ impl Shard {
     }
 
     /// [`Shard::replay_stored`] for a record of a transaction.
-    #[doc(hidden)]
     pub fn replay_stored_transactional(&mut self, producer_id: i64, record: Record, stored: Option<&[u8]>) {
         self.load_marks(&record, stored);
         self.apply_transactional(producer_id, record);

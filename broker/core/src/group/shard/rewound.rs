@@ -43,7 +43,6 @@ impl AppliedRewinds {
 impl Shard {
     /// Applies the rewinds in the metadata. Lowered offsets keep their commit time, so that the source's offsets still
     /// replace them in a failback.
-    #[doc(hidden)]
     pub fn lower_rewound_offsets(&mut self, step: &mut Step) {
         let image = step.config.environment.image.clone();
         for (id, partition, list) in rewinds::all(&image) {

@@ -43,7 +43,6 @@ fn deletions_by_name(image: &Image) -> HashMap<&str, BTreeMap<i64, Uuid>> {
 impl Shard {
     /// Saves, restores and drops offsets as the step's image requires. It must precede [`Shard::topics_deleted`] and
     /// [`Shard::forget_replaced`] for that image.
-    #[doc(hidden)]
     pub fn reconcile_saved_offsets(&mut self, step: &mut Step) {
         let image = step.config.environment.image.clone();
         if deleted_topics::has_any(&image) {
@@ -154,13 +153,11 @@ impl Shard {
     }
 
     /// Whether the group has offsets in a soft-deleted topic.
-    #[doc(hidden)]
     pub fn has_saved_offsets(&self, group: &GroupId) -> bool {
         self.saved_partitions(group).next().is_some()
     }
 
     /// Whether `image` has an undeletion of this topic whose offsets are not restored yet.
-    #[doc(hidden)]
     pub fn is_restoring(&self, image: &Image, id: Uuid) -> bool {
         deleted_topics::undeletion(image, id).is_some_and(|it| !self.saved.restored.contains(&(id, it.leader_epoch)))
     }
@@ -191,7 +188,6 @@ impl Shard {
     }
 
     /// Applies a record of the log if it is a saved offset, which [`Record::decode`] skips.
-    #[doc(hidden)]
     pub fn replay_saved_offset(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), RecordError> {
         if let Some(record) = SavedOffset::decode(key, value)? {
             self.apply_saved(record);
@@ -200,14 +196,12 @@ impl Shard {
     }
 
     /// Whether the last step has changed saved offsets. Its records are then those of [`Shard::take_records`].
-    #[doc(hidden)]
     #[inline]
     pub fn has_unwritten_offsets(&self) -> bool {
         !self.saved.unwritten.is_empty()
     }
 
     /// The keys and values to append for the last step, whose effects have `records`.
-    #[doc(hidden)]
     pub fn take_records(&mut self, records: &[Record]) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
         let unwritten = std::mem::take(&mut self.saved.unwritten);
         let (mut all, tombstones): (Vec<_>, Vec<_>) =

@@ -70,8 +70,7 @@ impl Shard {
         self.modern::<ShareGroup>(group).map(|group| group.partitions.all()).unwrap_or_default()
     }
 
-    /// The partitions for which a share group has had state since their offsets were last deleted. Internal.
-    #[doc(hidden)]
+    /// The partitions for which a share group has had state since their offsets were last deleted.
     pub fn initialized_share_partitions(&self, group: &str) -> Result<Assignment, GroupError> {
         Ok(self.modern::<ShareGroup>(group)?.partitions.initialized.clone())
     }

@@ -42,7 +42,6 @@ pub struct MemberDescription {
 
 impl Shard {
     /// The task offsets of each member, in the order of [`Description::members`].
-    #[doc(hidden)]
     pub fn streams_progress(&self, group: &str) -> Result<Vec<Progress>, GroupError> {
         let group: &StreamsGroup = self.modern(group)?;
         Ok(group.members.iter().map(|(_, member)| member.progress.clone()).collect())

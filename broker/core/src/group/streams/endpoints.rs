@@ -29,13 +29,11 @@ pub struct EndpointPartitions {
 }
 
 /// The entries of a group at one endpoint epoch.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct EndpointList(pub(super) Arc<[Arc<Entry>]>);
 
 impl EndpointList {
     /// The entries by host and port. This may have to expand them, so the shard should not be locked.
-    #[doc(hidden)]
     pub fn entries(&self) -> impl Iterator<Item = Cow<'_, EndpointPartitions>> {
         self.0.iter().map(|entry| entry.partitions())
     }

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::endpoints::EMPTY_EPOCH;
-#[doc(hidden)]
 pub use super::endpoints::EndpointList;
 pub use super::endpoints::EndpointPartitions;
 use super::group::{StreamsGroup, config};
@@ -78,7 +77,6 @@ pub struct Response {
 }
 
 /// The parts of a request that the released [`Heartbeat`] has no fields for.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Extras {
     /// The `group.instance.id` of a static member.
@@ -92,7 +90,6 @@ pub struct Extras {
 }
 
 /// A [`Response`] with the parts that it has no fields for.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct FullResponse {
     /// The response, without endpoints.
@@ -118,7 +115,6 @@ impl Heartbeat {
     }
 
     /// Like [`Heartbeat::validate`], for the whole request.
-    #[doc(hidden)]
     pub fn validate_with(&self, group: &str, extras: &Extras) -> Result<(), GroupError> {
         let instance_id = extras.instance_id.as_deref();
         modern::check_member_id(&self.member_id)?;
@@ -147,7 +143,6 @@ impl Heartbeat {
     }
 
     /// Checks the number of a member's client tags.
-    #[doc(hidden)]
     pub fn check_tag_count(count: usize) -> Result<(), GroupError> {
         if count > MAX_TAGS {
             return Err(invalid(format!("The member has {count} client.tag settings; the limit is {MAX_TAGS}.")));
@@ -206,7 +201,6 @@ impl Shard {
     }
 
     /// Like [`Shard::streams_heartbeat`], for the whole request. It does not copy the endpoints.
-    #[doc(hidden)]
     pub fn full_streams_heartbeat(
         &mut self,
         group: &str,

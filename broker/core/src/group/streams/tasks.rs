@@ -9,7 +9,6 @@ use crate::group::GroupError;
 pub const MAX_SUBTOPOLOGY_ID: usize = 255;
 
 /// Checks the id in a member's list of tasks. Comparing many tasks with a long id would be slow.
-#[doc(hidden)]
 pub fn check_subtopology_id(id: &str) -> Result<(), GroupError> {
     if id.len() > MAX_SUBTOPOLOGY_ID {
         let message = format!("A subtopology id exceeds the limit of {MAX_SUBTOPOLOGY_ID} bytes.");

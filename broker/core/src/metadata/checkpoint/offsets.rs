@@ -1,4 +1,4 @@
-//! One copy of the group offsets in a partition of `__consumer_offsets`. Pure. Internal.
+//! One copy of the group offsets in a partition of `__consumer_offsets`. Pure.
 //!
 //! A restore needs the lowest value that each offset has had since the restore point. The sweeper deletes most copies, and a group can
 //! be reset and catch up between two of them. So each copy lists the *resets* since the restore point, which `builder` finds in the log.

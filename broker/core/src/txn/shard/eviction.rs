@@ -80,7 +80,6 @@ impl Shard {
     }
 
     /// Adopts and evicts ids for a new one that belongs to any shard of the budget. Returns whether that made progress.
-    #[doc(hidden)]
     pub fn release_for(&mut self, requester: Option<Requester<'_>>, id: &str, step: &mut Step) -> bool {
         let has_scanned = requester.is_some_and(|requester| self.adopt(requester));
         self.fits(requester, id) || self.evict_idle_of(principal_of(requester), id.len(), step) > 0 || has_scanned
