@@ -9,6 +9,7 @@ pub struct DelayReport {
     /// The longest recent delay of a log directory. In a response it covers the other brokers, and is missing unless there are
     /// two, and all have reported.
     pub delay_ms: Option<u64>,
+    /// The log directories that are degraded.
     pub degraded: Vec<DegradedDirectory>,
     /// In a response, the recent verdicts against the broker, which set its backoff.
     #[serde(skip_serializing_if = "is_zero")]
@@ -19,12 +20,15 @@ pub struct DelayReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DegradedDirectory {
+    /// The broker that has the directory.
     pub broker: i32,
+    /// The directory's path on that broker.
     pub path: String,
     /// Whether the cause was a lack of CPU time, and not the disk.
     pub is_starved: bool,
-    /// Its delay when it was last slow, and that of the slowest other broker then.
+    /// Its delay when it was last slow.
     pub delay_ms: u64,
+    /// The delay of the slowest other broker at that time.
     pub peers_delay_ms: u64,
     /// How much longer it must be healthy before its replicas rejoin.
     pub rejoins_in_ms: u64,

@@ -28,6 +28,7 @@ pub fn resources<'a>(payload: &'a [u8], mut visit: impl FnMut(Resource<'a>) -> R
 pub struct Resource<'a>(Message<'a>);
 
 impl<'a> Resource<'a> {
+    /// Calls `visit` for each scalar attribute of the resource.
     pub fn attributes(self, mut visit: impl FnMut(&'a str, Value<'a>)) -> Result<(), Error> {
         children(self.0, 1).try_for_each(|resource| attributes(resource?, 1, &mut visit))
     }
@@ -46,6 +47,7 @@ impl<'a> Resource<'a> {
 /// A `Metric` whose data is a `Gauge` or a `Sum`.
 #[derive(Clone, Copy)]
 pub struct Metric<'a> {
+    /// The metric's name.
     pub name: &'a str,
     /// Whether it is a sum that never decreases.
     pub is_monotonic: bool,
@@ -79,6 +81,7 @@ impl<'a> Metric<'a> {
         Ok(Some(metric))
     }
 
+    /// Its data points.
     pub fn points(self) -> impl Iterator<Item = Result<Point<'a>, Error>> {
         children(self.data, 1).map(|point| point.map(Point))
     }
@@ -89,6 +92,7 @@ impl<'a> Metric<'a> {
 pub struct Point<'a>(Message<'a>);
 
 impl<'a> Point<'a> {
+    /// `None` if the point has no value.
     pub fn value(self) -> Result<Option<f64>, Error> {
         self.0.fields().try_fold(None, |value, field| {
             let field = field?;
@@ -100,6 +104,7 @@ impl<'a> Point<'a> {
         })
     }
 
+    /// Calls `visit` for each scalar attribute of the point.
     pub fn attributes(self, mut visit: impl FnMut(&'a str, Value<'a>)) -> Result<(), Error> {
         attributes(self.0, 7, &mut visit)
     }
@@ -108,9 +113,13 @@ impl<'a> Point<'a> {
 /// An `AnyValue` that is a scalar.
 #[derive(Clone, Copy)]
 pub enum Value<'a> {
+    /// `string_value`.
     Text(&'a str),
+    /// `bool_value`.
     Bool(bool),
+    /// `int_value`.
     Integer(i64),
+    /// `double_value`.
     Double(f64),
 }
 

@@ -13,10 +13,12 @@ pub trait Packed: Sized {
     /// The size of its fixed part, which the guard requires.
     const MIN_BYTES: usize = 0;
 
+    /// Appends the encoded value to `out`.
     fn pack(&self, out: &mut Vec<u8>);
     /// Decodes a value from the front of `input`.
     fn unpack(input: &mut &[u8]) -> Result<Self, CodecError>;
 
+    /// The encoded value.
     fn to_packed(&self) -> Bytes {
         let mut out = Vec::with_capacity(Self::MIN_BYTES);
         self.pack(&mut out);
@@ -106,10 +108,12 @@ impl Packed for String {
 pub struct Json<const MAX_BYTES: usize = { usize::MAX }>(Vec<u8>);
 
 impl<const MAX_BYTES: usize> Json<MAX_BYTES> {
+    /// Serializes `value`.
     pub fn of(value: &impl serde::Serialize) -> Self {
         Json(serde_json::to_vec(value).unwrap_or_default())
     }
 
+    /// Deserializes the value. Fails if it is malformed or too long.
     pub fn parse<T: DeserializeOwned>(&self) -> serde_json::Result<T> {
         if self.0.len() > MAX_BYTES {
             return Err(serde_json::Error::invalid_length(self.0.len(), &&*format!("at most {MAX_BYTES} bytes")));

@@ -50,10 +50,12 @@ impl Spec {
 
 /// What the generated code calls.
 impl Spec {
+    /// An untagged field that every version has.
     pub const fn new(name: &'static str) -> Spec {
         Spec { name, since: 0, until: i16::MAX, null_since: 0, tag: -1, is_ignorable: false }
     }
 
+    /// The field as the guard sees it, if its type is `T`.
     pub const fn shape<T: Value>(self) -> Field {
         assert!(T::IS_NULLABLE || self.null_since == 0, "only an Option can be null");
         let null_since = if T::IS_NULLABLE { self.null_since } else { i16::MAX };
@@ -80,6 +82,7 @@ impl Spec {
         }
     }
 
+    /// Whether the field belongs to the tagged section.
     pub const fn is_tagged(self) -> bool {
         self.tag >= 0
     }
@@ -94,21 +97,25 @@ impl Spec {
         self.since <= format.version && format.version <= self.until && (self.tag < 0 || format.is_flexible)
     }
 
+    /// Whether this version has the field, outside the tagged section.
     #[inline]
     pub const fn is_untagged_in(self, format: Format) -> bool {
         self.tag < 0 && self.is_in(format)
     }
 
+    /// Whether this version has the field, in the tagged section.
     #[inline]
     pub const fn is_tagged_in(self, format: Format) -> bool {
         self.tag >= 0 && self.is_in(format)
     }
 
+    /// Whether this version lacks the field, and may not drop its value.
     #[inline]
     pub const fn must_be_default_in(self, format: Format) -> bool {
         !self.is_ignorable && !self.is_in(format)
     }
 
+    /// Whether this is the tagged field `tag`.
     #[inline]
     pub const fn has_tag(self, tag: i32) -> bool {
         self.tag >= 0 && self.tag == tag
@@ -119,21 +126,25 @@ impl Spec {
         CodecError { field: error.field.or(Some(self.name)), ..error }
     }
 
+    /// The error for a field that this version lacks.
     #[inline]
     pub fn not_in(self, format: Format) -> CodecError {
         self.locate(Problem::NotInVersion(format.version).into())
     }
 
+    /// Decodes the field. An error names it.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn read<T: Value, B: ByteBuf>(self, buf: &mut B, format: Format) -> Result<T, CodecError> {
         T::read(buf, format).map_err(|error| self.locate(error))
     }
 
+    /// Encodes the field. An error names it.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn write<T: Value, S: Sink>(self, value: &T, out: &mut S, format: Format) -> Result<(), CodecError> {
         value.write(out, format).map_err(|error| self.locate(error))
     }
 
+    /// Decodes a tagged field, which must fill `content`.
     pub fn read_tagged<T: Value>(self, mut content: Bytes, format: Format) -> Result<T, CodecError> {
         if !self.is_in(format) {
             return Err(self.not_in(format));
@@ -162,12 +173,14 @@ pub struct TagWriter<'a> {
 }
 
 impl<'a> TagWriter<'a> {
+    /// Writes the number of fields, of which `known` are in the description.
     #[inline]
     pub fn begin<S: Sink>(known: usize, unknown: &'a BTreeMap<i32, Bytes>, out: &mut S) -> TagWriter<'a> {
         write_varint((known + unknown.len()) as u32, out);
         TagWriter { unknown, unknown_written: 0 }
     }
 
+    /// Writes a known field, after the unknown ones with lower tags.
     pub fn write<T: Value, S: Sink>(
         &mut self,
         spec: Spec,
@@ -180,6 +193,7 @@ impl<'a> TagWriter<'a> {
         spec.write(value, out, format)
     }
 
+    /// Writes the remaining unknown fields.
     #[inline]
     pub fn finish<S: Sink>(mut self, out: &mut S) -> Result<(), CodecError> {
         if self.unknown.is_empty() { Ok(()) } else { self.write_unknown(i32::MAX, out) }

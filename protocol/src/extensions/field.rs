@@ -17,6 +17,7 @@ pub type Tags = BTreeMap<i32, Bytes>;
 
 /// A field of type `T` in the structure `S`.
 pub struct Field<S, T> {
+    /// Its tag in `S`.
     pub tag: i32,
     pub(super) types: PhantomData<fn(S) -> T>,
 }
@@ -27,6 +28,7 @@ impl<S, T: Packed> Field<S, T> {
         (self.tag, value.to_packed())
     }
 
+    /// Decodes the content, for a codec that is written by hand.
     pub fn decode(&self, mut content: &[u8]) -> Result<T, CodecError> {
         T::unpack(&mut content)
     }
@@ -34,7 +36,9 @@ impl<S, T: Packed> Field<S, T> {
 
 /// A structure that has fields of our own.
 pub trait Extended: Sized {
+    /// The tagged fields that Kafka's schema does not have.
     fn tags(&self) -> &Tags;
+    /// The same fields, for changing them.
     fn tags_mut(&mut self) -> &mut Tags;
 
     /// `None` if the field is absent or malformed.
@@ -43,6 +47,7 @@ pub trait Extended: Sized {
         field.decode(self.tags().get(&field.tag)?).ok()
     }
 
+    /// Whether the field is present, even if it is malformed.
     fn has_field<T>(&self, field: Field<Self, T>) -> bool {
         self.tags().contains_key(&field.tag)
     }
@@ -66,10 +71,15 @@ pub type StructurePath = (i16, Kind, &'static [&'static str]);
 
 /// A field, as the guard and the reference page see it.
 pub struct Declaration {
+    /// The name of its constant.
     pub name: &'static str,
+    /// Its tag in the structure.
     pub tag: i32,
+    /// The size of its fixed part.
     pub min_bytes: usize,
+    /// Its Rust type.
     pub type_name: &'static str,
+    /// Its meaning.
     pub doc: &'static str,
 }
 
@@ -82,6 +92,7 @@ macro_rules! tagged_fields {
         $(tagged_fields!(@impl $owner);)*
         tagged_fields!(@impl Tags,);
 
+        /// Every field, grouped by structure, with the paths to that structure.
         pub static ALL: &[(&[StructurePath], &[Declaration])] = &[$((
             &[$((<pastey::paste!([<$api Request>])>::KEY, $crate::guard::Kind::$kind, &[$(stringify!($step)),*])),*],
             &[$(Declaration {

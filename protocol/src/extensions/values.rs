@@ -14,6 +14,7 @@ macro_rules! packed_structs {
         $(
             $(#[doc = $doc])+
             #[derive(Clone, Debug, PartialEq, Eq, $($($derived),+)?)]
+            #[allow(missing_docs, reason = "the description of the structure covers its members")]
             pub struct $name { $(pub $member: $type),+ }
 
             impl Packed for $name {
