@@ -118,7 +118,7 @@ pub(super) fn mounted_jaas_file(env: &Env) -> Option<String> {
 /// Takes the voters from `KAFKA_INITIAL_CONTROLLERS`, if this node is one of them. Any other node joins through
 /// `controller.quorum.bootstrap.servers`, which by default lists them.
 pub(super) fn apply_initial_controllers(values: &mut Values, env: &Env, errors: &mut Vec<ConfigError>) {
-    const VARIABLE: &str = variables::INITIAL_CONTROLLERS;
+    const VARIABLE: &str = super::sources::INITIAL_CONTROLLERS;
     let mut defaults = Defaults { values, env, errors };
     let Some(text) = defaults.variable(VARIABLE) else { return };
     let mut voters = Vec::new();

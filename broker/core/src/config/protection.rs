@@ -113,7 +113,7 @@ fn files(image: &Image, node: &Config) -> impl Iterator<Item = (i32, Settings)> 
 
 fn layered(file: &Settings, all: &Settings, own: Option<&Settings>) -> Values {
     let fixed =
-        |(name, value): (&String, &String)| (name.clone(), Given { value: value.clone(), origin: Origin::NoFile });
+        |(name, value): (&String, &String)| (name.clone(), Given { value: value.clone(), origin: Origin::Default });
     Values {
         fixed: file.iter().map(fixed).collect(),
         dynamic_default: all.clone(),

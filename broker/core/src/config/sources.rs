@@ -78,7 +78,7 @@ const NOT_SETTINGS: &[&str] = &[
     "KAFKA_GC_LOG_OPTS",
     "KAFKA_HEAP_OPTS",
     "KAFKA_HOME",
-    "KAFKA_INITIAL_CONTROLLERS",
+    INITIAL_CONTROLLERS,
     "KAFKA_INTER_BROKER_PASSWORD",
     "KAFKA_INTER_BROKER_USER",
     "KAFKA_JVM_PERFORMANCE_OPTS",
@@ -116,6 +116,11 @@ pub(super) const IMAGE_ADVERTISED: &str = "JACKDAW_IMAGE_ADVERTISED_LISTENERS";
 const IMAGE_LOG_DIRS: &str = "JACKDAW_IMAGE_LOG_DIRS";
 
 const ADVERTISED: &str = "advertised.listeners";
+/// The settings that name controllers or their listeners.
+const CONTROLLERS: &[&str] =
+    &["controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters"];
+/// The first voters, in Bitnami's image.
+pub(super) const INITIAL_CONTROLLERS: &str = "KAFKA_INITIAL_CONTROLLERS";
 
 /// The values given, the strongest source's where several give one.
 pub(super) struct Collected {
@@ -165,10 +170,12 @@ pub(super) fn collect(sources: &ConfigSources) -> Collected {
     if all.cluster_id.is_none() && !all.list("log.dirs").into_iter().chain(all.list("log.dir")).any(may_hold_data) {
         all.cluster_id = given("KAFKA_CLUSTER_ID").map(str::to_owned);
     }
+    // An advertised address is meant for other hosts. Every valid file of Apache Kafka names its controllers, and keeps Kafka's
+    // default, which is all addresses.
     let is_advertised = all.gives(&[ADVERTISED]) || given(IMAGE_ADVERTISED).is_some();
-    if file.is_none() && !all.values.contains_key("listeners") && !is_advertised {
-        // An operator who advertises an address wants connections there: then it is every address, Kafka's default.
-        all.set("listeners", "PLAINTEXT://127.0.0.1:9092", Origin::NoFile);
+    let is_of_kafka = file.is_some() && (all.gives(CONTROLLERS) || given(INITIAL_CONTROLLERS).is_some());
+    if !all.values.contains_key("listeners") && !is_advertised && !is_of_kafka {
+        all.set("listeners", "PLAINTEXT://127.0.0.1:9092", Origin::Default);
     }
     all
 }

@@ -22,8 +22,8 @@ pub enum Origin {
     Environment(String),
     /// An argument of the command line.
     Argument(&'static str),
-    /// Nowhere: what a broker without a configuration file does.
-    NoFile,
+    /// No source: a default that depends on other settings.
+    Default,
     /// Follows from another setting.
     Derived(&'static str),
 }
@@ -35,7 +35,7 @@ impl fmt::Display for Origin {
             Self::File { path, line: None } => write!(f, "{}", path.display()),
             Self::Environment(name) => write!(f, "environment variable {name}"),
             Self::Argument(name) => write!(f, "{name}"),
-            Self::NoFile => write!(f, "no configuration file"),
+            Self::Default => write!(f, "default"),
             Self::Derived(from) => write!(f, "from {from}"),
         }
     }

@@ -2,10 +2,10 @@
 //!
 //! A node that ignores the variable with its voters forms its own cluster, and accepts records that the others never see.
 
-use super::variables::{BOOTSTRAP, INITIAL_CONTROLLERS};
+use super::variables::BOOTSTRAP;
 use super::{Env, VOTERS};
 use crate::config::error::ConfigError;
-use crate::config::sources::mounts::is_in_image;
+use crate::config::sources::{INITIAL_CONTROLLERS, mounts::is_in_image};
 use crate::config::sources::{host_name, key_of_variable};
 use crate::config::values::Values;
 use crate::config::{quorum, table};

@@ -2,12 +2,11 @@
 
 use super::{Defaults, Env, is_bitnami};
 use crate::config::error::ConfigError;
-use crate::config::sources::{BITNAMI_CLUSTER_ID, key_of_variable};
+use crate::config::sources::{BITNAMI_CLUSTER_ID, INITIAL_CONTROLLERS, key_of_variable};
 use crate::config::table;
 use crate::config::values::Values;
 
 pub(super) const BOOTSTRAP: &str = "controller.quorum.bootstrap.servers";
-pub(super) const INITIAL_CONTROLLERS: &str = "KAFKA_INITIAL_CONTROLLERS";
 
 /// The variables that `NAME_FILE` overrides, except for those that [`Defaults::variable`] reads.
 const FROM_FILES: [&str; 5] = [

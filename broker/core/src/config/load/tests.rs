@@ -71,8 +71,38 @@ fn the_file_of_a_real_single_node_loads() {
 }
 
 #[test]
-fn a_file_without_listeners_means_every_address_as_with_kafka() {
-    let (_dir, sources) = file("node.id=3\n");
+fn loopback_is_kept_unless_a_listener_or_a_controller_is_named() {
+    let bound = |content: &str, variables: &[(&str, &str)]| {
+        let (_dir, sources) = file(content);
+        let env = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        Config::load(&ConfigSources { env, ..sources }).unwrap().config.listeners[0].to_string()
+    };
+    let (loopback, all) = ("PLAINTEXT://127.0.0.1:9092", "PLAINTEXT://:9092");
+    for content in ["", "num.partitions=3", "listener=PLAINTEXT://:9092", "controller.quorum.voters="] {
+        assert_eq!(bound(content, &[]), loopback, "{content}");
+    }
+    for variable in [("KAFKA_NUM_PARTITIONS", "3"), ("KAFKA_LISTENERS", "")] {
+        assert_eq!(bound("node.id=1", &[variable]), loopback, "{variable:?}");
+    }
+    for content in ["advertised.listeners=PLAINTEXT://h:1", "controller.listener.names=CONTROLLER"] {
+        assert_eq!(bound(content, &[]), all, "{content}");
+    }
+    for controllers in ["controller.quorum.voters=1@c:9093", "controller.quorum.bootstrap.servers=c:9093"] {
+        assert_eq!(bound(&format!("process.roles=broker\nnode.id=2\n{controllers}"), &[]), all, "{controllers}");
+    }
+    for variable in [
+        ("KAFKA_LISTENERS", all),
+        ("KAFKA_ADVERTISED_LISTENERS", "PLAINTEXT://h:1"),
+        ("KAFKA_CONTROLLER_LISTENER_NAMES", "CONTROLLER"),
+        ("JACKDAW_IMAGE_ADVERTISED_LISTENERS", "PLAINTEXT://localhost:9092"),
+    ] {
+        assert_eq!(bound("num.partitions=3", &[variable]), all, "{variable:?}");
+    }
+}
+
+#[test]
+fn a_file_of_kafka_without_listeners_means_every_address() {
+    let (_dir, sources) = file("node.id=3\ncontroller.listener.names=CONTROLLER\n");
     let config = Config::load(&sources).unwrap().config;
     assert_eq!(config.listeners[0].to_string(), "PLAINTEXT://:9092");
     assert!(config.listeners[0].is_wildcard());

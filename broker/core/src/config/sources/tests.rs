@@ -205,7 +205,8 @@ fn an_empty_variable_is_as_if_it_were_not_there() {
     env.insert("KAFKA_LOG_CLEANUP_POLICY".to_owned(), String::new());
     let read = |env: &BTreeMap<String, String>| {
         let read = collect(&ConfigSources { file: Some(path.clone()), env: env.clone(), ..ConfigSources::default() });
-        read.values.into_iter().map(|(key, given)| format!("{key}={}", given.value)).collect::<Vec<_>>()
+        let given = read.values.into_iter().filter(|(_, given)| given.origin != Origin::Default);
+        given.map(|(key, given)| format!("{key}={}", given.value)).collect::<Vec<_>>()
     };
     assert_eq!(read(&env), ["authorizer.class.name=x", "log.cleanup.policy=", "log.dirs=/file"]);
 

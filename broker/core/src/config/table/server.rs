@@ -152,7 +152,8 @@ pub(super) const DEFS: &[Def] = &[
         High,
         PerBroker,
         "The addresses to listen on: NAME://host:port,... An empty host means all addresses, and port 0 any free \
-         port. Without a configuration file: PLAINTEXT://127.0.0.1:9092.",
+         port. If not set: PLAINTEXT://127.0.0.1:9092, but all addresses with advertised.listeners, or with a \
+         configuration file and named controllers.",
     ),
     row(
         "max.connection.creation.rate",
