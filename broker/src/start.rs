@@ -174,9 +174,6 @@ impl Broker {
         let authentication = Arc::new(Authentication::new(&config, clock.clone()));
         authentication.set_metadata_state(MetadataState::Missing);
         check_kerberos(&config, &authentication)?;
-        for message in config.ignored_classes() {
-            tracing::error!("{message}");
-        }
         // A node that has run before may have dynamic settings that replace those of its file.
         let is_new = log_dirs::known_cluster(&config.log_dirs).is_none();
         let tls = Arc::new(Tls::load_with(&config, |_| is_new)?);

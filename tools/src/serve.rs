@@ -126,9 +126,7 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
     for note in &loaded.notes {
         tracing::info!("{note}");
     }
-    // The broker logs these itself, as errors.
-    let ignored_classes = loaded.config.ignored_classes();
-    for warning in loaded.warnings.iter().filter(|warning| !ignored_classes.contains(warning)) {
+    for warning in &loaded.warnings {
         tracing::warn!("{warning}");
     }
     for message in unused_volumes(&loaded.config, &env) {

@@ -13,7 +13,7 @@ use jackdaw_test_support::commands::{self, Ended};
 use jackdaw_test_support::{ClusterOptions, Options};
 
 use crate::sasl::{enter, nodes, password};
-use crate::support::{Authority, Files, address_of, handshake, options, start};
+use crate::support::{Authority, Files, UNSIGNED_TOKENS, address_of, handshake, options, start};
 use crate::tls::set;
 
 const SASL: &str = "SASL_PLAINTEXT";
@@ -246,10 +246,7 @@ impl Issuer {
 #[test]
 fn a_command_requests_one_token_by_client_credentials() {
     let issuer = Issuer::start(3600);
-    let default_handler =
-        "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
-    let settings =
-        [("sasl.enabled.mechanisms", "OAUTHBEARER"), ("sasl.server.callback.handler.class", default_handler)];
+    let settings = [("sasl.enabled.mechanisms", "OAUTHBEARER"), UNSIGNED_TOKENS];
     let broker = start(&["PLAINTEXT", SASL], &settings);
     let list = |secret: &str| {
         let properties = format!(
@@ -269,6 +266,7 @@ fn a_command_requests_one_token_by_client_credentials() {
 fn nodes_request_and_refresh_their_tokens_by_client_credentials() {
     let issuer = Issuer::start(1);
     let cluster = nodes("OAUTHBEARER", &format!("{OAUTH_MODULE};"))
+        .set(UNSIGNED_TOKENS.0, UNSIGNED_TOKENS.1)
         .set("connections.max.reauth.ms", 1500)
         .set("sasl.oauthbearer.token.endpoint.url", &issuer.url)
         .set("sasl.oauthbearer.client.credentials.client.id", "id")

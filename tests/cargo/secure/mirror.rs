@@ -17,7 +17,7 @@ use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Broker, Client, Options};
 
 use crate::deployed::Issuer;
-use crate::support::{Authority, Files, address_of, start};
+use crate::support::{Authority, Files, UNSIGNED_TOKENS, address_of, start};
 
 const ALLOWED_URLS: &str = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
 const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
@@ -179,8 +179,6 @@ fn a_mirror_authenticates_with_a_client_certificate_and_oauth_client_credentials
     let keystore = files.write("keystore.pem", authority.issue("broker").pem());
     let ca = authority.pem();
     let truststore = files.write("truststore.pem", &ca);
-    let handler =
-        "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
     let settings = [
         ("ssl.keystore.type", "PEM"),
         ("ssl.keystore.location", keystore.as_str()),
@@ -188,7 +186,7 @@ fn a_mirror_authenticates_with_a_client_certificate_and_oauth_client_credentials
         ("ssl.truststore.location", truststore.as_str()),
         ("listener.name.sasl_ssl.ssl.client.auth", "required"),
         ("sasl.enabled.mechanisms", "OAUTHBEARER"),
-        ("sasl.server.callback.handler.class", handler),
+        UNSIGNED_TOKENS,
     ];
     let source = start(&["PLAINTEXT", "SASL_SSL", "SASL_PLAINTEXT"], &settings);
     let target = Options::new().set(ALLOWED_URLS, &issuer.url).start();
@@ -252,9 +250,7 @@ fn a_key_with_a_costly_derivation_is_rejected() {
 }
 
 fn oauth_source() -> Broker {
-    let handler =
-        "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
-    let settings = [("sasl.enabled.mechanisms", "OAUTHBEARER"), ("sasl.server.callback.handler.class", handler)];
+    let settings = [("sasl.enabled.mechanisms", "OAUTHBEARER"), UNSIGNED_TOKENS];
     start(&["PLAINTEXT", "SASL_PLAINTEXT"], &settings)
 }
 

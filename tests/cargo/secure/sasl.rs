@@ -23,7 +23,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConnection, ServerConfig, ServerConnection};
 
-use crate::support::{Authority, Files, Identity, address_of, handshake, options, over_tls};
+use crate::support::{Authority, Files, Identity, UNSIGNED_TOKENS, address_of, handshake, options, over_tls};
 use crate::tls::memory;
 
 const LISTENER: &str = "SASL_PLAINTEXT";
@@ -35,6 +35,7 @@ pub(crate) fn start(settings: &[(&str, &str)]) -> Broker {
     let usual = [
         ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"),
         ("sasl.jaas.config", USERS),
+        UNSIGNED_TOKENS,
         ("delegation.token.secret.key", "key"),
     ];
     options(&["PLAINTEXT", LISTENER], &[&usual, settings].concat()).environment("JACKDAW_ADD_SCRAM", ADMIN).start()
@@ -189,6 +190,7 @@ fn a_scram_listener_without_a_user_logs_how_to_add_the_first() {
 }
 
 const AUDIENCE: (&str, &str) = ("sasl.oauthbearer.expected.audience", "kafka");
+const ANY_ISSUER: (&str, &str) = ("sasl.oauthbearer.allow.unverified.issuer", "true");
 
 #[test]
 fn who_says_too_much_or_nothing_is_disconnected() {
@@ -248,6 +250,7 @@ fn start_over_tls(files: &Files, authority: &Authority) -> Broker {
         ("ssl.keystore.type", "PEM"),
         ("ssl.keystore.location", keystore.as_str()),
         ("sasl.enabled.mechanisms", "OAUTHBEARER"),
+        UNSIGNED_TOKENS,
     ];
     options(&["PLAINTEXT", "SASL_SSL"], &settings).start()
 }
@@ -357,16 +360,17 @@ fn keys_are_read_over_tls_from_who_is_trusted() {
     let url = ("sasl.oauthbearer.jwks.endpoint.url", &url[..]);
     let module = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
     let trust = format!("{module} ssl.truststore.location=\"{}\";", files.write("trust.pem", authority.pem()));
-    let broker = start(&[url, ("listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config", &trust), AUDIENCE]);
+    let broker =
+        start(&[url, ("listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config", &trust), AUDIENCE, ANY_ISSUER]);
     assert!(is_taken(&broker, TOKEN));
-    let wary = start(&[url, AUDIENCE]);
+    let wary = start(&[url, AUDIENCE, ANY_ISSUER]);
     wary.wait_for_log("cannot load the OAUTHBEARER signing keys");
 }
 
 #[test]
 fn a_token_is_taken_if_a_key_of_the_set_has_signed_it_for_this_cluster() {
     let url = format!("http://{}/keys.json", serve_keys(None, KEYS));
-    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), AUDIENCE]);
+    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), AUDIENCE, ANY_ISSUER]);
     assert!(serves(&mut enter(&broker, &Credentials::Bearer(TOKEN.into())).unwrap()));
     let mut client = connect(&broker);
     let told = log_in(&mut client, &Credentials::Bearer(FOREIGN.into()));
@@ -381,7 +385,7 @@ fn a_token_is_taken_if_a_key_of_the_set_has_signed_it_for_this_cluster() {
 #[test]
 fn keys_are_read_again_when_a_token_names_a_new_one() {
     let url = format!("http://{}/keys.json", serve_keys(None, &other_keys()));
-    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), AUDIENCE]);
+    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), AUDIENCE, ANY_ISSUER]);
     assert!(!is_taken(&broker, TOKEN));
     wait_until_taken(&broker, true);
 }
@@ -391,7 +395,7 @@ fn keys_that_leave_their_file_count_no_more() {
     let files = Files::new();
     let url = format!("file://{}", files.write("keys.json", KEYS));
     let refresh = ("sasl.oauthbearer.jwks.endpoint.refresh.ms", "100");
-    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), refresh, AUDIENCE]);
+    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), refresh, AUDIENCE, ANY_ISSUER]);
     assert!(is_taken(&broker, TOKEN));
     files.write("keys.json", other_keys());
     wait_until_taken(&broker, false);
@@ -473,18 +477,36 @@ fn reauthentication_with_a_token_loses_the_permissions_of_the_password() {
 #[test]
 fn jwks_url_is_logged_without_its_secrets() {
     let url = format!("http://user:geheim@{}/keys.json?key=geheim", serve_keys(None, "no keys"));
-    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), AUDIENCE]);
+    let broker = start(&[("sasl.oauthbearer.jwks.endpoint.url", &url), AUDIENCE, ANY_ISSUER]);
     broker.wait_for_log("cannot load the OAUTHBEARER signing keys");
     assert!(broker.said().contains("/keys.json") && !broker.said().contains("geheim"), "{}", broker.said());
 }
 
 #[test]
-fn ignored_java_class_is_logged_as_an_error() {
-    let broker = start(&[("principal.builder.class", "org.example.Builder")]);
-    broker.wait_for_log("org.example.Builder has no effect");
-    let log = broker.said();
-    let lines: Vec<&str> = log.lines().filter(|line| line.contains("org.example.Builder has no effect")).collect();
-    assert!(matches!(lines[..], [line] if line.contains("ERROR")), "{log}");
+fn custom_class_that_restricts_access_fails_startup() {
+    let errors = startup_errors(&[("principal.builder.class", "org.example.Builder"), UNSIGNED_TOKENS]);
+    assert!(errors.contains("principal.builder.class=org.example.Builder"), "{errors}");
+}
+
+#[test]
+fn misspelled_jwks_setting_fails_startup() {
+    for more in [&[][..], &[AUDIENCE, UNSIGNED_TOKENS]] {
+        let errors = startup_errors(&[&[("sasl.oauthbearer.jwks.endpoint.uri", "file:///keys.json")], more].concat());
+        assert!(errors.contains("may be a misspelling of sasl.oauthbearer.jwks.endpoint.url"), "{errors}");
+    }
+}
+
+#[test]
+fn misspelled_issuer_setting_fails_startup() {
+    let keys = ("sasl.oauthbearer.jwks.endpoint.url", "file:///keys.json");
+    let errors = startup_errors(&[keys, AUDIENCE, ("sasl.oauthbearer.expected.isuer", "me")]);
+    assert!(errors.contains("may be a misspelling of sasl.oauthbearer.expected.issuer"), "{errors}");
+}
+
+/// Why a broker with OAUTHBEARER and these settings does not start.
+fn startup_errors(settings: &[(&str, &str)]) -> String {
+    let options = options(&["PLAINTEXT", LISTENER], settings).set("sasl.enabled.mechanisms", "OAUTHBEARER");
+    String::from_utf8(options.refused().stderr).unwrap()
 }
 
 fn base64(bytes: &[u8]) -> String {
@@ -547,6 +569,7 @@ fn the_nodes_of_a_cluster_log_in_at_each_other_by_tokens() {
     let nodes = nodes("OAUTHBEARER", module)
         .set("sasl.oauthbearer.jwks.endpoint.url", format!("file://{}", files.write("keys.json", KEYS)))
         .set(AUDIENCE.0, AUDIENCE.1)
+        .set(ANY_ISSUER.0, ANY_ISSUER.1)
         .set("sasl.oauthbearer.token.endpoint.url", format!("file://{}", files.write("token", TOKEN)));
     keep_records(nodes);
 }

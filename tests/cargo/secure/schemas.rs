@@ -10,7 +10,7 @@ use jackdaw_test_support::{Broker, commands};
 use rustls::{ClientConnection, StreamOwned};
 use serde_json::json;
 
-use crate::support::{Authority, Files, options};
+use crate::support::{Authority, Files, UNSIGNED_TOKENS, options};
 use crate::tls::with_certificate;
 
 const AUTHORIZER: (&str, &str) = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
@@ -18,14 +18,13 @@ const AUTHORIZER: (&str, &str) = ("authorizer.class.name", "org.apache.kafka.met
 /// Has the PLAIN user `admin`, the SCRAM user `bob`, and unsigned tokens.
 fn start() -> Broker {
     let plain = r#"org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="a:b";"#;
-    let tokens = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;";
     let settings = [
         LISTENER,
         AUTHORIZER,
         ("super.users", "User:admin;User:ANONYMOUS"),
         ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512,OAUTHBEARER"),
         ("listener.name.sasl_plaintext.plain.sasl.jaas.config", plain),
-        ("listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config", tokens),
+        UNSIGNED_TOKENS,
     ];
     let options = options(&["PLAINTEXT", "SASL_PLAINTEXT"], &settings);
     options.argument("--add-scram").argument("SCRAM-SHA-512=[name=bob,password=hunter2]").start()

@@ -14,6 +14,12 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use tempfile::TempDir;
 
+/// The setting with which a listener without signing keys accepts unsigned OAUTHBEARER tokens.
+pub(crate) const UNSIGNED_TOKENS: (&str, &str) = (
+    "sasl.server.callback.handler.class",
+    "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+);
+
 /// Who signs certificates.
 pub(crate) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,

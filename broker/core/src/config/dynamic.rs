@@ -159,7 +159,7 @@ impl Config {
     /// The same for settings that are stored: those that do not hold with this broker's file are left out, and returned as
     /// errors to be logged. All others are in effect.
     pub fn with_stored_dynamic(&self, all: Settings, own: Settings) -> (Self, Vec<ConfigError>) {
-        if check_names(all.keys().chain(own.keys())).is_ok()
+        if all.iter().chain(&own).all(|(name, value)| check_stored(name, value).is_ok())
             && let Ok(config) = self.with_dynamic(all.clone(), own.clone())
         {
             return (config, Vec::new());
@@ -174,7 +174,7 @@ impl Config {
             let before = waiting.len();
             waiting.retain(|(layer, (name, value))| {
                 let next = kept.with(*layer, name, value);
-                match self.with_stored(name, &next) {
+                match self.with_stored(name, value, &next) {
                     Ok(with_it) => {
                         (config, kept) = (with_it, next);
                         false
@@ -195,11 +195,18 @@ impl Config {
         }
     }
 
-    fn with_stored(&self, name: &String, layers: &Layers) -> Result<Self, String> {
-        check_names([name]).map_err(|error| error.to_string())?;
+    fn with_stored(&self, name: &String, value: &str, layers: &Layers) -> Result<Self, String> {
+        check_stored(name, value)?;
         let reasons = |errors: ConfigErrors| errors.0.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
         self.with_dynamic(layers.all.clone(), layers.own.clone()).map_err(reasons)
     }
+}
+
+/// Checks a stored setting by itself. A Java class is reported and left out instead of failing startup, because only a running
+/// cluster can delete it.
+fn check_stored(name: &String, value: &str) -> Result<(), String> {
+    check_names([name]).map_err(|error| error.to_string())?;
+    checks::classes::check_one(name, value).map_err(|error| error.to_string())
 }
 
 /// Whom a setting made at run time is for.

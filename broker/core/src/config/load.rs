@@ -28,7 +28,7 @@ use super::values::{Given, Origin, Values};
 #[derive(Clone, Debug)]
 pub struct Loaded {
     pub config: Config,
-    /// Probably mistakes: unknown names, values without effect. They include [`Config::ignored_classes`].
+    /// Probably mistakes: unknown names, values without effect.
     pub warnings: Vec<String>,
     /// Worth a line in the log.
     pub notes: Vec<String>,
@@ -108,7 +108,6 @@ fn load(sources: &ConfigSources, memory_bytes: Option<u64>) -> Result<Loaded, Co
     config.inter_broker_listener_name = listeners.inter_broker;
     config.cluster_id = collected.cluster_id;
     config.sasl = sasl;
-    warnings.extend(config.ignored_classes());
     notes.extend(advertised::notes_for_joining_brokers(&config));
     Ok(Loaded { config, warnings, notes })
 }

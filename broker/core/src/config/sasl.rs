@@ -29,6 +29,11 @@ const JAAS: &str = "sasl.jaas.config";
 const TO_BROKERS: &str = "sasl.mechanism.inter.broker.protocol";
 const TO_CONTROLLERS: &str = "sasl.mechanism.controller.protocol";
 const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+/// Each claim that a signed token must match, with the setting that waives it.
+const EXPECTED_CLAIMS: [(&str, &str); 2] =
+    [(ISSUER, "sasl.oauthbearer.allow.unverified.issuer"), (AUDIENCE, "sasl.oauthbearer.allow.unverified.audience")];
 const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const MAX_RECEIVE_SIZE: &str = "sasl.server.max.receive.size";
 /// Its default with GSSAPI. A ticket of Active Directory lists the user's groups, in up to 64 KiB.
@@ -190,7 +195,6 @@ pub(super) fn read(
                 if accepted.iter().any(|way| matches!(way.tokens, Some(TokenRules::Unsecured(_)))) {
                     warnings.push(unsecured(&listener.name));
                 }
-                warnings.extend(accepted.iter().filter_map(|way| unchecked_claims(&listener.name, way)));
                 sasl.listeners.insert(listener.name.clone(), accepted);
             }
             Err(error) => errors.push(error),
@@ -429,27 +433,17 @@ fn accept(scope: &Scope<'_>) -> Result<Accepted, ConfigError> {
     Ok(accepted)
 }
 
-/// Kafka takes unsigned tokens where no validator is named. Here a set of keys is reason enough to ask for signatures.
+/// Tokens must be signed if keys or a validating handler are configured.
 fn token_rules(scope: &Scope<'_>) -> Result<TokenRules, ConfigError> {
-    let (keys, validator) = (scope.text(KEYS_URL), scope.text(CALLBACK_HANDLER));
-    if let Some(class) = validator.filter(|class| !classes::is_built_in(class)) {
-        let key = scope.key(CALLBACK_HANDLER);
-        return Err(fault(scope.values, &key, classes::cannot_load(&key, class).to_string()));
-    }
-    if keys.is_none() && validator.is_none_or(|class| class.ends_with(classes::UNSECURED_VALIDATOR)) {
-        let entry = scope.jaas()?;
-        let option = |name: &str| entry.as_ref().and_then(|entry| entry.option(&format!("unsecuredValidator{name}")));
-        return Ok(TokenRules::Unsecured(jwt::Unsecured {
-            name_claim: option("PrincipalClaimName").unwrap_or("sub").to_owned(),
-            scope_claim: option("ScopeClaimName").unwrap_or("scope").to_owned(),
-            required_scope: option("RequiredScope").unwrap_or_default().split_whitespace().map(str::to_owned).collect(),
-            skew_ms: option("AllowableClockSkewMs").and_then(|ms| ms.parse().ok()).unwrap_or_default(),
-        }));
+    let (keys, handler) = (scope.text(KEYS_URL), scope.text(CALLBACK_HANDLER));
+    if keys.is_none() && handler.is_none_or(|class| class.ends_with(classes::UNSECURED_VALIDATOR)) {
+        return unsigned_rules(scope, handler.is_some()).map(TokenRules::Unsecured);
     }
     let keys = key_source(scope, keys.unwrap_or_default())?;
+    check_expected_claims(scope)?;
     let rules = jwt::Rules {
-        audience: scope.list("sasl.oauthbearer.expected.audience"),
-        issuer: scope.text("sasl.oauthbearer.expected.issuer").map(str::to_owned),
+        audience: scope.list(AUDIENCE),
+        issuer: scope.text(ISSUER).map(str::to_owned),
         skew_ms: scope.long("sasl.oauthbearer.clock.skew.seconds").saturating_mul(1000),
         scope_claim: scope.text("sasl.oauthbearer.scope.claim.name").unwrap_or("scope").to_owned(),
         name_claim: scope.text("sasl.oauthbearer.sub.claim.name").unwrap_or("sub").to_owned(),
@@ -457,18 +451,45 @@ fn token_rules(scope: &Scope<'_>) -> Result<TokenRules, ConfigError> {
     Ok(TokenRules::Signed { rules, keys })
 }
 
-/// The warning for signed tokens whose issuer or audience is not configured.
-fn unchecked_claims(listener: &str, accepted: &Accepted) -> Option<String> {
-    let Some(TokenRules::Signed { rules, .. }) = &accepted.tokens else { return None };
-    let missing = match (rules.issuer.is_none(), rules.audience.is_empty()) {
-        (true, true) => "sasl.oauthbearer.expected.issuer and sasl.oauthbearer.expected.audience",
-        (true, false) => "sasl.oauthbearer.expected.issuer",
-        (false, true) => "sasl.oauthbearer.expected.audience",
-        (false, false) => return None,
+/// Kafka accepts unsigned tokens by default, so a misspelled setting admits any client. Here they must be enabled explicitly.
+fn unsigned_rules(scope: &Scope<'_>, has_unsecured_handler: bool) -> Result<jwt::Unsecured, ConfigError> {
+    let no_keys = |rest: String| {
+        let message =
+            format!("Listener {} enables OAUTHBEARER without signing keys: set {KEYS_URL}. {rest}", scope.listener);
+        fault(scope.values, KEYS_URL, message)
     };
-    Some(format!(
-        "Listener {listener} may accept OAUTHBEARER tokens that the same keys signed for another tenant or service: set {missing}."
-    ))
+    if let Some(claim) = [ISSUER, AUDIENCE].into_iter().find(|claim| scope.text(claim).is_some()) {
+        return Err(no_keys(format!("Without them, {} cannot be verified.", scope.key(claim))));
+    }
+    let entry = scope.jaas()?;
+    let mut options = entry.iter().flat_map(|entry| entry.options.keys());
+    if !has_unsecured_handler && !options.any(|name| name.starts_with("unsecured")) {
+        let [key, ..] = places(scope.listener, scope.mechanism, CALLBACK_HANDLER);
+        return Err(no_keys(format!(
+            "For a test with unsigned tokens, which any client can forge, set \
+             {key}=org.apache.kafka.common.security.oauthbearer.internals.unsecured.{}.",
+            classes::UNSECURED_VALIDATOR
+        )));
+    }
+    let option = |name: &str| entry.as_ref().and_then(|entry| entry.option(&format!("unsecuredValidator{name}")));
+    Ok(jwt::Unsecured {
+        name_claim: option("PrincipalClaimName").unwrap_or("sub").to_owned(),
+        scope_claim: option("ScopeClaimName").unwrap_or("scope").to_owned(),
+        required_scope: option("RequiredScope").unwrap_or_default().split_whitespace().map(str::to_owned).collect(),
+        skew_ms: option("AllowableClockSkewMs").and_then(|ms| ms.parse().ok()).unwrap_or_default(),
+    })
+}
+
+/// As in Kafka 4.4, signed tokens need an expected issuer and audience, unless a setting waives them.
+fn check_expected_claims(scope: &Scope<'_>) -> Result<(), ConfigError> {
+    let is_missing = |(claim, waiver): &(&str, &str)| scope.text(claim).is_none() && scope.text(waiver) != Some("true");
+    let Some((claim, waiver)) = EXPECTED_CLAIMS.into_iter().find(is_missing) else { return Ok(()) };
+    let message = format!(
+        "Listener {} would accept OAUTHBEARER tokens that the same keys signed for another tenant or service: set {claim}, or \
+         {waiver}=true if the tokens lack that claim.",
+        scope.listener
+    );
+    Err(fault(scope.values, claim, message))
 }
 
 fn unsecured(listener: &str) -> String {

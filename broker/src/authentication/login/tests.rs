@@ -23,6 +23,10 @@ impl Scene {
             ("listeners", "SASL_PLAINTEXT://:1"),
             ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"),
             ("sasl.jaas.config", "x.PlainLoginModule required user_alice=\"geheim\" user_bob=\"geheim\";"),
+            (
+                "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config",
+                "x.OAuthBearerLoginModule required unsecuredValidatorPrincipalClaimName=sub;",
+            ),
             ("delegation.token.secret.key", "key"),
         ];
         let overrides = usual.iter().chain(settings).map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));

@@ -84,7 +84,11 @@ fn client_auth_classes_and_cluster_wide_tls_settings_cannot_be_set_at_run_time()
     let (none, keystore) = (map(&[]), map(&[("listener.name.ssl.ssl.keystore.location", "/k")]));
     assert_eq!(check_tls_change(Some(1), &none, &keystore), Ok(()));
     assert!(check_tls_change(None, &none, &keystore).unwrap_err().to_string().contains("each broker"));
-    for setting in [("listener.name.ssl.ssl.client.auth", "none"), ("listener.name.ssl.ssl.provider", "BCFIPS")] {
+    for setting in [
+        ("listener.name.ssl.ssl.client.auth", "none"),
+        ("listener.name.ssl.ssl.provider", "BCFIPS"),
+        ("listener.name.ssl.ssl.trustmanager.algorithm", "Spiffe"),
+    ] {
         let stored = map(&[setting]);
         assert!(check_tls_change(Some(1), &none, &stored).unwrap_err().to_string().contains(setting.0));
         assert_eq!(check_tls_change(None, &stored, &stored), Ok(()), "an earlier release stored it");
@@ -133,4 +137,13 @@ fn stored_settings_that_hold_together_only_are_kept_together_beside_one_that_doe
     assert_eq!((config.log_cleaner_threads, config.log_cleaner_dedupe_buffer_size), (500, 1_000_000_000));
     assert_eq!(dropped.iter().map(|error| error.key.as_str()).collect::<Vec<_>>(), ["num.partitions"]);
     assert_eq!(config.num_partitions, 1);
+}
+
+#[test]
+fn a_stored_java_class_is_reported_and_does_not_fail_startup() {
+    let key = "listener.name.ssl.ssl.engine.factory.class";
+    let own = map(&[(key, "org.example.Factory"), ("log.retention.ms", "5")]);
+    let (config, ignored) = Config::default().with_stored_dynamic(map(&[]), own);
+    assert_eq!(config.topic_defaults.retention_ms, 5);
+    assert!(matches!(&ignored[..], [error] if error.key == key && error.to_string().contains("Remove")), "{ignored:?}");
 }

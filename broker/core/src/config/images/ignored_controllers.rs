@@ -5,8 +5,8 @@
 use super::variables::BOOTSTRAP;
 use super::{Env, VOTERS};
 use crate::config::error::ConfigError;
-use crate::config::sources::{INITIAL_CONTROLLERS, mounts::is_in_image};
-use crate::config::sources::{host_name, key_of_variable};
+use crate::config::sources::mounts::is_in_image;
+use crate::config::sources::{INITIAL_CONTROLLERS, host_name, key_of_variable};
 use crate::config::values::Values;
 use crate::config::{quorum, table};
 

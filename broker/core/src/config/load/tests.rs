@@ -497,12 +497,19 @@ fn custom_classes_that_restrict_access_fail_startup() {
         "ssl.engine.factory.class",
         "listener.name.plaintext.ssl.engine.factory.class",
         "ssl.provider",
+        "ssl.trustmanager.algorithm",
+        "principal.builder.class",
         "listener.name.plaintext.principal.builder.class",
-        "listener.name.plaintext.create.topic.policy.class.name",
+        "listener.name.with.dots.principal.builder.class",
+        "alter.config.policy.class.name",
+        "create.topic.policy.class.name",
+        "client.quota.callback.class",
     ] {
         assert_names(&refused(&[(key, "org.example.Custom")]), &[key, "org.example.Custom", "Remove the setting"]);
     }
-    let Loaded { config, warnings, .. } = loaded(&[
+    let Loaded { warnings, .. } = loaded(&[
+        ("ssl.trustmanager.algorithm", "SunX509"),
+        ("sasl.login.callback.handler.class", "org.example.RestrictsNothing"),
         ("sasl.oauthbearer.jwt.validator.class", "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator"),
         ("ssl.engine.factory.class", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"),
         ("ssl.provider", "SunJSSE"),
@@ -512,22 +519,7 @@ fn custom_classes_that_restrict_access_fail_startup() {
             "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder",
         ),
     ]);
-    assert_eq!((config.ignored_classes(), warnings), (Vec::new(), Vec::new()));
-}
-
-#[test]
-fn custom_classes_that_earlier_releases_warned_about_start_with_an_error_message() {
-    for key in [
-        "alter.config.policy.class.name",
-        "client.quota.callback.class",
-        "create.topic.policy.class.name",
-        "principal.builder.class",
-    ] {
-        let Loaded { config, warnings, .. } = loaded(&[(key, "org.example.Custom")]);
-        let messages = config.ignored_classes();
-        assert_eq!(warnings, messages, "a program that only loads the configuration reports them too");
-        assert!(matches!(&messages[..], [message] if message.contains(key)), "{messages:?}");
-    }
+    assert_eq!(warnings, [""; 0]);
 }
 
 #[test]

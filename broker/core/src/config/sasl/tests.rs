@@ -75,12 +75,11 @@ fn the_narrowest_place_wins() {
 }
 
 #[test]
-fn tokens_are_signed_unless_nothing_says_so() {
+fn signed_tokens_are_checked_by_the_settings_of_their_listener() {
     let bearer = |settings: &[(&str, &str)]| {
         let own = ("listener.name.clients.sasl.enabled.mechanisms", "OAUTHBEARER");
         with_plain(&[&[own], settings].concat()).sasl.listeners["CLIENTS"][0].tokens.clone().unwrap()
     };
-    assert!(matches!(bearer(&[]), TokenRules::Unsecured(_)));
     let keys = ("sasl.oauthbearer.jwks.endpoint.url", "file:///keys.json");
     let own = ("listener.name.clients.oauthbearer.sasl.oauthbearer.expected.audience", "a,b");
     let skew = ("sasl.oauthbearer.clock.skew.seconds", "7");
@@ -98,36 +97,68 @@ fn tokens_are_signed_unless_nothing_says_so() {
     assert_eq!(rules, expected);
 }
 
-#[test]
-fn custom_plain_callback_handler_starts_with_an_error_message() {
-    let messages = |class: &str| {
-        with_plain(&[("listener.name.clients.plain.sasl.server.callback.handler.class", class)]).ignored_classes()
-    };
-    assert!(messages("com.example.LdapHandler")[0].contains("com.example.LdapHandler has no effect"));
-    assert_eq!(messages("com.example.PlainServerCallbackHandler").len(), 1);
-    assert!(messages("org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler").is_empty());
-}
+const BEARER: (&str, &str) = ("listener.name.clients.sasl.enabled.mechanisms", "OAUTHBEARER");
+const KEYS: (&str, &str) = (KEYS_URL, "file:///keys.json");
+const UNSECURED_HANDLER: (&str, &str) = (
+    "listener.name.clients.oauthbearer.sasl.server.callback.handler.class",
+    "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+);
 
-const OAUTH: [(&str, &str); 2] = [
-    ("listener.name.clients.sasl.enabled.mechanisms", "PLAIN,OAUTHBEARER"),
-    ("sasl.oauthbearer.jwks.endpoint.url", "file:///keys.json"),
-];
-
-#[test]
-fn custom_oauth_callback_handler_fails_startup() {
-    let key = "listener.name.clients.oauthbearer.sasl.server.callback.handler.class";
-    let errors = refused(&[OAUTH[0], OAUTH[1], ("sasl.jaas.config", PLAIN), (key, "com.example.TenantValidator")]);
-    assert!(errors.contains(&format!("{key}=com.example.TenantValidator")), "{errors}");
-    let own = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler";
-    assert!(with_plain(&[OAUTH[0], OAUTH[1], (key, own)]).ignored_classes().is_empty());
+/// The tokens that the client listener accepts, or the errors.
+fn tokens(settings: &[(&str, &str)]) -> Result<TokenRules, String> {
+    let listeners = [("listeners", "CLIENTS://:1"), ("controller.quorum.voters", ""), BEARER];
+    let loaded = load(&[&listeners, settings].concat()).map_err(|errors| errors.to_string())?;
+    Ok(loaded.config.sasl.listeners["CLIENTS"][0].tokens.clone().unwrap())
 }
 
 #[test]
-fn jwks_without_expected_issuer_or_audience_is_warned_about() {
-    let warnings = |more: &[(&str, &str)]| loaded_with_plain(&[&OAUTH, more].concat()).warnings.join("\n");
-    let (issuer, audience) = (("sasl.oauthbearer.expected.issuer", "i"), ("sasl.oauthbearer.expected.audience", "a"));
-    assert!(warnings(&[audience]).contains(issuer.0) && warnings(&[issuer]).contains(audience.0));
-    assert!(!warnings(&[issuer, audience]).contains("expected"));
+fn unsigned_tokens_need_an_explicit_setting_and_no_expected_claim() {
+    let module = |options| (JAAS, options);
+    for implicit in [&[][..], &[module("a.OAuthBearerLoginModule required clientId=id;")]] {
+        let errors = tokens(implicit).unwrap_err();
+        assert!(errors.contains(KEYS_URL) && errors.contains(&[UNSECURED_HANDLER.0, UNSECURED_HANDLER.1].join("=")));
+    }
+    for explicit in [
+        UNSECURED_HANDLER,
+        module("a.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=admin;"),
+        module("a.OAuthBearerLoginModule required unsecuredValidatorRequiredScope=kafka;"),
+    ] {
+        assert!(matches!(tokens(&[explicit]), Ok(TokenRules::Unsecured(_))), "{explicit:?}");
+        for claim in [ISSUER, AUDIENCE] {
+            let errors = tokens(&[explicit, (claim, "expected")]).unwrap_err();
+            assert!(errors.contains(claim) && errors.contains(KEYS_URL), "{errors}");
+        }
+        let signed = tokens(&[explicit, KEYS, (ISSUER, "i"), (AUDIENCE, "a")]);
+        assert!(matches!(signed, Ok(TokenRules::Signed { .. })), "{signed:?}");
+    }
+}
+
+#[test]
+fn signed_tokens_need_an_expected_issuer_and_audience_unless_waived() {
+    for (given, missing, waiver) in [
+        (AUDIENCE, ISSUER, "sasl.oauthbearer.allow.unverified.issuer"),
+        (ISSUER, AUDIENCE, "sasl.oauthbearer.allow.unverified.audience"),
+    ] {
+        let errors = tokens(&[KEYS, (given, "expected")]).unwrap_err();
+        assert!(errors.contains(missing) && errors.contains(waiver), "{errors}");
+        assert!(tokens(&[KEYS, (given, "expected"), (waiver, "True")]).is_ok());
+    }
+}
+
+#[test]
+fn custom_callback_handler_fails_startup_for_every_mechanism() {
+    for (mechanism, built_in) in [
+        ("plain", "plain.internals.PlainServerCallbackHandler"),
+        ("scram-sha-512", "scram.internals.ScramServerCallbackHandler"),
+        ("oauthbearer", "oauthbearer.OAuthBearerValidatorCallbackHandler"),
+        ("gssapi", "authenticator.SaslServerCallbackHandler"),
+    ] {
+        let key = format!("listener.name.clients.{mechanism}.sasl.server.callback.handler.class");
+        let with_package =
+            |package: &str| tokens(&[KEYS, (ISSUER, "i"), (AUDIENCE, "a"), (&key, &format!("{package}.{built_in}"))]);
+        assert!(with_package("com.example").unwrap_err().contains(&format!("{key}=com.example.")));
+        assert!(with_package("org.apache.kafka.common.security").is_ok());
+    }
 }
 
 #[test]
@@ -148,7 +179,7 @@ fn urls_are_shown_without_credentials_and_query() {
         assert_eq!(redacted_url(url), "https://[redacted]");
     }
     let url = ("sasl.oauthbearer.jwks.endpoint.url", "ftp://user:geheim@host/keys");
-    assert!(refused(&[OAUTH[0], url, ("sasl.jaas.config", PLAIN)]).contains("ftp://host/keys"));
+    assert!(refused(&[BEARER, url, ("sasl.jaas.config", PLAIN)]).contains("ftp://host/keys"));
 }
 
 #[test]
@@ -181,6 +212,7 @@ fn broker_without_a_token_for_other_brokers_starts_with_a_warning() {
         ("listener.security.protocol.map", "CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"),
         ("sasl.enabled.mechanisms", "OAUTHBEARER"),
         ("sasl.mechanism.inter.broker.protocol", "OAUTHBEARER"),
+        UNSECURED_HANDLER,
     ])
     .unwrap();
     assert!(loaded.warnings.iter().any(|it| it.contains("cannot connect to other brokers")), "{:?}", loaded.warnings);

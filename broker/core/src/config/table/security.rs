@@ -113,7 +113,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        NO_JAVA_CLASSES,
+        ONLY_BUILT_IN,
     ),
     row("sasl.client.callback.handler.class", Class, None, Check::Any, Medium, ReadOnly, NO_JAVA_CLASSES),
     row(
@@ -223,8 +223,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Has no effect: without sasl.oauthbearer.expected.audience, the broker logs a warning at startup and \
-         accepts only tokens without an audience.",
+        "Whether a listener with signing keys may start without sasl.oauthbearer.expected.audience. It then accepts only \
+         tokens without an audience.",
     ),
     row(
         "sasl.oauthbearer.allow.unverified.issuer",
@@ -233,8 +233,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Low,
         ReadOnly,
-        "Has no effect: without sasl.oauthbearer.expected.issuer, the broker logs a warning at startup and accepts \
-         any issuer.",
+        "Whether a listener with signing keys may start without sasl.oauthbearer.expected.issuer. It then accepts any issuer \
+         whose key is in the key set.",
     ),
     row(
         "sasl.oauthbearer.assertion.algorithm",
@@ -321,8 +321,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "The accepted audiences of OAUTHBEARER tokens; a token must name one of them. If it is empty, a token that \
-         has an audience is rejected, as in Kafka.",
+        "The accepted audiences of OAUTHBEARER tokens; a token must name one of them. It is required with \
+         sasl.oauthbearer.jwks.endpoint.url, and fails startup without it.",
     ),
     row(
         "sasl.oauthbearer.expected.issuer",
@@ -331,7 +331,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         High,
         ReadOnly,
-        "The required issuer of OAUTHBEARER tokens. If not set, any issuer whose key is in the key set is accepted.",
+        "The required issuer of OAUTHBEARER tokens. It is required with sasl.oauthbearer.jwks.endpoint.url, and fails \
+         startup without it.",
     ),
     row(
         "sasl.oauthbearer.jwks.endpoint.refresh.ms",
@@ -369,8 +370,7 @@ pub(super) const DEFS: &[Def] = &[
         Medium,
         ReadOnly,
         "The location of the public keys (a JSON Web Key Set) that verify OAUTHBEARER tokens: file:///PATH, or an \
-         http or https URL. If neither this nor sasl.server.callback.handler.class is set, unsigned tokens are \
-         accepted, as in Kafka: use that for testing only.",
+         http or https URL. It is required for OAUTHBEARER, unless unsigned tokens are enabled for a test.",
     ),
     row(
         "sasl.oauthbearer.jwt.retriever.class",
@@ -434,8 +434,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "For OAUTHBEARER: Kafka's OAuthBearerValidatorCallbackHandler requires sasl.oauthbearer.jwks.endpoint.url; a custom class \
-         fails startup. For PLAIN and SCRAM, a custom class is ignored and an error is logged.",
+        "A custom class fails startup. Without sasl.oauthbearer.jwks.endpoint.url, Kafka's \
+         OAuthBearerUnsecuredValidatorCallbackHandler enables unsigned OAUTHBEARER tokens, which any client can forge.",
     ),
     row(
         "sasl.server.max.receive.size",

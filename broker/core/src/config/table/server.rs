@@ -1,6 +1,6 @@
 //! The server itself: identity, listeners, connections, requests, quotas, metrics.
 
-use super::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, row};
+use super::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, ONLY_BUILT_IN, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, Int, List, Long, String};
 use crate::config::definition::Update::{ClusterWide, PerBroker, ReadOnly};
@@ -17,15 +17,7 @@ pub(super) const DEFS: &[Def] = &[
         "The addresses that clients are given to connect to, per listener: NAME://host:port,... An empty host is \
          the name of this machine. If not set, the listener's address or, for a listener on all addresses, the address that the client connected to.",
     ),
-    row(
-        "alter.config.policy.class.name",
-        Class,
-        None,
-        Check::Any,
-        Low,
-        ReadOnly,
-        "Has no effect: Java classes are not loaded. Client telemetry is exposed at metrics.listener.",
-    ),
+    row("alter.config.policy.class.name", Class, None, Check::Any, Low, ReadOnly, ONLY_BUILT_IN),
     row(
         "auto.create.topics.enable",
         Boolean,
@@ -55,7 +47,7 @@ pub(super) const DEFS: &[Def] = &[
         ReadOnly,
         "The rack of this broker. It is reported to clients, so that they can read from a nearby replica.",
     ),
-    row("client.quota.callback.class", Class, None, Check::Any, Low, ReadOnly, NO_JAVA_CLASSES),
+    row("client.quota.callback.class", Class, None, Check::Any, Low, ReadOnly, ONLY_BUILT_IN),
     row(
         "config.providers",
         List,
@@ -85,7 +77,7 @@ pub(super) const DEFS: &[Def] = &[
         "Whether a broker moves the leadership of its partitions to other brokers before it shuts down. It always \
          completes the writes that it has acknowledged.",
     ),
-    row("create.topic.policy.class.name", Class, None, Check::Any, Low, ReadOnly, NO_JAVA_CLASSES),
+    row("create.topic.policy.class.name", Class, None, Check::Any, Low, ReadOnly, ONLY_BUILT_IN),
     row(
         "delete.records.purgatory.purge.interval.requests",
         Int,

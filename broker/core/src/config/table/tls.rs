@@ -175,7 +175,7 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "Has no effect: certificates are always validated according to PKIX.",
+        "Certificates are always validated according to PKIX. An algorithm that is not the JDK's fails startup.",
     ),
     row(
         "ssl.truststore.certificates",

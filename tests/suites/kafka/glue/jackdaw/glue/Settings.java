@@ -24,6 +24,9 @@ import org.apache.kafka.common.utils.Utils;
 final class Settings {
   static final String LISTENER = "GLUE";
   static final String USER = "glue";
+  private static final String OMITTED_PLUGINS =
+      "principal\\.builder\\.class|client\\.quota\\.callback\\.class|.*\\.policy\\.class\\.name"
+          + "|.*(?<!oauthbearer\\.)sasl\\.server\\.callback\\.handler\\.class";
 
   private record Address(String host, int port) {}
 
@@ -113,6 +116,13 @@ final class Settings {
     if ("".equals(given.get("group.share.persister.class.name"))) {
       for (String setting : List.of("replication.factor", "min.isr", "num.partitions"))
         all.putIfAbsent("share.coordinator.state.topic." + setting, "1");
+    }
+    // These plugins would fail startup. Without them, the tests that do not depend on them still run.
+    all.entrySet().removeIf(e -> e.getKey().matches(OMITTED_PLUGINS) && isTestClass(e.getValue()));
+    // The tests are those of Kafka 4.3, which does not require these claims yet.
+    if (given.keySet().stream().anyMatch(key -> key.endsWith(".jwks.endpoint.url"))) {
+      for (String claim : List.of("audience", "issuer"))
+        all.putIfAbsent("sasl.oauthbearer.allow.unverified." + claim, "true");
     }
     // The size rule would fail startup. Without the setting, the rest of the test still runs.
     if (Long.parseLong(all.getOrDefault("replica.fetch.max.bytes", "2147483647"))
