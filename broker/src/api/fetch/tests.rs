@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_methods, reason = "a test puts a file in the way of a log")]
 
 mod cost;
+mod sessions;
 
 use std::collections::BTreeMap;
 

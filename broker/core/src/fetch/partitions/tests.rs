@@ -30,6 +30,61 @@ fn replace(table: &mut Partitions<bool>, request: &[(i32, i64)]) {
     table.replace(request.iter().map(|(partition, offset)| (&topic, *partition, at(*offset))));
 }
 
+/// A table of `count` partitions, all of which were sent to the client.
+fn reported(count: i32) -> Partitions<bool> {
+    let mut table = Partitions::default();
+    replace(&mut table, &Vec::from_iter((0..count).map(|partition| (partition, 0))));
+    round(&mut table);
+    table
+}
+
+/// Reports one summary for each partition, in serving order. Returns the partitions that an incremental response includes.
+fn included(table: &mut Partitions<bool>, summaries: &[ReadSummary]) -> Vec<i32> {
+    let mut slots = table.in_order();
+    let mut summaries = summaries.iter();
+    slots.retain(|slot| table.report(*slot, summaries.next().expect("a summary for each partition"), false));
+    indexes(table, &slots)
+}
+
+#[test]
+fn an_incremental_response_includes_only_what_changed() {
+    let mut table = reported(5);
+    let (grown, trimmed) = (ReadSummary { high_watermark: 11, ..QUIET }, ReadSummary { log_start_offset: 3, ..QUIET });
+    let redirect = ReadSummary { has_redirect: true, ..QUIET };
+    let error = ReadSummary { high_watermark: -1, log_start_offset: -1, has_error: true, ..QUIET };
+    assert_eq!(included(&mut table, &[QUIET, grown, trimmed, redirect, error]), [1, 2, 3, 4]);
+    let recovered = included(&mut table, &[QUIET, grown, trimmed, QUIET, QUIET]);
+    assert_eq!(recovered, [3, 4], "a partition is sent again after its error or redirect");
+}
+
+#[test]
+fn a_follower_is_sent_the_high_watermark_again_after_it_has_truncated_its_log() {
+    let mut table = reported(1);
+    let diverging = ReadSummary { has_redirect: true, ..QUIET };
+    let sent = [diverging, QUIET, diverging, QUIET, QUIET].map(|summary| included(&mut table, &[summary]).len());
+    assert_eq!(sent, [1, 1, 1, 1, 0]);
+}
+
+#[test]
+fn an_incremental_request_updates_adds_and_forgets_partitions() {
+    let mut table = reported(3);
+    table.put(&topic(), 1, at(42));
+    table.put(&TopicKey::Name("u".into()), 7, at(5));
+    table.forget(&topic(), 0);
+    table.forget(&TopicKey::Name("unknown".into()), 3);
+    let wanted = table.in_order().into_iter().map(|slot| table.entry(slot).wanted());
+    let offsets: Vec<_> = wanted.map(|wanted| (wanted.partition, wanted.params.fetch_offset)).collect();
+    assert_eq!(offsets, [(1, 42), (2, 0), (7, 5)]);
+    assert_eq!(included(&mut table, &[QUIET; 3]), [7], "a new partition is always sent once");
+}
+
+#[test]
+fn a_partition_that_a_full_request_names_twice_is_read_once() {
+    let mut table = Partitions::default();
+    replace(&mut table, &[(0, 1), (0, 2)]);
+    assert_eq!((round(&mut table), table.entry(0).wanted().params), (vec![0], at(2)));
+}
+
 #[test]
 fn a_rotated_full_request_makes_only_changed_partitions_pending() {
     let mut table = Partitions::default();
