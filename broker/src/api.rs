@@ -51,8 +51,6 @@ pub use shared::throttle::Throttled;
 pub use crate::errors;
 use shared::row::{Work, forwarded_row, row};
 
-pub use crate::compat::api::*;
-
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 mod add_raft_voter;

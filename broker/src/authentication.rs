@@ -58,8 +58,6 @@ pub use login::{Authenticated, Barred, Login};
 use scram_credentials::Seen;
 use tokens::Tokens;
 
-pub use crate::compat::authentication::*;
-
 /// What the listeners of this node accept, and what proves it.
 pub struct Authentication {
     clock: Arc<Clock>,

@@ -41,8 +41,6 @@ use crate::tiering::gate::TieringGate;
 use crate::tiering::reader::BucketReader;
 use crate::topics::Topics;
 
-pub use crate::compat::broker::*;
-
 /// The body of an answer that this node gives itself.
 pub(crate) type AnswerHere = Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>>;
 

@@ -21,8 +21,6 @@ use tokio::sync::watch;
 use crate::peer::NodeIdentity;
 use crate::topics::MetadataQuorum;
 
-pub use crate::compat::cluster::*;
-
 /// A controller, and where it is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Controller {

@@ -29,7 +29,6 @@ mod budgets;
 pub mod cleaner;
 mod clients;
 pub mod cluster;
-mod compat;
 mod control_plane;
 pub mod coordinator;
 mod diskless;
@@ -55,4 +54,3 @@ pub mod topics;
 mod transactions;
 
 pub use broker::Broker;
-pub use compat::*;

@@ -24,8 +24,6 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Registry, Unit};
 
-pub use crate::compat::metrics::*;
-
 /// What a group loses, or may lose, in one partition.
 #[derive(Clone, Debug)]
 pub struct AtRisk {

@@ -24,5 +24,3 @@ pub use outgoing::Outgoing;
 pub use request_budget::RequestBudget;
 pub use tls::{Dial, NoTls, Tls};
 pub(crate) use unsent::counted;
-
-pub use crate::compat::net::*;

@@ -97,8 +97,6 @@ pub(crate) use workers::Workers;
 use crate::mirror::state::MirrorState;
 use crate::tiering::state::LazyTierState;
 
-pub use crate::compat::partition::*;
-
 /// The point at which a fetching client's log diverges from this log (KIP-595).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Divergence {

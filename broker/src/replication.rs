@@ -99,7 +99,6 @@ use crate::broker::Broker;
 use crate::spawn::{self, OnFailure};
 use crate::tiering::tasks::steps;
 
-pub use crate::compat::replication::*;
 pub(crate) use silence::report_presence;
 
 /// The version of Fetch between brokers: topic ids, broker epochs, divergence.
@@ -129,7 +128,7 @@ async fn look_after_waits(broker: Arc<Broker>) {
             // it.
             broker.lifecycle.hurry();
         }
-        tokio::time::sleep(leader::LOOK_EVERY).await;
+        tokio::time::sleep(crate::partition::leader::LOOK_EVERY).await;
     }
 }
 

@@ -197,7 +197,7 @@ impl Broker {
         if let Some((host, port)) = config.metrics_listener() {
             metrics_listener.listen(DedicatedRuntime::start("metrics")?, &early.supervisor, host, port).await?;
         }
-        let readers = key_refresh::begin_supervised(&early.authentication, &config, &early.supervisor).await;
+        let readers = key_refresh::begin(&early.authentication, &config, &early.supervisor).await;
         let (config, controllers) = Broker::settle_cluster(config, &early, controllers, &threads).await?;
         metrics_listener.monitor.enter(Phase::Starting("opening and recovering the log directories"));
         let (broker, earlier) = spawn::in_place(|| Broker::open(config, early, threads))?;

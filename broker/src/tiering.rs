@@ -21,7 +21,7 @@ pub(crate) mod checkpoints;
 pub(crate) mod coverage;
 pub(crate) mod disabling;
 pub(crate) mod gate;
-pub(crate) mod head_check;
+pub mod head_check;
 pub(crate) mod heads;
 pub(crate) mod progress;
 pub(crate) mod reader;

@@ -57,8 +57,6 @@ mod timed_disk;
 mod update;
 mod verdict;
 
-pub use crate::compat::topics::*;
-
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};

@@ -9,8 +9,6 @@ pub mod values;
 
 use std::ops::Range;
 
-pub use crate::compat::extensions::*;
-
 /// Key of the API Quorum, far from Kafka's. It is served on controller listeners only.
 pub const QUORUM_KEY: i16 = 31_000;
 /// The version of Quorum that carries what the parts of the metadata quorum say to each other.

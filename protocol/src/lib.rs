@@ -28,7 +28,6 @@ pub mod address;
 pub mod backoff;
 pub mod budget_report;
 pub mod codec;
-mod compat;
 pub mod crc;
 pub mod delay_report;
 pub mod extensions;

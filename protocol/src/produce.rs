@@ -11,8 +11,6 @@ use crate::messages::StrBytes;
 use crate::splice::Appender;
 use crate::wire::put_varint;
 
-pub use crate::compat::produce::*;
-
 const THROTTLE_TIME_SINCE: i16 = 1;
 /// From this version on, messages have timestamps and a response has the log append time.
 pub const TIMESTAMPS_SINCE: i16 = 2;

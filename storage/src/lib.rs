@@ -61,7 +61,6 @@ mod checkpoint;
 mod checkpointer;
 mod closed;
 mod compaction;
-mod compat;
 mod config;
 mod dir;
 pub mod discard;
@@ -91,7 +90,6 @@ mod walk;
 mod write_time;
 
 pub use compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
-pub use compat::*;
 pub use config::{LogConfig, LogDirOptions, TimestampType};
 pub use dir::has_unfinished_restore;
 pub use dir::{

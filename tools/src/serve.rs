@@ -16,7 +16,7 @@ use std::sync::{Arc, LazyLock};
 
 use clap::{Args, FromArgMatches};
 use jackdaw_broker::Broker;
-use jackdaw_broker::broker::Running;
+use jackdaw_broker::start::Running;
 use jackdaw_broker::start::StartError;
 use jackdaw_broker_core::config::{
     Config, ConfigSources, Listener, Loaded, MIN_NODE_MEMORY, is_in_image, schemas, unused_volumes,

@@ -37,8 +37,6 @@ pub mod tiered;
 use crate::config::Config;
 use crate::metadata::record::ElectionDefaults;
 
-pub use crate::compat::controller::*;
-
 /// What holds for partitions whose topic says nothing, as this node is configured.
 pub fn election_defaults(config: &Config) -> ElectionDefaults {
     let topics = &config.topic_defaults;

@@ -27,4 +27,4 @@ mod topic_partition;
 pub mod txn;
 pub mod version;
 
-pub use topic_partition::{AsTopicPartition, TopicPartition};
+pub use topic_partition::TopicPartition;

@@ -85,8 +85,6 @@
 
 use std::time::Duration;
 
-pub use crate::compat::limits::*;
-
 /// Requests of one connection that may be in work or wait for their turn to be answered; beyond it the connection is not
 /// read, so a client that pipelines without reading answers is held back by TCP.
 pub const IN_FLIGHT_PER_CONNECTION: usize = 256;

@@ -58,5 +58,3 @@ pub mod write_times;
 
 pub use any_record::AnyRecord;
 pub use not_changed::{NotChanged, NotChangedCause};
-
-pub use crate::compat::metadata::*;

@@ -23,8 +23,6 @@ use meter::{Bucket, Meter, Rate, Windows};
 use meter_table::{Book, Entry, ShardedMeters};
 pub use rules::{Kind, Rules, Who};
 
-pub use crate::compat::quota::*;
-
 /// The quotas of a broker, and what was used of them here. Each broker counts for itself, as Kafka's do.
 pub struct Quotas {
     /// Whether there is any: all that a request costs where there is none.

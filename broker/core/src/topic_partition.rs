@@ -25,41 +25,5 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-impl From<(Arc<str>, i32)> for TopicPartition {
-    fn from((topic, partition): (Arc<str>, i32)) -> TopicPartition {
-        TopicPartition { topic, partition }
-    }
-}
-
-/// A [`TopicPartition`], or the `(topic, partition)` pair that released fields and callers use for it.
-///
-/// Functions accept both, so that no list has to be copied to convert it.
-pub trait AsTopicPartition: Send + Sync + 'static {
-    /// The topic's name.
-    fn topic(&self) -> &Arc<str>;
-    /// The partition's index in the topic.
-    fn partition(&self) -> i32;
-}
-
-impl AsTopicPartition for TopicPartition {
-    fn topic(&self) -> &Arc<str> {
-        &self.topic
-    }
-
-    fn partition(&self) -> i32 {
-        self.partition
-    }
-}
-
-impl AsTopicPartition for (Arc<str>, i32) {
-    fn topic(&self) -> &Arc<str> {
-        &self.0
-    }
-
-    fn partition(&self) -> i32 {
-        self.1
-    }
-}
-
 #[cfg(test)]
 mod tests;

@@ -26,6 +26,7 @@ mod tests;
 
 use std::sync::Arc;
 
+use crate::TopicPartition;
 pub use effects::{Effects, Ending, TimerChange};
 pub use error::TxnError;
 pub use records::{Record, State};
@@ -34,8 +35,8 @@ pub use transaction::{EndTxn, InitProducer};
 
 /// A transactional id, as the client gave it.
 pub type TransactionalId = Arc<str>;
-/// Topics and partitions, sorted, each once. They are pairs, not [`crate::TopicPartition`]s, because released fields have this type.
-pub type Partitions = Vec<(Arc<str>, i32)>;
+/// Topics and partitions, sorted, each once.
+pub type Partitions = Vec<TopicPartition>;
 
 /// The versions of transactions that clients speak, and that `transaction.version` names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -99,12 +100,6 @@ impl Default for TxnConfig {
 
 /// What clients can make the coordinator remember, and how much of it.
 pub mod limits {
-    /// Not enforced.
-    #[deprecated(note = "transaction.state.max.bytes limits transactional ids")]
-    pub const MAX_IDS_PER_SHARD: usize = 100_000;
-    /// Not enforced.
-    #[deprecated(note = "transaction.state.max.bytes limits transactional ids")]
-    pub const MAX_ID_BYTES_PER_SHARD: usize = 32 << 20;
     /// Bytes of a transactional id: its length is 16 bits.
     pub const MAX_NAME: usize = i16::MAX as usize;
 }

@@ -33,7 +33,7 @@ impl Handler for DescribeDelegationTokenRequest {
             ctx.would_be_allowed(Operation::Describe, ResourceType::DelegationToken, id)
                 || ctx.would_be_allowed(Operation::DescribeTokens, ResourceType::User, &owner.to_string())
         };
-        Reply::Now(match tokens.describe_in(&image.access.tokens, who, owners.as_deref(), may_see) {
+        Reply::Now(match tokens.describe(&image.access.tokens, who, owners.as_deref(), may_see) {
             Err(why) => refused(error(why)),
             Ok(tokens) => {
                 let tokens = tokens.into_iter().map(|told| described(told, ctx.api_version));

@@ -1,7 +1,6 @@
 //! DescribeTransactions, 0 (KIP-664): where the transactions of these ids are, and what they wrote to.
 
-use std::sync::Arc;
-
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::txn::{Described, TxnError};
 use jackdaw_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use jackdaw_protocol::messages::{
@@ -51,11 +50,11 @@ fn state(answer: Result<Option<Described>, TxnError>, viewer: &Viewer) -> Transa
         Ok(None) => return state.with_error_code(ResponseError::TransactionalIdNotFound.code()),
         Err(error) => return state.with_error_code(errors::transaction(&error).error.code()),
     };
-    let seen = |topic: &&[(Arc<str>, i32)]| viewer.sees_topic(&topic[0].0);
-    let topics = described.partitions.chunk_by(|a, b| a.0 == b.0).filter(seen).map(|topic| {
+    let seen = |topic: &&[TopicPartition]| viewer.sees_topic(&topic[0].topic);
+    let topics = described.partitions.chunk_by(|a, b| a.topic == b.topic).filter(seen).map(|topic| {
         TopicData::default()
-            .with_topic(TopicName(wire(&topic[0].0)))
-            .with_partitions(topic.iter().map(|(_, partition)| *partition).collect())
+            .with_topic(TopicName(wire(&topic[0].topic)))
+            .with_partitions(topic.iter().map(|it| it.partition).collect())
     });
     state
         .with_transaction_state(StrBytes::from_static_str(described.state.name()))

@@ -8,7 +8,7 @@ use crate::authentication::tokens::Tokens;
 
 impl Handler for ExpireDelegationTokenRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ExpireDelegationTokenResponse> {
-        let changed = change(ctx, Tokens::expire_in, (&self.hmac[..], self.expiry_time_period_ms));
+        let changed = change(ctx, Tokens::expire, (&self.hmac[..], self.expiry_time_period_ms));
         let expires = |expiry_ms| ExpireDelegationTokenResponse::default().with_expiry_timestamp_ms(expiry_ms);
         Reply::Now(changed.map_or_else(refused, expires))
     }

@@ -8,7 +8,7 @@ use crate::authentication::tokens::Tokens;
 
 impl Handler for RenewDelegationTokenRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<RenewDelegationTokenResponse> {
-        let changed = change(ctx, Tokens::renew_in, (&self.hmac[..], self.renew_period_ms));
+        let changed = change(ctx, Tokens::renew, (&self.hmac[..], self.renew_period_ms));
         let expires = |expiry_ms| RenewDelegationTokenResponse::default().with_expiry_timestamp_ms(expiry_ms);
         Reply::Now(changed.map_or_else(refused, expires))
     }

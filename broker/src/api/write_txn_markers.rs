@@ -45,7 +45,8 @@ impl Handler for WriteTxnMarkersRequest {
                 let indexes = once(topic.partition_indexes, |index| *index, |_, _| {});
                 partitions.extend(indexes.into_iter().map(|index| TopicPartition::new(name.clone(), index)));
             }
-            (marker.producer_id, partitions.clone(), write_markers(ctx.broker.clone(), marker, partitions))
+            let written = write_markers(ctx.broker.clone(), marker, &partitions);
+            (marker.producer_id, partitions, written)
         };
         let begun: Vec<_> = self.markers.into_iter().map(begin).collect();
         Reply::later(async move {

@@ -13,8 +13,6 @@ use jackdaw_security::sasl::scram::{Credential, Hash, MIN_ITERATIONS};
 use jackdaw_security::sasl::token::{TokenKey, fresh_id};
 use parking_lot::Mutex;
 
-pub use crate::compat::authentication_tokens::*;
-
 /// What this node knows of them beyond the metadata.
 pub struct Tokens {
     key: Option<TokenKey>,
@@ -146,7 +144,7 @@ impl Tokens {
     }
 
     /// When the token expires from now on. A period of 0 or less is the usual one.
-    pub(crate) fn renew_in(
+    pub(crate) fn renew(
         &self,
         tokens: &access::DelegationTokens,
         who: &Principal,
@@ -165,7 +163,7 @@ impl Tokens {
     }
 
     /// The same; a period below 0 ends the token at once.
-    pub(crate) fn expire_in(
+    pub(crate) fn expire(
         &self,
         tokens: &access::DelegationTokens,
         who: &Principal,
@@ -186,7 +184,7 @@ impl Tokens {
     }
 
     /// The tokens of these owners, or all, of which `who` may know: his own, and those that `may_see` lets him.
-    pub(crate) fn describe_in(
+    pub(crate) fn describe(
         &self,
         tokens: &access::DelegationTokens,
         who: &Principal,

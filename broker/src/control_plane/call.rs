@@ -23,7 +23,7 @@ use crate::peer::PeerError;
 
 /// Why the controller did not answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ChannelError {
+pub(crate) enum ChannelError {
     /// None was found in time.
     #[error("no active controller responded within {within:?}: {last}")]
     NoController {
@@ -137,7 +137,7 @@ fn not_controller(codes: impl Iterator<Item = i16>) -> i16 {
 
 /// Asks the active controller, in this process or over its connection, and again while there is none or it moves, for
 /// so long. A request whose answer got lost is sent again: it must bear that.
-pub async fn call_controller<R: ControllerRequest>(
+pub(crate) async fn call_controller<R: ControllerRequest>(
     broker: &Arc<Broker>,
     request: &R,
     within: Duration,

@@ -16,7 +16,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 /// Returns when this broker has had a sign that it coordinates the group, when it knows that it does not, or when none came
 /// in time.
-pub async fn coordinator(broker: &Arc<Broker>, group: &str) {
+pub(crate) async fn coordinator(broker: &Arc<Broker>, group: &str) {
     let asked = async {
         while broker.groups.is_unconfirmed(group) {
             if broker.channel.is_active() {

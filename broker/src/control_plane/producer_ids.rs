@@ -13,7 +13,7 @@ use crate::topics::ChangeError;
 
 /// Why there is no producer id.
 #[derive(Debug, thiserror::Error)]
-pub enum ProducerIdError {
+pub(crate) enum ProducerIdError {
     /// This broker is the controller, and cannot store what it gave.
     #[error(transparent)]
     Change(#[from] ChangeError),
@@ -34,7 +34,7 @@ pub enum ProducerIdError {
 ///
 /// # Errors
 /// None is left, and the controller gave no more.
-pub async fn next(broker: &Arc<Broker>) -> Result<i64, ProducerIdError> {
+pub(crate) async fn next(broker: &Arc<Broker>) -> Result<i64, ProducerIdError> {
     let mut left = broker.producer_ids.left.lock().await;
     // Ids of a block from before the first mirror may equal those of the source's producers.
     let is_obsolete = left.start < FIRST_SEPARATE_PRODUCER_ID

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use jackdaw_broker_core::AsTopicPartition;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::group::shard::{CommitOffset, CopyHistory, FetchedOffset, MirroredOffset, NotCopied};
 use jackdaw_broker_core::group::{GroupError, GroupId};
@@ -26,7 +26,7 @@ pub struct CommittedOffset {
 pub type FetchedOffsets = Vec<(Arc<str>, i32, FetchedOffset)>;
 
 /// By topic and partition.
-pub type CommittedOffsets = HashMap<(Arc<str>, i32), Vec<CommittedOffset>>;
+pub type CommittedOffsets = HashMap<TopicPartition, Vec<CommittedOffset>>;
 
 /// The principal for whose share of the memory budget copied offsets count.
 const MIRRORS: &str = "(mirrors)";
@@ -36,7 +36,7 @@ impl Groups {
     pub(crate) fn fetch_offsets(
         &self,
         group: &GroupId,
-        partitions: &[impl AsTopicPartition],
+        partitions: &[TopicPartition],
         require_stable: bool,
     ) -> Outcome<Result<Vec<FetchedOffset>, GroupError>> {
         if let Err(error) = self.coordination_confirmed(group) {
@@ -73,7 +73,7 @@ impl Groups {
     pub(crate) fn unused_copies(
         &self,
         since_ms: &dyn Fn(&str) -> Option<i64>,
-    ) -> HashMap<GroupId, Vec<(Arc<str>, i32)>> {
+    ) -> HashMap<GroupId, Vec<TopicPartition>> {
         let mut found = HashMap::new();
         self.shards.each_available(|shard| {
             let copies = shard.offsets().map(|(group, ..)| (group.clone(), shard.unused_copies(group, since_ms)));
@@ -117,7 +117,7 @@ impl Groups {
                     let id = image.topic(topic).map(|topic| topic.id);
                     for (partition, value) in partitions.filter(|(_, value)| !value.is_of_another(id)) {
                         let committed = CommittedOffset { group: group.clone(), offset: value.offset, is_active };
-                        found.entry((topic.clone(), partition)).or_default().push(committed);
+                        found.entry(TopicPartition::new(topic.clone(), partition)).or_default().push(committed);
                     }
                 }
             }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
-use jackdaw_broker_core::AsTopicPartition;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
@@ -187,7 +187,7 @@ impl Groups {
     pub(crate) fn delete_partition_offsets(
         &self,
         group: &GroupId,
-        partitions: &[impl AsTopicPartition],
+        partitions: &[TopicPartition],
     ) -> Outcome<Result<Verdicts, GroupError>> {
         self.step(group, |shard, step| shard.delete_partition_offsets(group, partitions, step))
     }

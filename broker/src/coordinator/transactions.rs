@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicI16, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use jackdaw_broker_core::AsTopicPartition;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::budget::Budget;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
@@ -32,8 +32,6 @@ use super::shards::{Cell, Shards};
 use crate::topics::{Registry, Topics};
 use machine::{Decided, Outside};
 pub use partitions::{NotAdded, missing};
-
-pub use crate::compat::coordinator_transactions::*;
 
 /// The pauses between checks of whether a transaction has ended.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(64));
@@ -213,7 +211,7 @@ impl Transactions {
         &self,
         id: &TransactionalId,
         (producer_id, epoch): (i64, i16),
-        partitions: Vec<impl AsTopicPartition>,
+        partitions: Vec<TopicPartition>,
         version: TxnVersion,
     ) -> Outcome<Result<(), TxnError>> {
         let (shards, id) = (self.shards.clone(), id.clone());
@@ -245,7 +243,7 @@ impl Transactions {
         &self,
         id: &TransactionalId,
         (producer_id, epoch): (i64, i16),
-        partitions: &[impl AsTopicPartition],
+        partitions: &[TopicPartition],
     ) -> Outcome<Result<Vec<Result<(), TxnError>>, TxnError>> {
         self.shards.step(id, |shard, _| shard.verify_partitions(id, producer_id, epoch, partitions))
     }

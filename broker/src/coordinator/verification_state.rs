@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_storage::Ticket;
 use parking_lot::Mutex;
@@ -19,14 +20,14 @@ pub struct Question {
     /// The producer's epoch.
     pub producer_epoch: i16,
     /// The partitions, each once.
-    pub partitions: Vec<(Arc<str>, i32)>,
+    pub partitions: Vec<TopicPartition>,
     /// They are added if they do not belong to it yet, as producers expect whose epoch rises with every transaction. Else they
     /// must have been added before.
     pub adds: bool,
 }
 
 /// A verdict on each partition of a question, in their order.
-pub type Verdicts = Vec<Result<(), ResponseError>>;
+pub(crate) type Verdicts = Vec<Result<(), ResponseError>>;
 
 pub(crate) struct Waiting {
     pub(crate) question: Question,

@@ -42,8 +42,7 @@ mod tiering;
 use std::sync::Arc;
 
 use crate::broker::Broker;
-pub use crate::metrics::scrape::older_text;
-use crate::metrics::scrape::{Format, Scrape};
+use crate::metrics::scrape::Scrape;
 use crate::metrics::{racks, syncs, traffic};
 use disks::DirState;
 use lag::Lag;
@@ -61,9 +60,14 @@ pub(crate) struct Readings {
 ///
 /// # Errors
 /// A metric cannot be encoded.
-pub fn text(broker: &Broker) -> Result<String, std::fmt::Error> {
+#[cfg(test)]
+pub(crate) fn text(broker: &Broker) -> Result<String, std::fmt::Error> {
     let dirs = broker.flushers().iter().map(|flusher| DirState::read(flusher)).collect();
-    render(broker, &Readings { dirs, lag: None, rates: Rates::default() }, Scrape::new(Format::OpenMetrics))
+    render(
+        broker,
+        &Readings { dirs, lag: None, rates: Rates::default() },
+        Scrape::new(crate::metrics::scrape::Format::OpenMetrics),
+    )
 }
 
 /// Adds the metrics of every part of the broker to `scrape`, and returns the response.

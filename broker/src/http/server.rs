@@ -19,9 +19,7 @@ use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
-use crate::broker::Broker;
 use crate::cluster::dedicated_runtime::DedicatedRuntime;
-use crate::http::health::Phase;
 use crate::http::monitor::Monitor;
 use crate::metrics::scrape::Format;
 use crate::net::bind::{Bound, ListenError, bind};
@@ -102,14 +100,6 @@ impl MetricsListener {
             let _ = task.await;
         }
     }
-}
-
-/// Serves the endpoints of a running broker on the current runtime, until the task is dropped.
-pub async fn serve(bound: Bound, broker: Arc<Broker>) {
-    let monitor = Monitor::new(&broker.clock);
-    monitor.attach(broker);
-    monitor.enter(Phase::Serving);
-    accept(Arc::new(bound), Arc::new(monitor)).await;
 }
 
 async fn accept(bound: Arc<Bound>, monitor: Arc<Monitor>) {

@@ -325,7 +325,7 @@ impl Series<'_> {
 
 /// Converts OpenMetrics to Prometheus' text format, version 0.0.4, in which a counter has the name of its samples and
 /// the comments `UNIT` and `EOF` do not exist.
-pub fn older_text(text: &str) -> String {
+fn older_text(text: &str) -> String {
     let counter = |line: &'_ str| line.strip_prefix("# TYPE ")?.strip_suffix(" counter").map(str::to_owned);
     let counters: BTreeSet<String> = text.lines().filter_map(counter).collect();
     let mut older = String::with_capacity(text.len() + 32 * counters.len());

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, try_join, try_join_all};
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::config::topic::{stored, validate};
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::mirrors::MirrorState;
@@ -88,7 +89,7 @@ impl Findings {
     }
 }
 
-type Progress = HashMap<(Arc<str>, i32), DescribedMirrorPartition>;
+type Progress = HashMap<TopicPartition, DescribedMirrorPartition>;
 
 impl Promotion {
     /// Selects the named topics of a mirror, or all of them.
@@ -117,8 +118,9 @@ impl Promotion {
         let (read, copied) = join(self.read_source(broker, &source), self.progress(broker)).await;
         let ((ends, Findings { mut incomplete, warnings }), (copied, unchecked)) = (read?, copied?);
         for (name, ends) in &ends {
-            let mut lagging =
-                (0..).zip(ends).filter_map(|(index, end)| lag(index, *end, copied.get(&(name.clone(), index))));
+            let mut lagging = (0..)
+                .zip(ends)
+                .filter_map(|(index, end)| lag(index, *end, copied.get(&TopicPartition::new(name.clone(), index))));
             if let Some(first) = lagging.next() {
                 let reason = match lagging.count() {
                     0 => first,
@@ -291,7 +293,12 @@ impl Promotion {
             if topic.reason.as_deref() == Some(UNCHECKED) {
                 unchecked.insert(name.clone());
             }
-            progress.extend(topic.partitions.into_iter().map(|partition| ((name.clone(), partition.index), partition)));
+            progress.extend(
+                topic
+                    .partitions
+                    .into_iter()
+                    .map(|partition| (TopicPartition::new(name.clone(), partition.index), partition)),
+            );
         }
         Ok((progress, unchecked))
     }

@@ -10,7 +10,7 @@ use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 
 /// A listener that is bound but not yet served.
-pub struct Bound {
+pub(crate) struct Bound {
     /// The listener's name in `listeners`.
     pub name: Arc<str>,
     /// The bound address, with the actual port if port 0 was configured.
@@ -89,7 +89,7 @@ impl Reserved {
 }
 
 /// Binds one listener; an empty host means every address.
-pub async fn bind(name: &str, host: &str, port: u16) -> Result<Bound, ListenError> {
+pub(crate) async fn bind(name: &str, host: &str, port: u16) -> Result<Bound, ListenError> {
     reserve(name, host, port).await?.listen()
 }
 

@@ -11,7 +11,7 @@ use crate::metrics::requests::{ErrorCounts, InFlight, RequestMetrics};
 use crate::net::outgoing::Outgoing;
 
 /// A future that yields a response which is not ready yet.
-pub type LaterAnswer = Pin<Box<dyn Future<Output = Outgoing> + Send>>;
+pub(crate) type LaterAnswer = Pin<Box<dyn Future<Output = Outgoing> + Send>>;
 
 enum Slot {
     Ready(Outgoing),

@@ -7,8 +7,6 @@
 use jackdaw_storage::Log;
 use jackdaw_storage::discard::Reason;
 
-pub use crate::compat::partition_follower::*;
-
 /// The offsets and leader epochs of a follower's log.
 pub trait EndOfLog {
     /// Log start offset.

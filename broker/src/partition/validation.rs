@@ -75,7 +75,7 @@ pub(crate) static LARGE: Mutex<()> = Mutex::new(());
 
 /// Validates a batch on a request worker, and returns it as the topic stores it. `None` if that needs too much time or memory;
 /// the caller must then run [`take_in`] on a thread that may block.
-pub fn take_in_at_once(batch: &Batch, config: &TopicConfig, now_ms: i64) -> Option<Result<Batch, IntakeError>> {
+pub(crate) fn take_in_at_once(batch: &Batch, config: &TopicConfig, now_ms: i64) -> Option<Result<Batch, IntakeError>> {
     let max = limits::UNPACKED_INLINE_BYTES;
     if batch.size_in_bytes() > max
         || (target(batch, config).is_some() && batch.size_in_bytes() >= limits::HEAVY_BATCH_BYTES)
@@ -89,7 +89,7 @@ pub fn take_in_at_once(batch: &Batch, config: &TopicConfig, now_ms: i64) -> Opti
 }
 
 /// Validates a batch of any size, and returns it as the topic stores it.
-pub fn take_in(batch: &Batch, config: &TopicConfig, now_ms: i64) -> Result<Batch, IntakeError> {
+pub(crate) fn take_in(batch: &Batch, config: &TopicConfig, now_ms: i64) -> Result<Batch, IntakeError> {
     let max = limits::UNPACKED_BATCH_BYTES.max(config.max_message_bytes);
     let (batch, is_numbered) = check(batch, config, now_ms, max)?;
     pack(if is_numbered { batch } else { renumber(&batch, max)? }, config)

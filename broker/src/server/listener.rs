@@ -26,7 +26,7 @@ use crate::spawn::{self, OnFailure};
 const WORKERS_PER_ACCEPTOR: usize = 8;
 
 /// Accepts connections until the task is dropped.
-pub async fn serve(bound: Bound, broker: Arc<Broker>) {
+pub(crate) async fn serve(bound: Bound, broker: Arc<Broker>) {
     // Calling `listen` again changes the backlog of a listening socket.
     let backlog = i32::try_from(broker.config().socket_listen_backlog_size).unwrap_or(i32::MAX);
     if let Err(error) = SockRef::from(&bound.listener).listen(backlog) {

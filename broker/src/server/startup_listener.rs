@@ -30,7 +30,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const MAX_CONNECTIONS: usize = 256;
 
 /// The one request that a listener serves during startup, and its security settings.
-pub struct Early {
+pub(crate) struct Early {
     /// Key and version of the only API.
     pub api: (i16, i16),
     /// The encoded body of the response.
@@ -44,7 +44,7 @@ pub struct Early {
 }
 
 /// Serves the one API until the task is dropped. Any other request closes its connection.
-pub async fn serve_early(bound: &Bound, early: Arc<Early>) {
+pub(crate) async fn serve_early(bound: &Bound, early: Arc<Early>) {
     let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     // Further connections wait in the listener's backlog.
     while let Ok(slot) = slots.clone().acquire_owned().await {

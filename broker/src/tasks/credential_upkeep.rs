@@ -14,7 +14,7 @@ use crate::broker::Broker;
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs until the task is dropped.
-pub async fn run(broker: Arc<Broker>) {
+pub(crate) async fn run(broker: Arc<Broker>) {
     let every = Duration::from_millis(broker.config().sasl.delegation_tokens.check_interval_ms);
     let mut leadership = broker.cluster.leadership();
     loop {

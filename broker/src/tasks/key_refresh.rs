@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::sasl::{KeySource, redacted_url};
 use jackdaw_broker_core::config::{Config, read_named_file};
 use jackdaw_protocol::backoff::Backoff;
@@ -14,7 +13,6 @@ use tokio::task::JoinSet;
 
 use crate::authentication::Authentication;
 use crate::authentication::keys::KeySet;
-use crate::broker::Broker;
 use crate::spawn::{OnFailure, Supervisor};
 
 /// A client that makes up names of keys must not keep the broker, or the server of the keys, busy.
@@ -75,12 +73,7 @@ impl Pace {
 
 /// Reads all sets, so that the first who come are not refused: other controllers come before there is a cluster. Then keeps the sets as
 /// their sources have them, until what it returns is dropped.
-pub async fn begin(authentication: &Authentication, config: &Config) -> JoinSet<()> {
-    begin_supervised(authentication, config, &Supervisor::new(Arc::new(Clock::new()))).await
-}
-
-/// [`begin`] under the node's supervisor.
-pub(crate) async fn begin_supervised(
+pub(crate) async fn begin(
     authentication: &Authentication,
     config: &Config,
     supervisor: &Arc<Supervisor>,
@@ -100,17 +93,6 @@ async fn read_all(authentication: &Authentication) {
     let _ =
         tokio::time::timeout(FIRST, futures_util::future::join_all(sets.iter().map(|set| read_or_complain(set)))).await;
     sets.iter().filter(|set| set.load().is_empty()).for_each(|set| set.ask_again());
-}
-
-/// Reads all sets of a running broker now.
-pub async fn read_first(broker: &Broker) {
-    read_all(&broker.authentication).await;
-}
-
-/// Keeps the sets of a running broker as their sources have them, as [`begin`] does.
-pub async fn follow(broker: Arc<Broker>) {
-    let config = Arc::clone(&broker.config());
-    begin_supervised(&broker.authentication, &config, &broker.supervisor).await.join_all().await;
 }
 
 async fn keep(set: Arc<KeySet>, pace: Pace) {

@@ -20,6 +20,7 @@ pub(crate) mod unread_loss;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::limits;
@@ -134,8 +135,9 @@ impl Round<'_> {
         let partitions: Vec<_> =
             found.iter().flatten().map(|(partition, _)| partition).filter(needs_offsets).cloned().collect();
         let committed = tokio::runtime::Handle::current().block_on(committed_offsets(self.broker, &partitions))?;
-        let committed_of =
-            |it: &Partition| committed.get(&(it.topic().clone(), it.index())).map_or(&[][..], Vec::as_slice);
+        let committed_of = |it: &Partition| {
+            committed.get(&TopicPartition::new(it.topic().clone(), it.index())).map_or(&[][..], Vec::as_slice)
+        };
         let outcomes = in_parallel(&found, |of_dir| {
             Vec::from_iter(of_dir.iter().map(|(it, outlook)| self.enforce(it, *outlook, committed_of(it))))
         });

@@ -24,8 +24,6 @@ const METADATA_VERSION_LEVEL: i16 = 27;
 /// Records of an earlier release that are proposed together.
 pub(super) const TAKEN_OVER_AT_ONCE: usize = 1000;
 
-pub use crate::compat::topics_store::*;
-
 /// Kafka's id of the metadata topic.
 const METADATA_TOPIC_ID: Uuid = Uuid::from_u128(1);
 /// The one leader of a quorum of one.

@@ -47,7 +47,7 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
         }
         tokio::time::sleep(backoff.next_pause(rand::random())).await;
     }
-    let mut left: Vec<_> = ending.partitions.iter().cloned().map(TopicPartition::from).collect();
+    let mut left = ending.partitions.clone();
     let mut backoff = BACKOFF;
     loop {
         let Some(is_ending) = cell.is_ready_and(|shard| shard.is_ending(&ending)) else {
@@ -125,7 +125,7 @@ type MarkerResults = Vec<(TopicPartition, Result<(), ResponseError>)>;
 /// Has one broker write a marker into partitions that it leads.
 async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Vec<TopicPartition>) -> MarkerResults {
     if leader == broker.node_id() {
-        let results = write_markers(broker.clone(), marker, partitions.clone()).await;
+        let results = write_markers(broker.clone(), marker, &partitions).await;
         return partitions.into_iter().zip(results).collect();
     }
     match tell_elsewhere(broker, leader, marker, &partitions).await {

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::names::TRANSACTION_STATE;
@@ -37,7 +38,7 @@ const VERSION: i16 = 5;
 /// A request that adds partitions is retried briefly while the previous transaction completes. One that only verifies is
 /// not: its producer keeps its epoch and writes only after AddPartitionsToTxn has succeeded, so the write belongs to the
 /// transaction that is ending, and a retry could admit it to the next one.
-pub async fn ask(broker: &Arc<Broker>, question: &Question) -> Verdicts {
+pub(crate) async fn ask(broker: &Arc<Broker>, question: &Question) -> Verdicts {
     if !question.adds {
         return ask_once(broker, question).await;
     }
@@ -176,7 +177,7 @@ async fn call(
 fn request(questions: &[&Question]) -> AddPartitionsToTxnRequest {
     let transactions = questions.iter().map(|question| {
         let mut by_topic: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-        question.partitions.iter().for_each(|(topic, index)| by_topic.entry(topic).or_default().push(*index));
+        question.partitions.iter().for_each(|it| by_topic.entry(&it.topic).or_default().push(it.partition));
         let topics = by_topic.into_iter().map(|(name, indexes)| {
             let name = TopicName(StrBytes::from_string(name.to_owned()));
             AddPartitionsToTxnTopic::default().with_name(name).with_partitions(indexes)
@@ -203,7 +204,7 @@ fn read(response: AddPartitionsToTxnResponse, questions: &[&Question]) -> Vec<Ve
             .flat_map(|topic| topic.results_by_partition.iter().map(|partition| (topic.name.as_str(), partition)))
             .map(|(topic, partition)| ((topic, partition.partition_index), partition.partition_error_code))
             .collect();
-        let verdict = |(topic, index): &(Arc<str>, i32)| match codes.get(&(&**topic, *index)) {
+        let verdict = |it: &TopicPartition| match codes.get(&(&*it.topic, it.partition)) {
             Some(code) => ResponseError::try_from_code(*code).map_or(Ok(()), Err),
             None => Err(ResponseError::NetworkException),
         };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::AsTopicPartition;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -22,7 +22,7 @@ const EPOCH_RISES_SINCE: i8 = 2;
 
 /// The end of a transaction, as it is written into each of its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Marker {
+pub(crate) struct Marker {
     /// Whose transaction.
     pub producer_id: i64,
     /// Its epoch, after the end if that raised it.
@@ -37,7 +37,7 @@ pub struct Marker {
 }
 
 impl Marker {
-    pub fn read(asked: &WritableTxnMarker) -> Marker {
+    pub(crate) fn read(asked: &WritableTxnMarker) -> Marker {
         // Jackdaw's coordinators send version 1 of the request, which every release serves, with a tagged field.
         Marker {
             producer_id: asked.producer_id.0,
@@ -58,7 +58,7 @@ impl Marker {
     }
 
     /// The same for the leaders on another broker.
-    pub fn to_request(&self, topics: Vec<WritableTxnMarkerTopic>) -> WritableTxnMarker {
+    pub(crate) fn to_request(&self, topics: Vec<WritableTxnMarkerTopic>) -> WritableTxnMarker {
         WritableTxnMarker::default()
             .with_producer_id(ProducerId(self.producer_id))
             .with_producer_epoch(self.producer_epoch)
@@ -73,14 +73,14 @@ impl Marker {
 ///
 /// The markers are in the logs when this returns; the future is done when they are durable and replicated, or after
 /// `request.timeout.ms`. All errors but `InvalidProducerEpoch` and `TransactionCoordinatorFenced` mean: try again.
-pub(crate) fn write_markers<P: AsTopicPartition>(
+pub(crate) fn write_markers(
     broker: Arc<Broker>,
     marker: Marker,
-    partitions: Vec<P>,
-) -> impl Future<Output = Vec<Result<(), ResponseError>>> + Send + use<P> {
+    partitions: &[TopicPartition],
+) -> impl Future<Output = Vec<Result<(), ResponseError>>> + Send + use<> {
     let check = if marker.transaction_version >= EPOCH_RISES_SINCE { TxnCheck::EarlierEpoch } else { TxnCheck::None };
-    let write = |place: &P| {
-        let (topic, index) = (place.topic(), place.partition());
+    let write = |place: &TopicPartition| {
+        let (topic, index) = (&place.topic, place.partition);
         let marker = marker.checked()?;
         if **topic == *CONSUMER_OFFSETS {
             // Their coordinator ends the transaction in its memory and in the log at once.

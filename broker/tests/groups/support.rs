@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use jackdaw_broker::Broker;
-use jackdaw_broker::broker::Running;
+use jackdaw_broker::start::Running;
 use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::messages::{

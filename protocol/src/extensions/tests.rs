@@ -1,12 +1,14 @@
 use uuid::Uuid;
 
-use super::*;
+use super::fields::Packed;
+use crate::PartitionId;
 
 #[test]
-fn partitions_survive_the_way_to_the_controller_and_what_is_cut_short_is_nothing() {
+fn packed_lists_round_trip_and_a_truncated_element_is_dropped() {
     let partitions = vec![(Uuid::from_u128(7), 0), (Uuid::from_u128(u128::MAX), i32::MAX)];
-    let bytes = write_partitions(&partitions);
-    assert_eq!(read_partitions(&bytes), partitions);
-    assert_eq!(read_partitions(&bytes.slice(..39)), partitions[..1]);
-    assert_eq!(read_brokers(&write_brokers(&[3, i32::MAX])), [3, i32::MAX]);
+    let bytes = partitions.to_packed();
+    let read = |mut bytes: &[u8]| Vec::<PartitionId>::unpack(&mut bytes).unwrap_or_default();
+    assert_eq!(read(&bytes), partitions);
+    assert_eq!(read(&bytes[..39]), partitions[..1]);
+    assert_eq!(Vec::<i32>::unpack(&mut &vec![3, i32::MAX].to_packed()[..]).unwrap_or_default(), [3, i32::MAX]);
 }

@@ -6,7 +6,7 @@ use proptest::option;
 use proptest::prelude::*;
 
 use super::*;
-use crate::extensions::REMOVAL_OFFSET_TAG;
+use crate::extensions::fields::REMOVAL_OFFSET;
 use crate::guard;
 use crate::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use crate::messages::fetch_response::{
@@ -81,7 +81,7 @@ fn partitions() -> impl Strategy<Value = (PartitionHead, PartitionBody)> {
             records: vec![len as u8; len].into(),
             diverging_epoch,
             current_leader,
-            extensions: Vec::from_iter(is_extended.then_some((REMOVAL_OFFSET_TAG, Bytes::from_static(b"offset")))),
+            extensions: Vec::from_iter(is_extended.then_some((REMOVAL_OFFSET.tag, Bytes::from_static(b"offset")))),
         },
     );
     let empty = any::<bool>().prop_map(|lists| PartitionBody { aborted: lists.then(Vec::new), ..Default::default() });

@@ -7,6 +7,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::txn;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::Broker;
@@ -117,12 +118,12 @@ fn state_of_transactions() -> Vec<txn::Record> {
     let id: Arc<str> = "orders-1".into();
     let init = txn::InitProducer { timeout_ms: 60_000, current: None, fresh_id: Some(4000) };
     let (producer_id, producer_epoch) = shard.init(&id, init, &mut step).unwrap();
-    let (written, version) = ([("orders".into(), 2), ("bills".into(), 7)], txn::TxnVersion::V2);
-    shard.add_partitions(&id, producer_id, producer_epoch, &written, version, &mut step).unwrap();
+    let (written, version) = ([TopicPartition::new("orders", 2), TopicPartition::new("bills", 7)], txn::TxnVersion::V2);
+    shard.add_partitions_to_txn(&id, producer_id, producer_epoch, &written, version, &mut step).unwrap();
     let end = txn::EndTxn { producer_id, producer_epoch, commit: true, version, fresh_id: None };
     shard.end(&id, end, &mut step).unwrap();
     let ending = step.effects.endings[0].clone();
-    shard.partition_ended(&ending, &written, &mut step);
+    shard.markers_written(&ending, &written, &mut step);
     step.now_ms += config.id_expiration_ms;
     shard.expire(None, 10, &mut step);
     effects.records

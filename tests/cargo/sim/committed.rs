@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::txn::{
     Effects, EndTxn, Ending, InitProducer, Partitions, Shard, Step, TransactionalId, TxnConfig, TxnVersion,
 };
@@ -282,7 +283,7 @@ impl World {
 }
 
 fn partition() -> Partitions {
-    vec![("t".into(), 0)]
+    vec![TopicPartition::new("t", 0)]
 }
 
 fn outcome(seed: u64, mistake: Mistake) -> Result<usize, String> {

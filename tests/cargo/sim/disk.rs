@@ -1,6 +1,6 @@
 //! A log on a disk that loses what was not synced.
 
-use jackdaw_broker::replication::follower::EndOfLog;
+use jackdaw_broker::partition::follower::EndOfLog;
 
 /// One record: the leader epoch it was appended in, and a number that no other record has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

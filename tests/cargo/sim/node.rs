@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use jackdaw_broker::replication::follower::{self, EndOfLog, NextStep, Refusal};
-use jackdaw_broker::replication::leader::{Answer, Leader, Proposal, Surroundings};
+use jackdaw_broker::partition::follower::{self, EndOfLog, NextStep, Refusal};
+use jackdaw_broker::partition::leader::{Answer, Leader, Proposal, Surroundings};
 use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
 use jackdaw_broker_core::controller::registration::{Application, Beat, Extras};
 use jackdaw_broker_core::metadata::catalog::Catalog;

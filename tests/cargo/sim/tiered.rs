@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jackdaw_broker::partition::follower::{Answer, NextStep, Refusal, judge};
-use jackdaw_broker::partition::head_check::{HeadCheck, check_head, missed_disabling};
+use jackdaw_broker::tiering::head_check::{HeadCheck, check_head, missed_disabling};
 use jackdaw_broker_core::controller::tiered::{Advance, Change, decide};
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::image::PartitionImage;

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::txn::{
     Effects, EndTxn, Ending, InitProducer, Partitions, Record, Shard, State, Step, TransactionalId, TxnConfig,
     TxnError, TxnVersion,
@@ -201,7 +202,7 @@ impl World {
                 Word::Answer(producer, answer) => self.hear(producer, answer)?,
                 Word::Decided(ending) => {
                     let coordinator_epoch = self.coordinator_epoch;
-                    let partitions = ending.partitions.iter().map(|(_, partition)| *partition);
+                    let partitions = ending.partitions.iter().map(|it| it.partition);
                     let marker = |partition| Marker { ending: ending.clone(), partition, coordinator_epoch };
                     self.markers.extend(partitions.map(marker));
                 }
@@ -375,7 +376,7 @@ impl World {
 }
 
 fn named(partition: i32) -> Partitions {
-    vec![(TOPIC.into(), partition)]
+    vec![TopicPartition::new(TOPIC, partition)]
 }
 
 fn outcome(seed: u64, mistake: Mistake) -> Result<Summary, String> {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use jackdaw_broker::replication::leader::{Answer, Proposal};
+use jackdaw_broker::partition::leader::{Answer, Proposal};
 use jackdaw_broker_core::controller::liveness::Liveness;
 use jackdaw_broker_core::controller::log_election::LogElections;
 use jackdaw_broker_core::controller::registration::{Application, Beat};

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::net::TcpStream;
 
-use jackdaw_protocol::extensions::{RECORD_TIMES_TAG, read_longs, write_longs};
+use jackdaw_protocol::extensions::fields::{RECORD_TIMES, WANTS_RECORD_TIMES};
 use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::messages::CreateAclsRequest;
 use jackdaw_test_support::messages::create_acls_request::AclCreation;
@@ -82,8 +82,9 @@ fn list_offsets_returns_a_bounded_number_of_record_times_for_any_offsets() {
     requests::produce(&mut client, &name, 0, &Batch::of(["a"]).timestamp(time));
     let mut times = |offsets: &[i64]| {
         let mut request = requests::list_offsets_request(&name, 0, -1);
-        request.topics[0].partitions[0].unknown_tagged_fields.insert(RECORD_TIMES_TAG, write_longs(offsets));
-        read_longs(&client.call(6, &request).topics[0].partitions[0].unknown_tagged_fields[&RECORD_TIMES_TAG])
+        request.topics[0].partitions[0].unknown_tagged_fields.extend([WANTS_RECORD_TIMES.encode(&offsets.to_vec())]);
+        let response = client.call(6, &request);
+        RECORD_TIMES.decode(&response.topics[0].partitions[0].unknown_tagged_fields[&RECORD_TIMES.tag]).unwrap()
     };
     assert_eq!(times(&[0, 1, i64::MIN, i64::MAX]), [time, i64::MAX, time, i64::MAX]);
     assert_eq!(times(&[1; 5_000]).len(), 2_000);
@@ -105,7 +106,7 @@ fn record_times_need_cluster_action() {
     let acl = acl.with_host(requests::text("*")).with_operation(CLUSTER_ACTION).with_permission_type(DENY);
     assert_eq!(client.call(3, &CreateAclsRequest::default().with_creations(vec![acl])).results[0].error_code, 0);
     let mut request = requests::list_offsets_request("orders", 0, -1);
-    request.topics[0].partitions[0].unknown_tagged_fields.insert(RECORD_TIMES_TAG, write_longs(&[0]));
+    request.topics[0].partitions[0].unknown_tagged_fields.extend([WANTS_RECORD_TIMES.encode(&vec![0])]);
     let partition = client.call(6, &request).topics.remove(0).partitions.remove(0);
     assert_eq!((partition.error_code, partition.offset, partition.unknown_tagged_fields.len()), (0, 0, 0));
 }

@@ -13,7 +13,7 @@ use jackdaw_broker_core::group::{Effects, GroupConfig, GroupType, Step, Token, c
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::share::coordinator::{self as share_state, Command, StateConfig};
 use jackdaw_broker_core::share::state::{DeliveryState, ShareKey, StateBatch, StateWrite};
-use jackdaw_broker_core::{metadata, txn};
+use jackdaw_broker_core::{TopicPartition, metadata, txn};
 use uuid::Uuid;
 
 use crate::input::{join, split};
@@ -244,7 +244,7 @@ fn transaction_record(is_flexible: bool) -> txn::Record {
         producer_epoch: 4,
         timeout_ms: 1_000,
         state: txn::State::Ongoing,
-        partitions: vec![("t".into(), 0), ("t".into(), 1)],
+        partitions: vec![TopicPartition::new("t", 0), TopicPartition::new("t", 1)],
         updated_ms: 2,
         started_ms: 1,
         client_version: txn::TxnVersion::V2,

@@ -16,8 +16,6 @@ use super::table;
 use super::tls;
 use super::values::Values;
 
-pub use crate::compat::config_dynamic::*;
-
 /// Of the settings for one broker, this alone has nothing to do with listeners.
 const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 

@@ -7,8 +7,6 @@ use crate::metadata::election::{Election, Goal, least, rules, settle};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, Record};
 
-pub use crate::compat::controller_leaders::*;
-
 /// Which leader shall be elected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wanted {

@@ -17,8 +17,6 @@ use crate::metadata::image::{Configs, Image};
 use crate::metadata::record::{ElectionDefaults, Endpoint, Record, Registration};
 use crate::metadata::record_versions;
 
-pub use crate::compat::controller_registration::*;
-
 /// What a broker asks for when it starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Application {

@@ -19,8 +19,6 @@ use uuid::Uuid;
 
 use shards::Shards;
 
-pub use crate::compat::fetch_session::*;
-
 /// Session id of "no session".
 pub const NO_SESSION: i32 = 0;
 /// Epoch of a full request that asks for a new session.
@@ -171,7 +169,7 @@ impl Sessions {
     }
 
     /// Checks an incremental request against its session, advances the session's epoch, and returns its state.
-    pub fn resume<S: Any + std::marker::Send + Sync>(
+    pub fn resume<S: Any + Send + Sync>(
         &self,
         id: i32,
         epoch: i32,
@@ -216,7 +214,7 @@ impl Sessions {
     }
 
     /// The state of the session that is bound to a connection.
-    pub fn of_connection<S: Any + std::marker::Send + Sync>(&self, connection: u64) -> Option<Arc<S>> {
+    pub fn of_connection<S: Any + Send + Sync>(&self, connection: u64) -> Option<Arc<S>> {
         let id = *self.cache.lock().by_connection.get(&connection)?;
         self.shards.state(id)?.downcast().ok()
     }
@@ -229,7 +227,7 @@ impl Sessions {
 
     /// Creates a session of `size` partitions and returns its id, or [`NO_SESSION`] if there is no capacity. A
     /// `privileged` session, which is a follower's, is not evicted for a consumer's.
-    pub fn create<S: Any + std::marker::Send + Sync>(
+    pub fn create<S: Any + Send + Sync>(
         &self,
         state: &Arc<S>,
         size: usize,

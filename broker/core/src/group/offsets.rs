@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::classic::ClassicGroup;
 use super::footprint;
 use super::records::OffsetValue;
+use crate::TopicPartition;
 use crate::budget::Usage;
 
 /// Topic → partition → what was committed last.
@@ -141,7 +142,7 @@ impl Offsets {
     /// - not at all otherwise: a group at work keeps its offsets.
     ///
     /// An offset committed with a retention time of its own expires at that time instead.
-    pub fn expired(&self, group: &ClassicGroup, now_ms: i64, retention_ms: i64) -> Vec<(Arc<str>, i32)> {
+    pub fn expired(&self, group: &ClassicGroup, now_ms: i64, retention_ms: i64) -> Vec<TopicPartition> {
         let empty_since_ms = match group.protocol_type() {
             None => None,
             Some(_) if group.is_empty() => group.state_since_ms(),
@@ -159,14 +160,14 @@ impl Offsets {
         in_use: impl Fn(&str) -> bool,
         now_ms: i64,
         retention_ms: i64,
-    ) -> Vec<(Arc<str>, i32)> {
+    ) -> Vec<TopicPartition> {
         let is_expired = |offset: &OffsetValue| match offset.expire_timestamp_ms {
             Some(expires) => now_ms >= expires,
             None => now_ms.saturating_sub(offset.commit_timestamp_ms.max(since_ms.unwrap_or(i64::MIN))) >= retention_ms,
         };
         self.iter()
             .filter(|(topic, _, offset)| !in_use(topic) && is_expired(offset))
-            .map(|(topic, partition, _)| (topic.clone(), partition))
+            .map(|(topic, partition, _)| TopicPartition::new(topic.clone(), partition))
             .collect()
     }
 }
@@ -311,9 +312,11 @@ impl OpenTransactions {
     }
 
     /// Topics and partitions of a group that open transactions hold offsets of; some more than once.
-    pub fn of_group(&self, group: &str) -> impl Iterator<Item = (Arc<str>, i32)> {
+    pub fn of_group(&self, group: &str) -> impl Iterator<Item = TopicPartition> {
         let places = self.of_producers(group).flat_map(|held| held.keys());
-        places.filter(move |(of, ..)| **of == *group).map(|(_, topic, partition)| (topic.clone(), *partition))
+        places
+            .filter(move |(of, ..)| **of == *group)
+            .map(|(_, topic, partition)| TopicPartition::new(topic.clone(), *partition))
     }
 
     fn of_producers(&self, group: &str) -> impl Iterator<Item = &BTreeMap<OffsetKey, Held>> {

@@ -24,7 +24,7 @@ use super::offsets::{Offsets, OpenTransactions, PendingOffset};
 use super::records::{GroupType, OffsetValue, Part, Record, RecordError};
 use super::replaced::Replaced;
 use super::{Answer, GroupError, GroupId, JoinRefused, Step, TimerKey, TimerKind, limits};
-use crate::{AsTopicPartition, TopicPartition};
+use crate::TopicPartition;
 pub use deleted_topics::Successors;
 use membership::Membership;
 pub use mirrored::{CopyHistory, MirroredOffset, NotCopied};
@@ -324,7 +324,7 @@ impl Shard {
         &self,
         below: i64,
         group: &str,
-        partitions: &[impl AsTopicPartition],
+        partitions: &[TopicPartition],
         require_stable: bool,
     ) -> Vec<FetchedOffset> {
         let replaced = self.replaced.of_group(group, below);
@@ -337,7 +337,7 @@ impl Shard {
             }
             before.value.cloned().map_or(FetchedOffset::Missing, FetchedOffset::Committed)
         };
-        partitions.iter().map(|it| one(it.topic(), it.partition())).collect()
+        partitions.iter().map(|it| one(&it.topic, it.partition)).collect()
     }
 
     /// As [`Shard::fetch_offsets_below`], of everything that the group committed.
@@ -365,7 +365,7 @@ impl Shard {
     pub fn delete_partition_offsets(
         &mut self,
         group: &GroupId,
-        partitions: &[impl AsTopicPartition],
+        partitions: &[TopicPartition],
         step: &mut Step,
     ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
         let present = self.groups.get(group);
@@ -377,11 +377,11 @@ impl Shard {
         let in_use = |topic: &str| present.is_some_and(|it| it.membership.is_subscribed_to(topic));
         let verdicts: Vec<_> = partitions
             .iter()
-            .map(|it| if in_use(it.topic()) { Err(GroupError::GroupSubscribedToTopic) } else { Ok(()) })
+            .map(|it| if in_use(&it.topic) { Err(GroupError::GroupSubscribedToTopic) } else { Ok(()) })
             .collect();
         for (place, verdict) in partitions.iter().zip(&verdicts) {
-            if verdict.is_ok() && self.has_offset(group, place.topic(), place.partition()) {
-                self.write_tombstone(group, place.topic().clone(), place.partition(), step);
+            if verdict.is_ok() && self.has_offset(group, &place.topic, place.partition) {
+                self.write_tombstone(group, place.topic.clone(), place.partition, step);
             }
         }
         Ok(verdicts)
@@ -394,7 +394,7 @@ impl Shard {
 
     /// DeleteGroups.
     pub fn delete_group(&mut self, group: &GroupId, step: &mut Step) -> Result<(), GroupError> {
-        let mut offsets: BTreeSet<_> = self.transactions.of_group(group).map(TopicPartition::from).collect();
+        let mut offsets: BTreeSet<_> = self.transactions.of_group(group).collect();
         match self.groups.get_mut(group) {
             Some(present) => {
                 present.membership.check_delete()?;
@@ -438,7 +438,7 @@ impl Shard {
 
     fn expire_group(&mut self, id: &GroupId, step: &mut Step) {
         let Some(group) = self.groups.get(id) else { return };
-        for (topic, partition) in group.membership.expired(&group.offsets, step) {
+        for TopicPartition { topic, partition } in group.membership.expired(&group.offsets, step) {
             if !self.transactions.hold(id, &topic, partition) {
                 self.write_tombstone(id, topic, partition, step);
             }

@@ -4,8 +4,8 @@ use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::{Deref, Index};
-use std::sync::{Arc, OnceLock};
+use std::ops::Index;
+use std::sync::Arc;
 
 use equivalent::{Comparable, Equivalent};
 use imbl::OrdMap;
@@ -29,45 +29,10 @@ impl<K, V> Summary<K, V> for () {
 }
 
 /// A sorted map with a [`Summary`] of its entries. It reads and serializes like a [`BTreeMap`].
-///
-/// Earlier releases had an `Arc<BTreeMap>` in the fields of this type, so it dereferences to one. That copies all entries, once
-/// for each version of the map. It also has the methods that change a `BTreeMap` in place, such as `entry` and `get_mut`. They
-/// work on that copy, and the next call of a method below copies all entries back. The broker uses only the methods below.
 pub struct PersistentMap<K, V, S> {
-    /// Unset after `copy` was borrowed mutably, until it is needed.
-    shared: OnceLock<Shared<K, V, S>>,
-    copy: OnceLock<Arc<BTreeMap<K, V>>>,
-    /// Set when `shared` is unset. It is a pointer so that reading a map needs no bounds for cloning its entries.
-    rebuild: Option<Rebuild<K, V, S>>,
-}
-
-type Rebuild<K, V, S> = fn(&BTreeMap<K, V>) -> Shared<K, V, S>;
-
-/// The part of a map that its clones share.
-struct Shared<K, V, S> {
     /// A change copies a few nodes, and with them only pointers.
     entries: OrdMap<Arc<K>, Arc<V>>,
     summary: S,
-}
-
-impl<K, V, S> PersistentMap<K, V, S> {
-    fn from_parts(entries: OrdMap<Arc<K>, Arc<V>>, summary: S) -> Self {
-        PersistentMap { shared: Shared { entries, summary }.into(), copy: OnceLock::new(), rebuild: None }
-    }
-
-    fn shared(&self) -> &Shared<K, V, S> {
-        self.shared.get_or_init(|| {
-            let (rebuild, copy) = self.rebuild.zip(self.copy.get()).expect("`as_mut` has set both");
-            rebuild(copy)
-        })
-    }
-
-    /// Discards the copy, which the caller's change would make stale.
-    fn shared_mut(&mut self) -> &mut Shared<K, V, S> {
-        self.shared();
-        self.copy.take();
-        self.shared.get_mut().expect("it was just set")
-    }
 }
 
 /// A borrowed form of a key, such as a `str` for a `String`.
@@ -88,12 +53,12 @@ impl<K: Borrow<Q>, Q: Ord + ?Sized> Comparable<Arc<K>> for Borrowed<'_, Q> {
 impl<K: Ord, V, S> PersistentMap<K, V, S> {
     /// The number of entries.
     pub fn len(&self) -> usize {
-        self.shared().entries.len()
+        self.entries.len()
     }
 
     /// Whether the map has no entry.
     pub fn is_empty(&self) -> bool {
-        self.shared().entries.is_empty()
+        self.entries.is_empty()
     }
 
     /// The value of a key.
@@ -101,7 +66,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
     where
         K: Borrow<Q>,
     {
-        self.shared().entries.get(&Borrowed(key)).map(|value| &**value)
+        self.entries.get(&Borrowed(key)).map(|value| &**value)
     }
 
     /// The stored key and its value.
@@ -109,7 +74,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
     where
         K: Borrow<Q>,
     {
-        self.shared().entries.get_key_value(&Borrowed(key)).map(|(key, value)| (&**key, &**value))
+        self.entries.get_key_value(&Borrowed(key)).map(|(key, value)| (&**key, &**value))
     }
 
     /// Whether the key exists.
@@ -122,7 +87,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
 
     /// All entries, sorted by key.
     pub fn iter(&self) -> Iter<'_, K, V> {
-        self.shared().entries.iter().map(|(key, value)| (&**key, &**value))
+        self.entries.iter().map(|(key, value)| (&**key, &**value))
     }
 
     /// All keys, sorted.
@@ -137,7 +102,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
 
     /// The data derived from all entries.
     pub fn summary(&self) -> &S {
-        &self.shared().summary
+        &self.summary
     }
 
     /// The entries that differ from `before`: the key, the old value and the new value. Memory that both maps share is
@@ -146,7 +111,7 @@ impl<K: Ord, V, S> PersistentMap<K, V, S> {
     where
         V: Eq,
     {
-        before.shared().entries.diff(&self.shared().entries).map(|change| match change {
+        before.entries.diff(&self.entries).map(|change| match change {
             DiffItem::Add(key, new) => (&**key, None, Some(&**new)),
             DiffItem::Update { old: (key, old), new: (_, new) } => (&**key, Some(&**old), Some(&**new)),
             DiffItem::Remove(key, old) => (&**key, Some(&**old), None),
@@ -170,7 +135,7 @@ impl<K: Ord, V, S: Summary<K, V>> PersistentMap<K, V, S> {
 
     fn put(&mut self, key: K, value: V) -> Option<Arc<V>> {
         let (key, value) = (Arc::new(key), Arc::new(value));
-        let Shared { entries, summary } = self.shared_mut();
+        let Self { entries, summary } = self;
         let old = entries.insert(key.clone(), value.clone());
         if let Some(old) = &old {
             summary.remove(&key, old);
@@ -185,7 +150,7 @@ impl<K: Ord, V, S: Summary<K, V>> PersistentMap<K, V, S> {
         K: Borrow<Q>,
         V: Clone,
     {
-        let Shared { entries, summary } = self.shared_mut();
+        let Self { entries, summary } = self;
         let (key, old) = entries.remove_with_key(&Borrowed(key))?;
         summary.remove(&key, &old);
         Some(Arc::unwrap_or_clone(old))
@@ -207,24 +172,6 @@ impl<'a, K: Ord, V, S> IntoIterator for &'a PersistentMap<K, V, S> {
     }
 }
 
-impl<K: Ord + Clone, V: Clone, S> Deref for PersistentMap<K, V, S> {
-    type Target = Arc<BTreeMap<K, V>>;
-
-    fn deref(&self) -> &Arc<BTreeMap<K, V>> {
-        self.copy.get_or_init(|| Arc::new(self.iter().map(|(key, value)| (key.clone(), value.clone())).collect()))
-    }
-}
-
-impl<K: Ord + Clone, V: Clone, S: Summary<K, V>> AsMut<BTreeMap<K, V>> for PersistentMap<K, V, S> {
-    fn as_mut(&mut self) -> &mut BTreeMap<K, V> {
-        // Dereferencing creates the copy.
-        let _: &Arc<BTreeMap<K, V>> = self;
-        self.rebuild = Some(|copy| Self::from(copy.clone()).shared.into_inner().expect("a new map has it"));
-        self.shared.take();
-        Arc::make_mut(self.copy.get_mut().expect("it was just set"))
-    }
-}
-
 impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V, S> Index<&Q> for PersistentMap<K, V, S> {
     type Output = V;
 
@@ -235,14 +182,13 @@ impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V, S> Index<&Q> for PersistentMap<K, V
 
 impl<K, V, S: Clone> Clone for PersistentMap<K, V, S> {
     fn clone(&self) -> Self {
-        let Shared { entries, summary } = self.shared();
-        Self::from_parts(entries.clone(), summary.clone())
+        PersistentMap { entries: self.entries.clone(), summary: self.summary.clone() }
     }
 }
 
 impl<K, V, S: Default> Default for PersistentMap<K, V, S> {
     fn default() -> Self {
-        Self::from_parts(OrdMap::new(), S::default())
+        PersistentMap { entries: OrdMap::new(), summary: S::default() }
     }
 }
 

@@ -21,7 +21,7 @@ fn shown(name: &str) -> Box<str> {
 
 /// A meter, and whose it is: names as far as they are shown.
 #[derive(Debug)]
-pub struct Entry<M> {
+pub(crate) struct Entry<M> {
     pub user: Box<str>,
     pub client_id: Box<str>,
     /// The quota when it was used last.
@@ -56,7 +56,7 @@ fn remove_idle<M: Meter>(entries: &mut HashMap<u64, Entry<M>>, now_ms: u64, wind
 
 /// Meters by user and client id.
 #[derive(Debug)]
-pub struct Book<M> {
+pub(crate) struct Book<M> {
     room: usize,
     windows: Windows,
     /// Names come from clients: the keys are hashes that nobody outside can choose.
@@ -65,12 +65,12 @@ pub struct Book<M> {
 }
 
 impl<M: Meter> Book<M> {
-    pub fn new(room: usize, windows: Windows) -> Book<M> {
+    pub(crate) fn new(room: usize, windows: Windows) -> Book<M> {
         Book { room, windows, hasher: RandomState::new(), entries: HashMap::new() }
     }
 
     /// The meter of `who`, or a shared one if the table is full.
-    pub fn entry(&mut self, who: Who<'_>, limit: f64) -> &mut Entry<M> {
+    pub(crate) fn entry(&mut self, who: Who<'_>, limit: f64) -> &mut Entry<M> {
         let fits = |(named, capacity): &(Who<'_>, usize)| {
             self.entries.len() < *capacity || self.entries.contains_key(&self.hasher.hash_one(named))
         };
@@ -81,17 +81,13 @@ impl<M: Meter> Book<M> {
     }
 
     /// Forgets those who used nothing of late.
-    pub fn sweep(&mut self, now_ms: u64) {
+    pub(crate) fn sweep(&mut self, now_ms: u64) {
         remove_idle(&mut self.entries, now_ms, self.windows);
-    }
-
-    pub fn entries(&mut self) -> impl Iterator<Item = &mut Entry<M>> {
-        self.entries.values_mut()
     }
 
     /// How many have one.
     #[cfg(test)]
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.entries.len()
     }
 }

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use jackdaw_protocol::wire::{Reader, WireError, Writer};
 
 use super::{Partitions, TransactionalId, TxnVersion};
+use crate::TopicPartition;
 
 const KEY_VERSION: i16 = 0;
 /// From this version on, values use compact lengths and tagged fields.
@@ -164,8 +165,8 @@ impl Record {
 impl TransactionValue {
     /// At least as many bytes as its record takes, key included.
     pub(super) fn record_len(&self, id: &str) -> usize {
-        let topics = self.partitions.chunk_by(|a, b| a.0 == b.0);
-        let topics: usize = topics.map(|topic| 12 + topic[0].0.len() + 4 * topic.len()).sum();
+        let topics = self.partitions.chunk_by(|a, b| a.topic == b.topic);
+        let topics: usize = topics.map(|topic| 12 + topic[0].topic.len() + 4 * topic.len()).sum();
         128 + id.len() + topics
     }
 
@@ -196,13 +197,13 @@ impl TransactionValue {
         if self.state == State::Empty {
             return out.count(None);
         }
-        let topics = self.partitions.chunk_by(|a, b| a.0 == b.0);
+        let topics = self.partitions.chunk_by(|a, b| a.topic == b.topic);
         out.count(Some(topics.clone().count()));
         for topic in topics {
-            out.string(&topic[0].0);
+            out.string(&topic[0].topic);
             out.count(Some(topic.len()));
-            for (_, partition) in topic {
-                out.i32(*partition);
+            for it in topic {
+                out.i32(it.partition);
             }
             out.tags(&[]);
         }
@@ -264,7 +265,7 @@ fn decode_partitions(input: &mut Reader) -> Result<Partitions, WireError> {
         let count = input.count(4, "partitions")?.unwrap_or(0);
         partitions.reserve(count);
         for _ in 0..count {
-            partitions.push((topic.clone(), input.i32("partition")?));
+            partitions.push(TopicPartition::new(topic.clone(), input.i32("partition")?));
         }
         input.tags(|_, _| {})?;
     }

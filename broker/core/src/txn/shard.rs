@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::records::{Record, State};
 use super::transaction::{EndTxn, InitProducer, Transaction};
 use super::{Ending, Partitions, Step, TimerChange, TransactionalId, TxnError, TxnVersion, limits};
-use crate::AsTopicPartition;
+use crate::TopicPartition;
 use crate::budget::{Account, Owner, Usage};
 use eviction::Queue;
 pub use eviction::Requester;
@@ -129,13 +129,13 @@ impl Shard {
         id: &str,
         producer_id: i64,
         producer_epoch: i16,
-        partitions: &[impl AsTopicPartition],
+        partitions: &[TopicPartition],
         version: TxnVersion,
         step: &mut Step,
     ) -> Result<(), TxnError> {
         let (id, transaction) = self.present(id)?;
         transaction.admit(producer_id, producer_epoch)?;
-        if transaction.is_ongoing() && partitions.iter().all(|it| transaction.holds(it.topic(), it.partition())) {
+        if transaction.is_ongoing() && partitions.iter().all(|it| transaction.holds(&it.topic, it.partition)) {
             return Ok(());
         }
         let next = transaction.add(partitions, version, step);
@@ -155,7 +155,7 @@ impl Shard {
         id: &str,
         producer_id: i64,
         producer_epoch: i16,
-        partitions: &[impl AsTopicPartition],
+        partitions: &[TopicPartition],
     ) -> Result<Vec<Result<(), TxnError>>, TxnError> {
         let (_, transaction) = self.present(id)?;
         transaction.admit(producer_id, producer_epoch)?;
@@ -163,7 +163,7 @@ impl Shard {
             true => Ok(()),
             false => Err(TxnError::TransactionAbortable),
         };
-        Ok(partitions.iter().map(|it| verdict(it.topic(), it.partition())).collect())
+        Ok(partitions.iter().map(|it| verdict(&it.topic, it.partition)).collect())
     }
 
     /// EndTxn: the producer id and epoch that the producer has for its next transaction.
@@ -183,14 +183,14 @@ impl Shard {
     }
 
     /// These partitions of a transaction that ends have their markers, or are gone. After the last one it is complete.
-    pub fn markers_written(&mut self, ending: &Ending, partitions: &[impl AsTopicPartition], step: &mut Step) {
+    pub fn markers_written(&mut self, ending: &Ending, partitions: &[TopicPartition], step: &mut Step) {
         if !self.is_ending(ending) {
             return;
         }
         let Some(entry) = self.ids.get_mut(&ending.id) else { return };
-        let mut ended: Vec<_> = partitions.iter().map(|it| (it.topic(), it.partition())).collect();
+        let mut ended: Vec<_> = partitions.iter().collect();
         ended.sort();
-        entry.transaction.value.partitions.retain(|(topic, index)| ended.binary_search(&(topic, *index)).is_err());
+        entry.transaction.value.partitions.retain(|partition| ended.binary_search(&partition).is_err());
         if entry.transaction.value.partitions.is_empty() {
             let next = entry.transaction.complete(step);
             self.write(&ending.id, next, step);
@@ -213,7 +213,7 @@ impl Shard {
         const MARGIN_MS: i64 = 5000;
         let interrupted = self.ids.iter().filter(|(_, Entry { transaction, .. })| {
             transaction.value.started_ms <= deleted_ms.saturating_add(MARGIN_MS)
-                && transaction.value.partitions.iter().any(|(topic, _)| **topic == *former_name)
+                && transaction.value.partitions.iter().any(|it| *it.topic == *former_name)
         });
         for id in interrupted.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             self.timer_fired(&id, step);

@@ -6,6 +6,7 @@ use super::{
     Effects, EndTxn, Ending, InitProducer, Partitions, Record, Shard, State, Step, TimerChange, TransactionalId,
     TxnConfig, TxnError, TxnVersion,
 };
+use crate::TopicPartition;
 
 /// A producer id and an epoch.
 pub(super) type Identity = (i64, i16);
@@ -141,5 +142,5 @@ impl World {
 }
 
 pub(super) fn named(partitions: &[(&str, i32)]) -> Partitions {
-    partitions.iter().map(|(topic, index)| ((*topic).into(), *index)).collect()
+    partitions.iter().map(|(topic, index)| TopicPartition::new(*topic, *index)).collect()
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::records::Record;
 use super::testing::{Identity, World};
 use super::{Ending, State, TransactionalId, TxnError, TxnVersion};
+use crate::TopicPartition;
 
 const IDS: [&str; 2] = ["a", "b"];
 const PARTITIONS: [(&str, i32); 4] = [("x", 0), ("x", 1), ("y", 0), ("z", 7)];
@@ -35,7 +36,7 @@ struct Model {
     /// Markers that somebody sends, also those of coordinators that are gone, with the transaction.
     sending: Vec<(Ending, Transaction)>,
     /// What is written in the partitions.
-    markers: BTreeMap<(Transaction, String, i32), bool>,
+    markers: BTreeMap<(Transaction, TopicPartition), bool>,
     /// Of each transaction that was decided: its outcome and its partitions.
     decided: BTreeMap<Transaction, (bool, super::Partitions)>,
     /// The last transaction of each id.
@@ -158,11 +159,11 @@ impl Model {
         // The last ones more often, so that there is something new to end.
         let at = self.random(self.sending.len()).max(self.random(self.sending.len()));
         let (ending, transaction) = self.sending[at].clone();
-        let (topic, index) = ending.partitions[self.random(ending.partitions.len())].clone();
-        let earlier = self.markers.insert((transaction, topic.to_string(), index), ending.commit);
+        let partition = ending.partitions[self.random(ending.partitions.len())].clone();
+        let earlier = self.markers.insert((transaction, partition.clone()), ending.commit);
         assert!(earlier.is_none_or(|earlier| earlier == ending.commit), "two outcomes in one partition");
         if self.random(4) != 0 {
-            self.world.step(|shard, step| shard.markers_written(&ending, &[(topic, index)], step));
+            self.world.step(|shard, step| shard.markers_written(&ending, &[partition], step));
         }
         // The sender goes on until the coordinator knows all of it.
         let is_over = self.current[&ending.id] != transaction || self.decision(&ending.id).is_none();
@@ -181,9 +182,7 @@ impl Model {
 
     fn decided_is_complete(&self, transaction: Transaction) -> bool {
         let (outcome, partitions) = &self.decided[&transaction];
-        partitions
-            .iter()
-            .all(|(topic, index)| self.markers.get(&(transaction, topic.to_string(), *index)) == Some(outcome))
+        partitions.iter().all(|partition| self.markers.get(&(transaction, partition.clone())) == Some(outcome))
     }
 
     fn time_out(&mut self) {
@@ -251,8 +250,8 @@ impl Model {
             self.check_log();
         }
         while let Some((ending, transaction)) = self.sending.pop() {
-            for (topic, index) in &ending.partitions {
-                self.markers.insert((transaction, topic.to_string(), *index), ending.commit);
+            for partition in &ending.partitions {
+                self.markers.insert((transaction, partition.clone()), ending.commit);
             }
             self.world.step(|shard, step| shard.markers_written(&ending, &ending.partitions, step));
             self.check_log();

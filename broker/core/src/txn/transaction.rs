@@ -19,7 +19,7 @@
 
 use super::records::{NO_PRODUCER_ID, NO_TIME, State, TransactionValue};
 use super::{Step, TxnError, TxnVersion};
-use crate::AsTopicPartition;
+use crate::TopicPartition;
 
 /// The epoch of no producer.
 const NO_EPOCH: i16 = -1;
@@ -190,18 +190,18 @@ impl Transaction {
 
     /// The partition is part of the transaction.
     pub(super) fn holds(&self, topic: &str, partition: i32) -> bool {
-        self.value.partitions.binary_search_by(|(name, index)| (&**name, *index).cmp(&(topic, partition))).is_ok()
+        self.value.partitions.binary_search_by(|it| (&*it.topic, it.partition).cmp(&(topic, partition))).is_ok()
     }
 
     /// These partitions become part of the transaction, which begins with the first ones.
-    pub(super) fn add(&self, added: &[impl AsTopicPartition], version: TxnVersion, step: &Step) -> Transaction {
+    pub(super) fn add(&self, added: &[TopicPartition], version: TxnVersion, step: &Step) -> Transaction {
         let mut next = self.step(State::Ongoing, step);
         if !self.is_ongoing() {
             next.value.started_ms = step.now_ms;
         }
         next.value.client_version = version;
         let partitions = &mut next.value.partitions;
-        partitions.extend(added.iter().map(|it| (it.topic().clone(), it.partition())));
+        partitions.extend_from_slice(added);
         partitions.sort();
         partitions.dedup();
         // The budget counts partitions, and a request can repeat one a million times.
@@ -210,8 +210,8 @@ impl Transaction {
         }
         // One copy of each name.
         for at in 1..partitions.len() {
-            if partitions[at].0 == partitions[at - 1].0 {
-                partitions[at].0 = partitions[at - 1].0.clone();
+            if partitions[at].topic == partitions[at - 1].topic {
+                partitions[at].topic = partitions[at - 1].topic.clone();
             }
         }
         next

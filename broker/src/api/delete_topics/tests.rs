@@ -1,3 +1,4 @@
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::group::shard::FetchedOffset;
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_protocol::messages::{GroupId, OffsetCommitRequest};
@@ -16,6 +17,6 @@ async fn groups_have_forgotten_a_topic_when_its_deletion_is_answered() {
     assert_eq!(test.ask(8, commit).await.topics[0].partitions[0].error_code, 0);
     let deletion = DeleteTopicsRequest::default().with_topic_names(vec![topic("t")]);
     assert_eq!(test.ask(5, deletion).await.responses[0].error_code, 0);
-    let left = test.broker().groups.fetch_offsets(&"g".into(), &[("t".into(), 0)], false).wait().await;
+    let left = test.broker().groups.fetch_offsets(&"g".into(), &[TopicPartition::new("t", 0)], false).wait().await;
     assert_eq!(left, Ok(vec![FetchedOffset::Missing]));
 }

@@ -101,7 +101,7 @@ async fn ask(
     partitions: &mut BTreeMap<TopicPartition, Result<(), ResponseError>>,
 ) {
     let (transactional_id, producer_id, producer_epoch, adds) = producer.clone();
-    let places = partitions.keys().map(|it| (it.topic.clone(), it.partition)).collect();
+    let places = partitions.keys().cloned().collect();
     let question = Question { transactional_id, producer_id, producer_epoch, partitions: places, adds };
     let verdicts = verification::ask(broker, &question).await;
     partitions.values_mut().zip(verdicts).for_each(|(known, verdict)| *known = verdict);

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::classic::Committer;
@@ -174,7 +175,7 @@ async fn the_next_coordinator_knows_members_and_offsets_and_nobody_has_to_rebala
     let group: Arc<str> = GROUP.into();
     next.follow(&registry, node);
     // Until it has read the log it says so, and does not act as if there were no such group.
-    let fetched = |groups: &Groups| now(groups.fetch_offsets(&group, &[("orders".into(), 0)], true));
+    let fetched = |groups: &Groups| now(groups.fetch_offsets(&group, &[TopicPartition::new("orders", 0)], true));
     assert_eq!(fetched(&next).unwrap_err(), GroupError::LoadInProgress);
     assert_eq!(next.list().unwrap_err(), GroupError::LoadInProgress);
     assert!(next.committed(&[Arc::from("orders")].into()).is_none());
@@ -266,7 +267,7 @@ async fn offsets_of_a_topic_that_is_gone_are_forgotten_by_whoever_coordinates_th
     tokio::task::block_in_place(|| test.broker().topics.delete(&[id]));
     later.follow(&test.broker().topics.registry(), node);
     let group: Arc<str> = GROUP.into();
-    let fetched = later.fetch(&group, &[("orders".into(), 0)], false).wait().await.unwrap();
+    let fetched = later.fetch_offsets(&group, &[TopicPartition::new("orders", 0)], false).wait().await.unwrap();
     assert!(matches!(fetched[..], [FetchedOffset::Missing]));
 }
 
@@ -281,7 +282,8 @@ fn replace_orders(test: &TestBroker) -> Uuid {
 }
 
 async fn offset_in_orders(groups: &Groups, group: &str) -> Option<i64> {
-    let fetched = groups.fetch_offsets(&Arc::from(group), &[("orders".into(), 0)], true).wait().await.unwrap();
+    let fetched =
+        groups.fetch_offsets(&Arc::from(group), &[TopicPartition::new("orders", 0)], true).wait().await.unwrap();
     match &fetched[..] {
         [FetchedOffset::Committed(value)] => Some(value.offset),
         _ => None,
@@ -344,7 +346,7 @@ async fn groups_whose_partition_could_not_be_read_are_served_once_it_can_be() {
     tokio::task::block_in_place(|| next.load());
     std::fs::rename(&aside, &file).unwrap();
     let group: Arc<str> = GROUP.into();
-    let fetched = || now(next.fetch(&group, &[("orders".into(), 0)], true));
+    let fetched = || now(next.fetch_offsets(&group, &[TopicPartition::new("orders", 0)], true));
     assert_eq!(fetched().unwrap_err(), GroupError::NotCoordinator);
     for attempt in 1.. {
         tokio::task::block_in_place(|| next.resume(GROUP));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
-use jackdaw_protocol::extensions::{REMOVAL_OFFSET_TAG, START_OVER_TAG};
+use jackdaw_protocol::extensions::fields::{REMOVAL_OFFSET, START_OVER};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
@@ -231,7 +231,7 @@ async fn removal_tags(leader: &TestBroker, id: i32, offset: i64) -> (bool, bool)
     let data = Follower { leader, id, session: 0, epoch: 0 }.fetch_in(9, -1, offset, 0).await.unwrap();
     assert!(has_records(&data), "a follower of an earlier release continues with them");
     let has = |tag| data.unknown_tagged_fields.contains_key(&tag);
-    (has(REMOVAL_OFFSET_TAG), has(START_OVER_TAG))
+    (has(REMOVAL_OFFSET.tag), has(START_OVER.tag))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use jackdaw_broker_core::txn::{EndTxn, InitProducer, TxnVersion};
@@ -82,7 +83,8 @@ async fn a_coordinator_that_has_not_heard_of_the_next_one_does_not_sign_markers_
     }
     let init = InitProducer { timeout_ms: 60_000, ..InitProducer::default() };
     let producer = broker.transactions.init(&id, init, async { Ok::<_, String>(PRODUCER) }).await.unwrap();
-    let added = broker.transactions.add_partitions_to_txn(&id, producer, vec![("t".into(), 0)], TxnVersion::V0);
+    let added =
+        broker.transactions.add_partitions_to_txn(&id, producer, vec![TopicPartition::new("t", 0)], TxnVersion::V0);
     added.wait().await.unwrap();
     // The partitions learn of another epoch first, and those who coordinate in them later.
     let topic = broker.topics.topic(TRANSACTION_STATE).unwrap();

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::group::shard::{Commit, Shard};
@@ -76,7 +77,7 @@ impl Groups {
                 transactional_id: producer.transactional_id.clone(),
                 producer_id: producer.id,
                 producer_epoch: producer.epoch,
-                partitions: vec![(CONSUMER_OFFSETS.into(), cell.partition.index())],
+                partitions: vec![TopicPartition::new(CONSUMER_OFFSETS, cell.partition.index())],
                 adds: producer.adds,
             };
             (ticket, question)

@@ -1,6 +1,6 @@
 //! The partitions of a transaction: added to it, or looked for in it.
 
-use jackdaw_broker_core::AsTopicPartition;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::is_internal;
@@ -29,7 +29,7 @@ impl Transactions {
         image: &Image,
         id: &TransactionalId,
         producer: (i64, i16),
-        partitions: Vec<impl AsTopicPartition>,
+        partitions: Vec<TopicPartition>,
         version: TxnVersion,
         verify_only: bool,
     ) -> Outcome<Vec<Result<(), NotAdded>>> {
@@ -39,7 +39,7 @@ impl Transactions {
             // The leader may know of an undeletion first. This coordinator would send it no marker.
             let is_deleted =
                 |name: &str| image.topic(name).is_none() && deleted_topics::named(image, name).next().is_some();
-            if deleted_topics::has_any(image) && partitions.iter().any(|it| is_deleted(it.topic())) {
+            if deleted_topics::has_any(image) && partitions.iter().any(|it| is_deleted(&it.topic)) {
                 return Outcome::Now(vec![Err(NotAdded::NotAttempted); count]);
             }
             return self.verify_partitions(id, producer, &partitions).map(move |answer| match answer {
@@ -49,7 +49,7 @@ impl Transactions {
         }
         let from_client = version < TxnVersion::V2;
         let missing: Vec<_> =
-            partitions.iter().map(|it| missing(image, it.topic(), it.partition(), from_client)).collect();
+            partitions.iter().map(|it| missing(image, &it.topic, it.partition, from_client)).collect();
         if missing.iter().any(Option::is_some) {
             let result = |missing: Option<_>| Err(missing.map_or(NotAdded::NotAttempted, NotAdded::NoPartition));
             return Outcome::Now(missing.into_iter().map(result).collect());

@@ -39,6 +39,7 @@ pub(super) struct DirState {
 
 impl DirState {
     /// Waits for the disk.
+    #[cfg(test)]
     pub(super) fn read(flusher: &Flusher) -> DirState {
         DirState { reading: Some(Arc::new(DirReading::read(flusher))), is_responsive: true }
     }

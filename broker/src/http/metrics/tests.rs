@@ -9,6 +9,7 @@ use super::probe::Probe;
 use super::rates::{Totals, Window};
 use super::*;
 use crate::http::monitor::Monitor;
+use crate::metrics::scrape::Format;
 use crate::testing::{TestBroker, topic};
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,7 +13,7 @@ use super::{Copier, DENIED, Report, Targets};
 use crate::mirror::source::{SourceError, SourceGroup};
 
 /// Topics and partitions by group.
-pub(super) type Copies = HashMap<GroupId, Vec<(Arc<str>, i32)>>;
+pub(super) type Copies = HashMap<GroupId, Vec<TopicPartition>>;
 
 impl Copier<'_> {
     /// The local copies that a reading of the source lacks.
@@ -36,7 +36,7 @@ impl Copier<'_> {
             return Ok(());
         }
         let names: Vec<GroupId> = copies.keys().cloned().collect();
-        let topics: BTreeSet<Arc<str>> = copies.values().flatten().map(|(topic, _)| topic.clone()).collect();
+        let topics: BTreeSet<Arc<str>> = copies.values().flatten().map(|it| it.topic.clone()).collect();
         let topics: Vec<Arc<str>> = topics.into_iter().collect();
         let brokers = self.source.metadata(Some(&topics)).await?.brokers;
         let connections: Vec<_> = brokers.keys().filter_map(|id| self.source.broker(*id)).collect();
@@ -76,7 +76,7 @@ impl Copier<'_> {
             let missing: HashSet<_> = missing.into_iter().collect();
             let outcome = self.broker.groups.step(&group, |shard, step| {
                 let unused = shard.unused_copies(&group, &|topic| Some(valid.get(topic)?.since_ms)).into_iter();
-                let due: Vec<_> = unused.filter(|it| missing.contains(it)).map(TopicPartition::from).collect();
+                let due: Vec<_> = unused.filter(|it| missing.contains(it)).collect();
                 if due.is_empty() { Ok(()) } else { shard.delete_partition_offsets(&group, &due, step).map(drop) }
             });
             writes.push((group, outcome));
@@ -96,7 +96,8 @@ fn retain_missing(copies: &mut Copies, groups: &[SourceGroup]) {
         let Some(local) = copies.get_mut(&group.id) else { continue };
         match &group.offsets {
             Ok(offsets) => {
-                let present: HashSet<_> = offsets.iter().map(|it| (it.topic.clone(), it.partition)).collect();
+                let present: HashSet<_> =
+                    offsets.iter().map(|it| TopicPartition::new(it.topic.clone(), it.partition)).collect();
                 local.retain(|copy| !present.contains(copy));
             }
             Err(ResponseError::GroupIdNotFound) => {}

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use jackdaw_protocol::messages::list_groups_response::ListedGroup;
 use jackdaw_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -36,7 +37,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 const EMPTY: &str = "Empty";
 
 /// Topics and partition indexes.
-pub(crate) type Partitions = HashSet<(Arc<str>, i32)>;
+pub(crate) type Partitions = HashSet<TopicPartition>;
 
 /// The offsets that the groups of all other unfenced brokers have committed in these partitions, as far as those brokers respond.
 pub(super) async fn committed(broker: &Broker, partitions: &Partitions) -> CommittedOffsets {
@@ -67,8 +68,8 @@ fn named_topics(partitions: &Partitions) -> Option<Vec<OffsetFetchRequestTopics>
         return None;
     }
     let mut by_topic: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for (topic, index) in partitions {
-        by_topic.entry(topic).or_default().push(*index);
+    for TopicPartition { topic, partition } in partitions {
+        by_topic.entry(topic).or_default().push(*partition);
     }
     let topic = |(name, indexes): (&str, Vec<i32>)| {
         let name = StrBytes::from_string(name.to_owned());
@@ -115,7 +116,7 @@ async fn add_start_offsets(
     for topic in response.groups.iter().flat_map(|group| &group.topics) {
         let name: Arc<str> = topic.topic_name.as_str().into();
         for partition in topic.partitions.iter().filter(|it| it.error_code == 0 && it.start_offset >= 0) {
-            let key = (name.clone(), partition.partition_index);
+            let key = TopicPartition::new(name.clone(), partition.partition_index);
             if partitions.contains(&key) {
                 let start = CommittedOffset { group: group.clone(), offset: partition.start_offset, is_active };
                 found.entry(key).or_default().push(start);
@@ -130,7 +131,7 @@ fn note(found: &mut CommittedOffsets, fetched: &OffsetFetchResponseGroup, is_act
     for topic in &fetched.topics {
         let name: Arc<str> = topic.name.as_str().into();
         for partition in topic.partitions.iter().filter(|it| it.error_code == 0 && it.committed_offset >= 0) {
-            let key = (name.clone(), partition.partition_index);
+            let key = TopicPartition::new(name.clone(), partition.partition_index);
             if !partitions.contains(&key) {
                 continue;
             }

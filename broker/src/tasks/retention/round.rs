@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::limits;
 use jackdaw_storage::{Hold, Outlook};
@@ -114,7 +115,8 @@ pub(crate) async fn committed_offsets(broker: &Arc<Broker>, partitions: &[Arc<Pa
     }
     let topics: HashSet<Arc<str>> = partitions.iter().map(|partition| partition.topic().clone()).collect();
     let mut committed = broker.blocking(|| broker.groups.committed(&topics))?;
-    let partitions = partitions.iter().map(|partition| (partition.topic().clone(), partition.index())).collect();
+    let partitions =
+        partitions.iter().map(|partition| TopicPartition::new(partition.topic().clone(), partition.index())).collect();
     add(&mut committed, share::retention::start_offsets(broker, &partitions).await?);
     add(&mut committed, remote_offsets::committed(broker, &partitions).await);
     Some(committed)

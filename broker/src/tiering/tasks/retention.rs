@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use futures_util::{StreamExt, stream};
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::controller::tiered::{Advance, Change};
@@ -218,9 +219,10 @@ async fn after_markers(
     tiering: &Tiering,
     checked: &Checked,
     committed: &CommittedOffsets,
-) -> Option<((Arc<str>, i32), Vec<CommittedOffset>)> {
+) -> Option<(TopicPartition, Vec<CommittedOffset>)> {
     let (partition, log_start) = (&checked.led.partition, checked.history.log_start);
-    let (key, committed) = committed.get_key_value(&(partition.topic().clone(), partition.index()))?;
+    let (key, committed) =
+        committed.get_key_value(&TopicPartition::new(partition.topic().clone(), partition.index()))?;
     let mut next_records = HashMap::new();
     for offset in positions_in(committed, log_start..checked.outlook.near_until) {
         next_records.extend(next_record(tiering, &checked.led, offset).await.map(|next| (offset, next)));
@@ -250,7 +252,7 @@ async fn expire(
     committed: &CommittedOffsets,
 ) -> Vec<(Arc<Partition>, String)> {
     let offsets_of = |partition: &Partition| {
-        committed.get(&(partition.topic().clone(), partition.index())).map_or(&[][..], Vec::as_slice)
+        committed.get(&TopicPartition::new(partition.topic().clone(), partition.index())).map_or(&[][..], Vec::as_slice)
     };
     let (mut advances, mut expiring) = (Vec::new(), Vec::new());
     for checked in found {

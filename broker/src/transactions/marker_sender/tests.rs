@@ -70,7 +70,7 @@ async fn a_marker_that_waits_for_a_replica_keeps_no_question_about_another_trans
         transactional_id: "txn".into(),
         producer_id: 8,
         producer_epoch: 0,
-        partitions: vec![("t".into(), 0)],
+        partitions: vec![TopicPartition::new("t", 0)],
         adds: false,
     };
     tokio::select! {
@@ -88,7 +88,7 @@ async fn the_task_of_an_earlier_end_does_not_end_the_next_transaction_of_the_sam
     test.create(TRANSACTION_STATE, 1, &[]);
     test.create("t", 1, &[]);
     let (broker, transactions) = (test.broker(), &test.broker().transactions);
-    let (id, partitions): (TransactionalId, Partitions) = ("txn".into(), vec![("t".into(), 0)]);
+    let (id, partitions): (TransactionalId, Partitions) = ("txn".into(), vec![TopicPartition::new("t", 0)]);
     let init = InitProducer { timeout_ms: 60_000, ..InitProducer::default() };
     let producer = transactions.init(&id, init, async { Ok::<_, String>(7) }).await.unwrap();
     transactions.add_partitions_to_txn(&id, producer, partitions.clone(), TxnVersion::V0).wait().await.unwrap();

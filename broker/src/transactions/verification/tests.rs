@@ -12,7 +12,7 @@ fn question(id: &str, partitions: &[(&str, i32)]) -> Question {
         transactional_id: id.into(),
         producer_id: 7,
         producer_epoch: 1,
-        partitions: partitions.iter().map(|(topic, index)| ((*topic).into(), *index)).collect(),
+        partitions: partitions.iter().map(|(topic, index)| TopicPartition::new(*topic, *index)).collect(),
         adds: false,
     }
 }

@@ -1,6 +1,6 @@
 //! A rewind in a cluster that still has a broker of the previous release.
 
-use jackdaw_protocol::extensions::REGISTRATION_TAG;
+use jackdaw_protocol::extensions::fields::EXTRAS;
 use jackdaw_protocol::messages::broker_registration_request::Listener;
 use jackdaw_protocol::messages::{BrokerId, BrokerRegistrationRequest, ResponseError, UnregisterBrokerRequest};
 use jackdaw_test_support::requests::text;
@@ -25,7 +25,7 @@ fn a_dry_run_and_a_forwarding_broker_reject_a_rewind_until_all_brokers_are_upgra
         .with_incarnation_id(Uuid::from_u128(900))
         .with_log_dirs(vec![Uuid::from_u128(901)])
         .with_listeners(vec![listener.with_port(source.proxy.address().port())])
-        .with_unknown_tagged_field(REGISTRATION_TAG, r#"{"message_max_bytes":1048588,"reads":4}"#.into());
+        .with_unknown_tagged_field(EXTRAS.tag, r#"{"message_max_bytes":1048588,"reads":4}"#.into());
     let response = Client::connect(target.controller_address(controller)).call(3, &earlier);
     assert_eq!(response.error_code, 0, "{response:?}");
     source.change(|log| (log.leader_epoch, log.batches[1]) = (1, ten(10, 1)));

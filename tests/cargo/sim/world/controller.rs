@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jackdaw_broker::replication::leader::{Answer, Proposal};
+use jackdaw_broker::partition::leader::{Answer, Proposal};
 use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
 use jackdaw_broker_core::controller::log_election::{LogElections, LogEnd, ReplicaState, Report, Settings};

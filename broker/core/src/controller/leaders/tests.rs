@@ -3,6 +3,7 @@
 use super::*;
 use crate::config::testing::config;
 use crate::controller::disks::NAMED_AT_ONCE;
+use crate::controller::disks::Offline;
 use crate::controller::election_defaults;
 use crate::controller::testing::{Cluster, DEFAULTS};
 

@@ -4,6 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use crate::TopicPartition;
 use crate::budget::Usage;
 use crate::group::classic::{ClassicGroup, StateName};
 use crate::group::commit::{Commit, CommitApi};
@@ -163,7 +164,7 @@ impl Membership {
         }
     }
 
-    pub(super) fn expired(&self, offsets: &Offsets, step: &Step) -> Vec<(Arc<str>, i32)> {
+    pub(super) fn expired(&self, offsets: &Offsets, step: &Step) -> Vec<TopicPartition> {
         let (now_ms, retention_ms) = (step.now_ms, step.config.offsets_retention_ms);
         match self {
             Membership::Classic(classic) => offsets.expired(classic, now_ms, retention_ms),

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::Shard;
+use crate::TopicPartition;
 use crate::group::classic::Committer;
 use crate::group::commit::{Commit, CommitOffset, offset_records};
 use crate::group::records::{Marks, OffsetValue, Record, RecordError};
@@ -141,7 +142,7 @@ impl Shard {
 
     /// The copies that go when the source no longer has them. `since_ms` returns [`MirroredOffset::since_ms`] for the topics
     /// of one mirror. A group with members or local commits has moved here, and keeps its offsets.
-    pub fn unused_copies(&self, group: &str, since_ms: &dyn Fn(&str) -> Option<i64>) -> Vec<(Arc<str>, i32)> {
+    pub fn unused_copies(&self, group: &str, since_ms: &dyn Fn(&str) -> Option<i64>) -> Vec<TopicPartition> {
         let is_idle = self.has_copies && !self.transactions.hold_any(group);
         let Some(present) = self.groups.get(group).filter(|it| is_idle && it.membership.is_empty()) else {
             return Vec::new();
@@ -152,7 +153,7 @@ impl Shard {
                 return Vec::new();
             }
             if since_ms(topic).is_some_and(|since_ms| value.commit_timestamp_ms >= since_ms) {
-                copies.push((topic.clone(), partition));
+                copies.push(TopicPartition::new(topic.clone(), partition));
             }
         }
         copies

@@ -311,7 +311,7 @@ fn offsets_of_topics_that_members_read_cannot_be_deleted() {
     world.commit("g", "read", 0, 1);
     world.commit("g", "old", 0, 1);
     world.consumer("g", "read");
-    let partitions = [("read".into(), 0), ("old".into(), 0), ("old".into(), 9)];
+    let partitions = [TopicPartition::new("read", 0), TopicPartition::new("old", 0), TopicPartition::new("old", 9)];
     let (verdicts, effects) = world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &partitions, step));
     assert_eq!(verdicts, Ok(vec![Err(GroupError::GroupSubscribedToTopic), Ok(()), Ok(())]));
     assert_eq!(effects.records, [tombstone("g", "old", 0)]);
@@ -322,10 +322,10 @@ fn offsets_of_topics_that_members_read_cannot_be_deleted() {
 fn offsets_of_a_group_at_work_that_is_no_consumer_group_cannot_be_deleted() {
     let mut world = World::new();
     world.join("g", Join { protocol_type: "connect".into(), ..consumer("t") });
-    let (verdicts, _) = world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("t".into(), 0)], step));
-    assert_eq!(verdicts, Err(GroupError::NonEmptyGroup));
     let (verdicts, _) =
-        world.step(|shard, step| shard.delete_partition_offsets(&"nobody".into(), &[] as &[TopicPartition], step));
+        world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[TopicPartition::new("t", 0)], step));
+    assert_eq!(verdicts, Err(GroupError::NonEmptyGroup));
+    let (verdicts, _) = world.step(|shard, step| shard.delete_partition_offsets(&"nobody".into(), &[], step));
     assert_eq!(verdicts, Err(GroupError::GroupIdNotFound));
 }
 
@@ -333,7 +333,10 @@ fn offsets_of_a_group_at_work_that_is_no_consumer_group_cannot_be_deleted() {
 fn what_is_said_of_a_group_that_is_gone_rests_on_its_last_record() {
     let mut world = World::new();
     world.commit("g", "t", 0, 1);
-    world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("t".into(), 0)], step)).0.unwrap();
+    world
+        .step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[TopicPartition::new("t", 0)], step))
+        .0
+        .unwrap();
     world.shard.written("g", 7);
     world.step(|shard, step| shard.leave(&"g".into(), &[], step));
     assert_eq!((world.states(), world.shard.depends_on("g")), (vec![], 7));
@@ -411,7 +414,8 @@ fn all_state_comes_back_from_the_records() {
     }
     world.consumer("g", "t");
     records.push(world.shard.groups["g"].membership.classic().unwrap().to_record());
-    let (_, effects) = world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("u".into(), 0)], step));
+    let (_, effects) =
+        world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[TopicPartition::new("u", 0)], step));
     records.extend(effects.records);
 
     let mut loaded = World::new();
@@ -478,7 +482,7 @@ fn an_offset_that_an_open_transaction_holds_does_not_expire_and_can_be_deleted()
     world.now_ms += 100 * DAY_MS;
     assert_eq!(world.expire(), []);
     let (verdicts, effects) =
-        world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[("t".into(), 0)], step));
+        world.step(|shard, step| shard.delete_partition_offsets(&"g".into(), &[TopicPartition::new("t", 0)], step));
     assert_eq!((verdicts, effects.records.len()), (Ok(vec![Ok(())]), 1));
     world.shard.end_transaction(1, true);
     assert_eq!(world.offset("g", "t", 0), None);

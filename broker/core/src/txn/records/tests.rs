@@ -29,7 +29,7 @@ fn every_record_that_kafka_wrote_is_written_by_us_byte_for_byte() {
         assert_eq!(kafka_records(release).count(), 21);
         for (record, value) in kafka_records(release) {
             let partitions = record.value.as_ref().map_or(&[][..], |value| &value.partitions);
-            if partitions.chunk_by(|a, b| a.0 == b.0).count() < 2 {
+            if partitions.chunk_by(|a, b| a.topic == b.topic).count() < 2 {
                 assert_eq!(record.value(), value, "{record:?}");
             } else {
                 // Kafka's topics are in no order.
@@ -47,7 +47,7 @@ fn value() -> TransactionValue {
         producer_epoch: 7,
         timeout_ms: 60_000,
         state: State::PrepareCommit,
-        partitions: vec![("a".into(), 0), ("a".into(), 300), ("b".into(), 1)],
+        partitions: vec![TopicPartition::new("a", 0), TopicPartition::new("a", 300), TopicPartition::new("b", 1)],
         updated_ms: 2_000,
         started_ms: 1_000,
         client_version: TxnVersion::V2,

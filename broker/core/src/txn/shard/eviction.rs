@@ -58,8 +58,8 @@ impl Entry {
 
 /// The estimated memory of an id.
 pub(super) fn usage(id: &str, transaction: &Transaction) -> Usage {
-    let topics = transaction.value.partitions.chunk_by(|a, b| a.0 == b.0);
-    let active = topics.map(|topic| topic[0].0.len() + topic.len() * PARTITION_BYTES).sum();
+    let topics = transaction.value.partitions.chunk_by(|a, b| a.topic == b.topic);
+    let active = topics.map(|topic| topic[0].topic.len() + topic.len() * PARTITION_BYTES).sum();
     Usage { stored: stored_bytes(id), active }
 }
 

@@ -389,7 +389,7 @@ fn a_transaction_that_does_not_fit_into_one_record_is_rejected() {
     let mut world = World::new(TxnVersion::V2);
     let producer = world.init(None).unwrap();
     let topic: Arc<str> = "t".into();
-    let all: Partitions = (0..300_000).map(|index| (topic.clone(), index)).collect();
+    let all: Partitions = (0..300_000).map(|index| TopicPartition::new(topic.clone(), index)).collect();
     let id = world.id.clone();
     let refused =
         world.step(|shard, step| shard.add_partitions_to_txn(&id, producer.0, producer.1, &all, TxnVersion::V2, step));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
 use jackdaw_broker_core::group::classic::Committer;
@@ -80,7 +81,7 @@ async fn without_replicas_the_next_coordinator_tells_offsets_though_another_grou
     tokio::task::block_in_place(|| next.load());
     // OffsetFetch gets this sign from the controller first.
     here.topics.view().heard(here.clock.monotonic() + Duration::from_secs(3600));
-    let fetched = |group: &str| next.fetch(&GroupId::from(group), &[("t".into(), 0)], true);
+    let fetched = |group: &str| next.fetch_offsets(&GroupId::from(group), &[TopicPartition::new("t", 0)], true);
     let told = fetched("committed").wait().await.unwrap();
     assert!(matches!(&told[..], [FetchedOffset::Committed(value)] if value.offset == 7), "{told:?}");
     assert_eq!(fetched("committing").wait().await, Err(GroupError::LoadInProgress), "it may be lost yet");

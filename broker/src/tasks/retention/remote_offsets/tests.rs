@@ -44,22 +44,25 @@ async fn retention_knows_what_groups_have_read_that_another_broker_coordinates()
     register(&leader, 11, coordinator.port());
     // One that does not answer keeps nobody from asking the others.
     register(&leader, 12, 1);
-    let first = |count: usize| (0..count as i32).map(|index| ("orders".into(), index)).collect::<Partitions>();
+    let first =
+        |count: usize| (0..count as i32).map(|index| TopicPartition::new("orders", index)).collect::<Partitions>();
     let (few, many) = (first(3), first(NAMED_PARTITIONS_MAX + 1));
     assert_eq!(named_topics(&few).unwrap()[0].partition_indexes.len(), 3);
     assert!(named_topics(&many).is_none());
     let (found, among_all) = (committed(leader.broker(), &few).await, committed(leader.broker(), &many).await);
-    assert_eq!((found.len(), among_all.len(), among_all[&("orders".into(), 2)].len()), (1, 1, 2));
+    assert_eq!((found.len(), among_all.len(), among_all[&TopicPartition::new("orders", 2)].len()), (1, 1, 2));
     let shared = leader.broker().channel.broker(&leader.broker().topics.image(), 11).unwrap();
     assert!(!shared.is_connected(), "the lookups use a connection of their own");
-    let mut offsets: Vec<_> =
-        found[&("orders".into(), 2)].iter().map(|it| (it.group.to_string(), it.offset, it.is_active)).collect();
+    let mut offsets: Vec<_> = found[&TopicPartition::new("orders", 2)]
+        .iter()
+        .map(|it| (it.group.to_string(), it.offset, it.is_active))
+        .collect();
     offsets.sort();
     assert_eq!(offsets, [("audit".to_owned(), 3, false), ("billing".to_owned(), 7, false)]);
     // This broker's own knowledge is newer.
     let own = CommittedOffset { group: "billing".into(), offset: 9, is_active: true };
-    let mut known = CommittedOffsets::from([(("orders".into(), 2), vec![own.clone()])]);
+    let mut known = CommittedOffsets::from([(TopicPartition::new("orders", 2), vec![own.clone()])]);
     add(&mut known, found);
-    let known = &known[&("orders".into(), 2)];
+    let known = &known[&TopicPartition::new("orders", 2)];
     assert_eq!((known.len(), known.contains(&own)), (2, true));
 }
