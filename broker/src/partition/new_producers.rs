@@ -12,7 +12,7 @@ use jackdaw_broker_core::budget::Largest;
 use jackdaw_security::Principal;
 use parking_lot::Mutex;
 
-/// A new producer's batch that may have a predecessor gets a retriable error once. A broker remembers at least this many of these
+/// A batch that may have a predecessor gets a retriable error once. A broker remembers at least this many of these
 /// postponed batches, to accept their retries.
 const POSTPONED_BATCHES: usize = 1 << 16;
 

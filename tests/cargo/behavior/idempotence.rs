@@ -3,15 +3,16 @@
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::describe_producers_request::TopicRequest;
 use jackdaw_test_support::messages::{DescribeProducersRequest, InitProducerIdRequest, ProduceRequest};
-use jackdaw_test_support::producer::{Producer, Protocol};
+use jackdaw_test_support::producer::{Producer, Protocol, insist};
 use jackdaw_test_support::requests::{self, produce_bytes, producer_id, texts, topic};
-use jackdaw_test_support::{Broker, Client, Options, transactions, wire};
+use jackdaw_test_support::{Broker, Client, Cluster, Options, transactions, wire};
 
 use crate::retention::until;
 use crate::{client, unique, with_topic};
 
 const OUT_OF_ORDER: i16 = 45;
 const INVALID_EPOCH: i16 = 47;
+const CORRUPT_MESSAGE: i16 = 2;
 const UNKNOWN_TOPIC: i16 = 3;
 const MESSAGE_TOO_LARGE: i16 = 10;
 /// NOT_ENOUGH_REPLICAS
@@ -175,6 +176,36 @@ fn pipelined_batches_wait_for_one_that_is_split_and_not_for_one_that_is_dropped(
     assert_eq!([0, 1, 2, 3].map(|sequence| send(&mut client, &name, (900_002, 0), sequence, 1).0), [0; 4]);
     assert_eq!([2, 3].map(|sequence| send(&mut client, &name, (900_003, 0), sequence, 1).0), [0; 2], "it gave up");
     assert_eq!(send(&mut client, &name, (900_004, 0), 70, 1).0, 0, "nothing of this producer was rejected");
+}
+
+#[test]
+fn a_batch_after_a_rejected_one_is_out_of_order_only_when_it_is_retried_as_the_oldest() {
+    let (mut client, name) = with_topic("after-rejected");
+    let me = producer_id(&mut client);
+    let corrupt = |client: &mut Client, sequence| {
+        let mut bytes = Batch::of(["x"]).producer(me.0, me.1, sequence).bytes().to_vec();
+        *bytes.last_mut().unwrap() ^= 1;
+        assert_eq!(produce_bytes(client, &name, 0, bytes.into()).error_code, CORRUPT_MESSAGE);
+    };
+    assert_eq!(send(&mut client, &name, me, 0, 1).0, 0);
+    corrupt(&mut client, 1);
+    let errors = [2, 3, 1, 2, 3].map(|sequence| send(&mut client, &name, me, sequence, 1).0);
+    assert_eq!(errors, [POSTPONED, POSTPONED, 0, 0, 0]);
+    corrupt(&mut client, 4);
+    let errors = [5, 6, 5, 6].map(|sequence| send(&mut client, &name, me, sequence, 1).0);
+    assert_eq!(errors, [POSTPONED, POSTPONED, OUT_OF_ORDER, OUT_OF_ORDER], "batch 4 is never retried");
+    assert_eq!(texts(&mut client, &name, 0), ["0", "1", "2", "3"]);
+}
+
+#[test]
+fn a_batch_whose_predecessor_may_have_gone_to_another_broker_is_postponed_once() {
+    let cluster = Cluster::start(3);
+    cluster.create_topic("elsewhere", 1, 1, &[("min.insync.replicas", "1")]);
+    let mut client = cluster.client(cluster.leader("elsewhere", 0));
+    let mut error = |sequence| send(&mut client, "elsewhere", (7, 0), sequence, 1).0;
+    assert_eq!(insist(|| error(0), |code| *code), 0);
+    assert_eq!([2, 1, 2].map(&mut error), [POSTPONED, 0, 0]);
+    assert_eq!([4, 4].map(&mut error), [POSTPONED, OUT_OF_ORDER]);
 }
 
 #[test]

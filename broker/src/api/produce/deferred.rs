@@ -141,10 +141,11 @@ impl ProduceRun {
                 None => partition.in_append_queue(records, append).await,
             };
             drop((batches, gate));
-            self.settle_together(broker, &due, epoch, &mut results);
+            // The expired batches are recorded first, because the error of a later batch depends on them.
             for (_, item) in expired {
                 self.settle(item, Err(ResponseError::RequestTimedOut.into()));
             }
+            self.settle_together(broker, &due, epoch, &mut results);
         }
     }
 

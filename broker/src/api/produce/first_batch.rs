@@ -1,10 +1,14 @@
-//! Keeps a producer's batches in order where the log does not know the producer, and so cannot check its sequence numbers.
+//! Postpones a producer's batch, with a retriable error, while its predecessor may await a retry.
 //!
-//! If such a batch were accepted while its predecessor awaits a retry, that retry would be permanently out of order, and
-//! librdkafka would report it as delivered. But a producer may also continue at any sequence number: its state has expired, its
-//! topic was recreated, or it has moved from another cluster. The two cases differ in one way: clients retry their oldest batch
-//! first. So a batch that may have a predecessor is *postponed* with a retriable error, and accepted when its client retries it
-//! as the oldest. A batch may have a predecessor if
+//! A log that does not know the producer cannot check its sequence numbers. If it accepted such a batch, the predecessor's retry
+//! would be permanently out of order, and librdkafka would report it as delivered. A log that knows the producer detects the gap,
+//! but after OUT_OF_ORDER_SEQUENCE_NUMBER librdkafka bumps its epoch and resends the unacknowledged batches of all partitions,
+//! which duplicates those that are already stored.
+//!
+//! The predecessor may also never come: records were lost, or the producer continues at any sequence number because its state has
+//! expired, its topic was recreated, or it has moved from another cluster. The cases differ in one way: clients retry their oldest
+//! batch first. So a batch that may have a predecessor is *postponed*. When its client retries it as the oldest, it is accepted if
+//! the producer is unknown, and out of order otherwise. A batch may have a predecessor if
 //!
 //! - its connection's last rejected batch of that producer and partition has a lower sequence number; or
 //! - its sequence number is not 0, and the predecessor may have gone elsewhere: the log was never written, or the cluster has
@@ -251,20 +255,16 @@ impl Rejections {
     ) -> Failure {
         let batch @ Sequenced { producer_id, sequence, .. } = Sequenced::of(header);
         let &AppendError::OutOfOrderSequence { last_sequence, .. } = error else { return errors::append(error) };
-        // The log itself keeps the first batches of a transaction in order, but its out-of-order error would make librdkafka
-        // abort the transaction.
-        let is_postponed = last_sequence == POSTPONED
-            || (last_sequence == -1 && self.follows_rejected(partition, batch) == Some(true));
-        let reason = if is_postponed {
-            broker.new_producers.postponed.lock().insert(batch.id(partition), ());
-            format!(
-                "the partition has no state for producer {producer_id}, and a batch before sequence {sequence} may be \
-                 missing: retry, beginning with the oldest unacknowledged batch"
-            )
-        } else if last_sequence == NO_MEMORY {
+        let reason = if last_sequence == NO_MEMORY {
             format!(
                 "the broker has no memory for new producer {producer_id}: retry, reuse producers, or raise \
                  producer.state.max.bytes"
+            )
+        } else if last_sequence == POSTPONED || self.may_overtake(broker, partition, batch) {
+            broker.new_producers.postponed.lock().insert(batch.id(partition), ());
+            format!(
+                "a batch of producer {producer_id} before sequence {sequence} may be missing: retry, beginning with the \
+                 oldest unacknowledged batch"
             )
         } else {
             return errors::append(error);

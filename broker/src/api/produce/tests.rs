@@ -124,7 +124,8 @@ async fn a_queued_batch_times_out_without_an_append_and_is_not_overtaken() {
     let unknown = append_late(&test, &[(ALL, 1, 7, 0), (ALL, 60_000, 7, 1)]).await;
     assert_eq!(unknown, [timed_out.code(), ResponseError::NotEnoughReplicas.code()]);
     assert_eq!(append_late(&test, &[(ALL, 60_000, 7, 0), (ALL, 60_000, 7, 1)]).await, [0, 0]);
-    assert_eq!(append_late(&test, &[(ALL, 1, 7, 2)]).await, [timed_out.code()]);
+    let known = append_late(&test, &[(ALL, 1, 7, 2), (ALL, 60_000, 7, 3)]).await;
+    assert_eq!(known, [timed_out.code(), ResponseError::NotEnoughReplicas.code()]);
     assert_eq!(append_late(&test, &[(ALL, 60_000, 7, 3)]).await, [out_of_order.code()]);
     assert_eq!(test.broker().topics.find("t", 0).unwrap().log().log_end_offset(), 5);
 }
