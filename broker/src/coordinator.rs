@@ -3,8 +3,8 @@
 //!
 //! Reading order: `machine` (the interface of a state machine), `shards` (its partitions, their locks, the timer task),
 //! `load` (replays a partition), `batches` (records to batches), `timers` (deadlines); then `groups` with `committed`
-//! (committed offsets) and `summaries` (for the metrics), `transactions` and `share/coordinator.rs`; `topic` (creates the internal topics), `placement` (the partition of a group
-//! or transactional id), `limit_warning` (logs rejections at a limit).
+//! (committed offsets) and `summaries` (for the metrics), `transactions` and `share/coordinator.rs`;
+//! `topic` (creates the internal topics), `limit_warning` (logs rejections at a limit).
 //!
 //! # Groups and transactions
 //!
@@ -58,7 +58,6 @@ pub(crate) mod limit_warning;
 pub(crate) mod load;
 pub(crate) mod machine;
 pub(crate) mod outcome;
-mod placement;
 pub(crate) mod shards;
 pub(crate) mod summaries;
 mod timers;
@@ -73,6 +72,5 @@ pub use committed::{CommittedOffset, CommittedOffsets, FetchedOffsets};
 pub(crate) use groups::NO_PRINCIPAL;
 pub use groups::{Groups, TransactionalError, TransactionalProducer, Verdicts};
 pub use outcome::Outcome;
-pub use placement::partition_for;
 pub use topic::{coordinators_topic, offsets_topic};
 pub use transactions::{NotAdded, Transactions, missing};

@@ -18,7 +18,7 @@
 //! 10. [`crc`]: the batch checksum. [`log_facts`]: the log statistics that Jackdaw's tools can request.
 //!     [`misuse`]: the kinds of client misuse that a node reports. [`mirror_state`], [`pattern`]: the states and the
 //!     name patterns of mirrors. `backoff` (internal): the pauses between retries. `otlp` (internal): client telemetry.
-//!     `address` (internal): `HOST:PORT`.
+//!     `address` (internal): `HOST:PORT`. [`placement`]: the coordinator partition of a group or transactional id.
 //!
 //! Request handling is in `jackdaw-broker`, and record storage in `jackdaw-storage`.
 
@@ -41,6 +41,7 @@ pub mod mirror_state;
 pub mod misuse;
 pub mod otlp;
 pub mod pattern;
+pub mod placement;
 pub mod produce;
 pub mod records;
 pub mod splice;

@@ -5,12 +5,12 @@ use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::txn::TxnVersion;
 use jackdaw_protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+use jackdaw_protocol::placement::partition_for;
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::shared::group::{ensure_open, reply};
 use super::shared::txn::{owned, refusal};
 use super::{Context, Handler, Reply, errors};
-use crate::coordinator::partition_for;
 
 const FENCED_SINCE: i16 = 2;
 

@@ -8,6 +8,7 @@ use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use jackdaw_protocol::messages::find_coordinator_response::Coordinator;
 use jackdaw_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse, ResponseError, StrBytes};
+use jackdaw_protocol::placement::partition_for;
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
@@ -15,7 +16,6 @@ use super::shared::group::ensure_topic;
 use super::shared::topology::{Brokers, Node};
 use super::shared::txn;
 use super::{Context, Handler, Reply};
-use crate::coordinator::partition_for;
 use crate::share;
 use crate::share::coordinator::{coordinator_key, parse_coordinator_key};
 

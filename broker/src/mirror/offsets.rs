@@ -19,6 +19,7 @@ use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::rewinds;
 use jackdaw_protocol::messages::ResponseError;
+use jackdaw_protocol::placement::partition_for;
 use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
 use uuid::Uuid;
@@ -27,7 +28,6 @@ use super::source::{Isolation, Source, SourceError, SourceGroup, SourceMetadata,
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::control_plane::auto_create;
-use crate::coordinator::partition_for;
 use crate::mirror::status::{CopyRequest, MAX_SKIPPED};
 use crate::replication::leader_offsets::{ByPartition, Leaders};
 use crate::spawn;

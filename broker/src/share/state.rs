@@ -46,10 +46,10 @@ use jackdaw_broker_core::share::coordinator::{Command, State};
 use jackdaw_broker_core::share::history::EpochHistory;
 use jackdaw_broker_core::share::state::{ShareKey, StateError, StateWrite, StoredState};
 use jackdaw_protocol::backoff::Backoff;
+use jackdaw_protocol::placement::partition_for;
 
 use crate::broker::Broker;
 use crate::control_plane::auto_create;
-use crate::coordinator::partition_for;
 use crate::share::calls::WithHistory;
 use crate::share::coordinator::coordinator_key;
 use crate::spawn;

@@ -22,10 +22,10 @@ use jackdaw_protocol::messages::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, ProducerId, ResponseError, StrBytes, TopicName,
     TransactionalId,
 };
+use jackdaw_protocol::placement::partition_for;
 use tokio::sync::oneshot;
 
 use crate::broker::Broker;
-use crate::coordinator::partition_for;
 use crate::coordinator::verification_state::{Question, Verdicts, Waiting};
 use crate::errors;
 use crate::spawn;

@@ -10,11 +10,11 @@ use bytes::BytesMut;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::messages::{Decodable, Request, ResponseError};
+use jackdaw_protocol::placement::partition_for;
 
 use super::local_dispatch;
 use crate::api::Context;
 use crate::broker::Broker;
-use crate::coordinator::partition_for;
 
 /// The first version that clients send to the coordinator.
 const COORDINATED_SINCE: i16 = 1;

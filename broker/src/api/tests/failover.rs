@@ -24,9 +24,10 @@ use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestParti
 use jackdaw_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use jackdaw_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use jackdaw_protocol::messages::*;
+use jackdaw_protocol::placement::partition_for;
 use uuid::Uuid;
 
-use crate::coordinator::{Groups, Outcome, Transactions, offsets_topic, partition_for};
+use crate::coordinator::{Groups, Outcome, Transactions, offsets_topic};
 use crate::errors;
 use crate::testing::{TestBroker, topic};
 use crate::topics::Registry;

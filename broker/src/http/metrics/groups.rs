@@ -2,10 +2,10 @@
 
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_protocol::placement::partition_for;
 
 use super::lag::{GroupLag, Lag, PartitionLag};
 use crate::broker::Broker;
-use crate::coordinator::partition_for;
 use crate::metrics::scrape::{Scrape, Value};
 
 const MEMBERS: &str = "kafka_consumergroup_members";

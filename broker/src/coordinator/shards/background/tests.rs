@@ -4,10 +4,10 @@ use jackdaw_broker_core::group::classic::Committer;
 use jackdaw_broker_core::group::shard::{Commit, CommitOffset};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_protocol::placement::partition_for;
 use jackdaw_storage::Operation;
 use uuid::Uuid;
 
-use crate::coordinator::placement::partition_for;
 use crate::testing::{TestBroker, until};
 
 /// A group whose offsets are in that one of two partitions.
