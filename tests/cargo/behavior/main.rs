@@ -26,6 +26,7 @@ mod retention;
 mod size_rule;
 mod start;
 mod transactions;
+mod txn_abort;
 mod undelete_format;
 mod upgrade;
 

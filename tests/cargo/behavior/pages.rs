@@ -76,7 +76,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ("jackdaw chaos check HISTORY", "jackdaw chaos check history.jsonl", "has a word to fill in"),
     ("jackdaw log verify DIR", "jackdaw log verify jackdaw-data", "the same"),
     ("jackdaw txn describe ID", "", "takes a transaction that is open: tests/cargo/kafka/commands.rs has one"),
-    ("jackdaw txn abort", "", "the same"),
+    ("jackdaw txn abort", "", "takes a transaction that is open: tests/cargo/behavior/txn_abort.rs has one"),
     (
         "jackdaw bench produce --bytes 1073741824",
         "jackdaw bench produce --batch-size 65536 --record-size 1000 --connections 4 --depth 4 --codec lz4 --records 1000",

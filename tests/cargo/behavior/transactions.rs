@@ -239,6 +239,8 @@ fn stuck_in_abort(client: &mut Client, id: &str) -> Producer {
         .with_producer_id(producer.identity.0.into())
         .with_producer_epoch(producer.identity.1)
         .with_coordinator_epoch(1_000)
+        // An abort marker would abort the live transaction.
+        .with_transaction_result(true)
         .with_topics(vec![fenced]);
     client.call(1, &WriteTxnMarkersRequest::default().with_markers(vec![marker]));
     assert_eq!(producer.end(client, false), 0);

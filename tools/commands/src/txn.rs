@@ -1,5 +1,6 @@
 //! `jackdaw txn`: transactions that are open, and those that nobody ends any more.
 
+mod abort;
 mod open;
 
 use std::collections::BTreeMap;
@@ -53,8 +54,8 @@ enum TxnCommand {
     Producers(open::ProducersArgs),
     /// Find hanging transactions, which no coordinator will complete and which block read_committed consumers
     FindHanging(open::FindHangingArgs),
-    /// Abort a hanging transaction
-    Abort(open::AbortArgs),
+    /// Abort an open transaction in all its partitions, and fence its transactional id if a coordinator knows it
+    Abort(abort::AbortArgs),
 }
 
 /// Runs a `txn` command.
@@ -69,9 +70,9 @@ async fn execute(args: TxnArgs) -> Result<(), CliError> {
         TxnCommand::Describe { ids } => describe(&client, ids, args.output).await,
         TxnCommand::Producers(producers) => open::producers(&client, producers, args.output).await,
         TxnCommand::FindHanging(find) => open::find_hanging(&client, find, args.output).await,
-        TxnCommand::Abort(abort) => {
+        TxnCommand::Abort(transaction) => {
             let mut report = Report::new(args.output);
-            let result = open::abort(&client, abort, &mut report).await;
+            let result = abort::run(&client, transaction, &mut report).await;
             report.end(result)
         }
     }

@@ -1,15 +1,13 @@
-//! Producers as partitions remember them: whose transaction is open there, which of these no coordinator will end, and how one is
-//! ended by hand.
+//! `jackdaw txn producers` and `find-hanging`: the producer state of partitions, and the open transactions in it that no
+//! coordinator will complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
-use jackdaw_client::{Client, ClientError, Topic, escape, human, pattern, topic_name};
+use jackdaw_client::{Client, ClientError, Topic, human, pattern, topic_name};
 use jackdaw_protocol::messages::describe_producers_request::TopicRequest;
-use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use jackdaw_protocol::messages::{DescribeProducersRequest, ProducerId, ResponseError, WriteTxnMarkersRequest};
+use jackdaw_protocol::messages::{DescribeProducersRequest, ProducerId, ResponseError};
 use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
-use jackdaw_terminal::report::Report;
 use serde::Serialize;
 
 use crate::position;
@@ -36,41 +34,24 @@ pub(super) struct FindHangingArgs {
     older_than: i64,
 }
 
-#[derive(Debug, Args)]
-pub(super) struct AbortArgs {
-    #[arg(value_name = "TOPIC")]
-    name: String,
-    #[arg(value_name = "PARTITION")]
-    partition: i32,
-    /// First offset of the transaction, as shown by `txn find-hanging`
-    #[arg(long, value_name = "OFFSET")]
-    start_offset: i64,
-    /// Do not ask for confirmation
-    #[arg(short, long)]
-    yes: bool,
-    /// Only show what would be done
-    #[arg(long)]
-    dry_run: bool,
-}
-
 /// A producer as the leader of a partition remembers it.
 #[derive(Debug, Clone, Serialize)]
-struct Producer {
+pub(super) struct Producer {
     topic: String,
     partition: i32,
-    producer_id: i64,
-    producer_epoch: i32,
+    pub(super) producer_id: i64,
+    pub(super) producer_epoch: i32,
     /// Of the coordinator that ended its last transaction here.
-    coordinator_epoch: i32,
+    pub(super) coordinator_epoch: i32,
     last_sequence: i32,
     /// Ms since 1970.
     last_timestamp: i64,
     /// Where its open transaction begins.
-    start_offset: Option<i64>,
+    pub(super) start_offset: Option<i64>,
 }
 
 /// The producers of these partitions; partitions that a broker does not describe are counted.
-async fn remembered(
+pub(super) async fn remembered(
     client: &Client,
     wanted: &[(&Topic, Vec<i32>)],
     tally: &mut Tally,
@@ -242,55 +223,4 @@ async fn expected(
         }
     }
     Ok(expected)
-}
-
-pub(super) async fn abort(client: &Client, args: &AbortArgs, report: &mut Report) -> Result<(), CliError> {
-    let topic = client.topic(&args.name).await?;
-    let leader = topic.leader(args.partition)?;
-    let what = format!("{}[{}]", args.name, args.partition);
-    let found = remembered(client, &[(&topic, vec![args.partition])], report.tally()).await?;
-    let Some(producer) = found.into_iter().find(|it| it.start_offset == Some(args.start_offset)) else {
-        return Err(CliError::Failed(format!(
-            "{what}: no open transaction starts at offset {}; `jackdaw txn producers {}` shows the open ones",
-            args.start_offset,
-            escape::last_argument(&args.name)
-        )));
-    };
-    let line = |verb: &str| {
-        format!("{verb} the transaction of producer {} at offset {} of {what}", producer.producer_id, args.start_offset)
-    };
-    #[derive(Serialize)]
-    struct Aborted<'a> {
-        #[serde(flatten)]
-        producer: &'a Producer,
-        result: &'static str,
-    }
-    if args.dry_run {
-        return report.done(line("would abort"), Aborted { producer: &producer, result: "would abort" });
-    }
-    if !args.yes
-        && !output::confirmed(&format!(
-            "{}? read_committed consumers will never see its records [y/N] ",
-            line("Abort")
-        ))?
-    {
-        return Err(CliError::Failed("nothing was changed".to_owned()));
-    }
-    let marker = WritableTxnMarker::default()
-        .with_producer_id(ProducerId(producer.producer_id))
-        .with_producer_epoch(i16::try_from(producer.producer_epoch).unwrap_or(i16::MAX))
-        .with_transaction_result(false)
-        // None has ended a transaction of this producer here: 0 is older than any.
-        .with_coordinator_epoch(producer.coordinator_epoch.max(0))
-        .with_topics(vec![
-            WritableTxnMarkerTopic::default()
-                .with_name(topic_name(&args.name))
-                .with_partition_indexes(vec![args.partition]),
-        ]);
-    let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
-    let answer = client.broker(leader).await?.send(&request).await?;
-    let results = answer.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
-    let code = results.map(|partition| partition.error_code).next().unwrap_or(ResponseError::UnknownServerError.code());
-    ClientError::check(&what, code, None)?;
-    report.done(line("aborted"), Aborted { producer: &producer, result: "aborted" })
 }
