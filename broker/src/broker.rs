@@ -107,7 +107,7 @@ pub struct Broker {
     pub(crate) share_leader: ShareLeader,
     /// None if `remote.log.storage.url` is not set.
     pub(crate) bucket_reader: Option<BucketReader>,
-    /// None in that case too, and in a restore drill.
+    /// Dereferences to `None` if `remote.log.storage.url` is not set, and during a restore drill.
     pub(crate) tiering: TieringGate,
     pub(crate) ports: ArcSwap<Vec<(Arc<str>, u16)>>,
 }

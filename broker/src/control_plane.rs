@@ -29,9 +29,9 @@
 //!   then adds the others (`control_plane/growth.rs`, which also grows the internal topics).
 //! - **Recovery** from a lost majority is offline (`broker/quorum/src/recovery.rs`, `broker/core/src/controller/recovery.rs`).
 //!   It starts a new generation of the quorum; every request carries the generation, and nodes of an earlier one exit.
-//! - **Liveness** (`broker/core/src/controller/liveness.rs`): a broker whose connection closes and whose listener
-//!   refuses connections is fenced at once. So is a broker without a heartbeat for `broker.session.timeout.ms`, by the
-//!   monotonic clock. `broker.unresponsive.timeout.ms` is enough if it responds neither to its followers nor to the controller.
+//! - **Liveness** (`broker/core/src/controller/liveness.rs`): a broker whose connection closes and that refuses a
+//!   connect probe is fenced at once. So is a broker without a heartbeat for `broker.session.timeout.ms`, by the monotonic
+//!   clock. `broker.unresponsive.timeout.ms` is enough if it responds neither to its followers nor to a request probe.
 //! - **Requests that only the controller decides** are forwarded unchanged, in an Envelope (`broker/src/api.rs` marks
 //!   the rows). If that controller steps down without having applied the request, it goes to the next one.
 

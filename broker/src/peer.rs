@@ -35,40 +35,42 @@ use crate::net::tls::{Dial, Failure};
 use connection::{Link, Progress};
 pub(crate) use identity::NodeIdentity;
 
-/// The kernel takes only this much of a request ahead of the link, so that the writes show its progress.
+/// The kernel buffers at most this many unsent bytes of a request, so that completed writes reflect the progress on the
+/// network.
 const UNSENT_BYTES: u32 = 32 << 10;
 
-/// How a node calls another one.
+/// The settings of the connections to another node.
 #[derive(Clone, Debug)]
 pub struct PeerConfig {
-    /// What the requests' headers name: `broker-1`, say.
+    /// The client id in the request headers, such as `broker-1`.
     pub client_id: String,
-    /// How long a connection may take to be made.
+    /// The timeout of each step that establishes a connection: TCP, TLS, SASL and the identity check.
     pub connect_timeout: Duration,
-    /// A connection on which nothing comes for so long, although an answer is due, is given up. More than the longest
-    /// poll asked for.
+    /// The connection is closed if no byte arrives for this long while a response is due. It must exceed the longest
+    /// long poll.
     pub request_timeout: Duration,
-    /// Bytes that are sent, and not received there for so long, end the connection.
+    /// The kernel closes the connection if sent bytes stay unacknowledged for this long (`TCP_USER_TIMEOUT`).
     pub unheard: Duration,
-    /// The longest answer taken.
+    /// The size limit of a response.
     pub max_answer_bytes: usize,
-    /// Requests that may wait for their answers, or to be sent.
+    /// The most requests that may be queued or waiting for their responses.
     pub max_in_flight: usize,
-    /// The pause after a connection that was refused, or ended without an answer; doubled each time.
+    /// The pause before a reconnect, after a connection that failed or that closed without any response. It doubles
+    /// with each failure.
     pub backoff: Duration,
-    /// The longest such pause.
+    /// The upper limit of the reconnect backoff.
     pub max_backoff: Duration,
-    /// How this node logs in there; none where nobody has to.
+    /// This node's SASL credentials; `None` if the listener needs no authentication.
     pub login: Option<NodeLogin>,
-    /// How the listener is dialled if it has TLS.
+    /// The TLS client settings; `None` if the listener has no TLS.
     pub tls: Option<Arc<Dial>>,
 }
 
 impl PeerConfig {
-    /// The usual bounds, for a node that calls itself so.
+    /// Returns the default timeouts and limits, without TLS or SASL.
     pub fn new(client_id: impl Into<String>) -> PeerConfig {
         let mut client_id = client_id.into();
-        // A header has two bytes for its length.
+        // The client id is truncated, so that its length always fits the two-byte field of the request header.
         client_id.truncate((0..=255).rev().find(|at| client_id.is_char_boundary(*at)).unwrap_or(0));
         PeerConfig {
             client_id,
@@ -85,118 +87,118 @@ impl PeerConfig {
     }
 }
 
-/// Why a call has no answer.
+/// Why a request to another node failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
-    /// Nobody listens there: the process is gone, or not up yet.
+    /// The connection was refused: the node's process has exited, or is not listening yet.
     #[error("{address} refuses connections: no process is listening")]
     Refused {
-        /// `host:port`.
+        /// The peer's `host:port`.
         address: String,
     },
-    /// There is no way there.
+    /// The host cannot be resolved or reached, or its name resolves to another node.
     #[error("{address} cannot be reached: {reason}")]
     Unreachable {
-        /// `host:port`.
+        /// The peer's `host:port`.
         address: String,
-        /// The system's reason.
+        /// A description of the failure, usually from the operating system.
         reason: String,
     },
-    /// No answer in time. The request may have taken effect.
+    /// No response arrived in time. The request may have taken effect.
     #[error("{address} did not respond within {after:?}")]
     TimedOut {
-        /// `host:port`.
+        /// The peer's `host:port`.
         address: String,
-        /// How long was waited.
+        /// The timeout that expired.
         after: Duration,
     },
-    /// The connection ended before the answer came. The request may have taken effect.
+    /// The connection closed before the response arrived. The request may have taken effect.
     #[error("the connection to {address} ended: {reason}")]
     Closed {
-        /// `host:port`.
+        /// The peer's `host:port`.
         address: String,
-        /// Why.
+        /// Why the connection closed.
         reason: String,
     },
-    /// The other side does not let this node in.
+    /// This node's SASL authentication with the peer failed.
     #[error("authentication with {address} failed: {reason}")]
     NoEntry {
-        /// `host:port`.
+        /// The peer's `host:port`.
         address: String,
-        /// Why.
+        /// The error message of the SASL exchange.
         reason: String,
     },
-    /// One side does not take the other's certificate, or does not speak TLS.
+    /// The TLS handshake failed: one side rejects the other's certificate, or does not use TLS.
     #[error("TLS handshake with {address} failed: {reason}")]
     Insecure {
-        /// `host:port`.
+        /// The peer's `host:port`.
         address: String,
-        /// What is wrong, and what to do about it.
+        /// A description of the failure and its fix.
         reason: String,
     },
-    /// The other side does not speak Kafka's protocol, or not this version of it.
+    /// The response is not valid in Kafka's protocol, or in the requested version.
     #[error("cannot parse the response from {address}: {reason}")]
     Malformed {
-        /// `host:port`.
+        /// The peer's `host:port`.
         address: String,
-        /// What is wrong.
+        /// The decoder's error message.
         reason: String,
     },
-    /// The request was not sent: it has no form in this version.
+    /// The request was not sent, because it cannot be encoded in this version.
     #[error("cannot encode the request in version {version} of API {key}: {reason}")]
     Request {
-        /// API key.
+        /// The request's API key.
         key: i16,
-        /// The version asked for.
+        /// The requested API version.
         version: i16,
-        /// What is wrong.
+        /// The encoder's error message.
         reason: String,
     },
 }
 
 impl PeerError {
-    /// Whether nobody is there, for sure and now: the process that listened has ended.
+    /// Whether the connection was refused, which proves that no process is listening at the address now.
     pub fn is_refused(&self) -> bool {
         matches!(self, PeerError::Refused { .. })
     }
 }
 
-/// Another node's listener. Dropping it ends its connection.
+/// The client for one listener of another node. Dropping it closes its connection.
 pub struct Peer {
     door: Arc<Door>,
     link: parking_lot::Mutex<Option<Arc<Link>>>,
-    /// Held while a connection is waited for.
+    /// Held by the caller that is waiting for a new connection.
     dialing: Mutex<Dialing>,
 }
 
-/// Where a listener is, and how it is called.
+/// Opens connections to one listener: it has the address, the settings, and the expected identity.
 struct Door {
     host: String,
     port: u16,
     config: PeerConfig,
     expected: Option<NodeIdentity>,
-    /// Of all its connections.
+    /// The progress counter that all connections to this listener share.
     progress: Progress,
 }
 
 #[derive(Default)]
 struct Dialing {
-    /// The connection that is being made. It does not end with the call that it was begun for: with TLS and a login, a
-    /// node that is far away takes longer to be reached than many a call may take.
+    /// The connection attempt in flight. It outlives the call that started it, because with TLS and SASL, connecting to
+    /// a distant node can take longer than a call's deadline.
     under_way: JoinSet<Result<Arc<Link>, PeerError>>,
-    /// Connections in a row that brought nothing.
+    /// The number of consecutive connections that failed, or closed without any response.
     failures: u32,
-    /// Why the last one failed, and until when no other is tried.
+    /// The error of the last failed connection, and the earliest time of the next attempt.
     resting: Option<(PeerError, Instant)>,
 }
 
 impl Peer {
-    /// Knows an address; the connection is made by the first call.
+    /// Creates the client without connecting. The first call opens the connection.
     pub fn new(host: impl Into<String>, port: u16, config: PeerConfig) -> Peer {
         Peer::expecting(None, host, port, config)
     }
 
-    /// A peer that rejects a connection if its host name has led to another node than the `expected` one.
+    /// Like [`Peer::new`], but rejects a connection if the host name resolves to another node than the `expected` one.
     pub(crate) fn expecting(
         expected: Option<NodeIdentity>,
         host: impl Into<String>,
@@ -207,13 +209,13 @@ impl Peer {
         Peer { door, link: parking_lot::Mutex::default(), dialing: Mutex::default() }
     }
 
-    /// `host:port`.
+    /// The peer's address, as `host:port`.
     pub fn address(&self) -> String {
         self.door.address()
     }
 
-    /// Sends a request and waits for its answer, whose bytes are shared, not copied: records in it are slices of the
-    /// frame that was received.
+    /// Sends a request and waits for its response. Records in the response are not copied: they are slices of the
+    /// received frame.
     pub async fn call<R: Request>(
         &self,
         request: &R,
@@ -225,7 +227,7 @@ impl Peer {
             .map_err(|reason| PeerError::Malformed { address: self.address(), reason })
     }
 
-    /// Sends the body of a request and waits for the body of its answer.
+    /// Sends an encoded request body, and waits for the body of the response.
     pub async fn call_raw(&self, key: i16, version: i16, body: Bytes, within: Duration) -> Result<Bytes, PeerError> {
         match self.unless_silent(within, async { self.link().await?.call(key, version, body).await }).await {
             Some(answer) => answer,
@@ -233,17 +235,18 @@ impl Peer {
         }
     }
 
-    /// Waits for `work`, unless a whole period of `silence` passes in which no part of a long message moves.
+    /// Waits for `work`. Returns `None` if a whole period of `silence` passes in which no part of a long message is
+    /// sent or received.
     pub(crate) async fn unless_silent<F: Future>(&self, silence: Duration, work: F) -> Option<F::Output> {
         self.door.progress.unless_silent(silence, std::pin::pin!(work)).await
     }
 
-    /// A number that changes while a long message moves.
+    /// A counter that increases while a long message is being sent or received.
     pub(crate) fn progress(&self) -> u64 {
         self.door.progress.get()
     }
 
-    /// Makes the connection if there is none.
+    /// Opens a connection, unless one is already open.
     pub async fn connect(&self, within: Duration) -> Result<(), PeerError> {
         match tokio::time::timeout(within, self.link()).await {
             Ok(link) => link.map(|_| ()),
@@ -251,7 +254,7 @@ impl Peer {
         }
     }
 
-    /// Waits until the connection that is open now has ended, and says why; at once if none is open.
+    /// Waits until the current connection has closed, and returns the reason. Returns at once if no connection is open.
     pub fn closed(&self) -> impl Future<Output = PeerError> + Send + use<> {
         let closed = self.link.lock().as_ref().map(|link| link.closed());
         let address = self.address();
@@ -268,14 +271,15 @@ impl Peer {
         self.open_link().is_some()
     }
 
-    /// Ends the connection; those who wait for answers are told so, and the next call makes another.
+    /// Closes the connection. Pending calls fail, and the next call reconnects.
     pub fn disconnect(&self) {
         if let Some(link) = self.open_link() {
             link.close();
         }
     }
 
-    /// A deadline that passed: while connections fail, that is what is wrong.
+    /// The error for a call whose deadline has expired. If name resolution or the last connection attempt is the cause,
+    /// returns that instead of a timeout.
     async fn missed(&self, after: Duration) -> PeerError {
         if !self.is_connected() && jackdaw_dns::is_waiting_for(&self.door.host) {
             let reason = format!("cannot resolve {}: no name server has responded yet", self.door.host);
@@ -289,14 +293,16 @@ impl Peer {
         self.link.lock().as_ref().filter(|link| link.is_open()).cloned()
     }
 
-    /// The open connection, or a new one. Other callers wait meanwhile, each up to its own deadline.
+    /// Returns the open connection, or opens a new one. Concurrent callers wait for the same attempt, each until its
+    /// own deadline.
     pub(crate) async fn link(&self) -> Result<Arc<Link>, PeerError> {
         if let Some(link) = self.open_link() {
             return Ok(link);
         }
         let mut dialing = self.dialing.lock().await;
         if let Some(Ok(dialled)) = dialing.under_way.try_join_next() {
-            // It came to its end while nobody waited: a failure of then is no answer to a call of now.
+            // This attempt ended while no caller was waiting. Its connection is used, but its error is too old to fail
+            // this call.
             let _ = self.take(&mut dialing, dialled);
         }
         if let Some(link) = self.open_link() {
@@ -322,7 +328,7 @@ impl Peer {
         }
     }
 
-    /// A connection that was made, or why it was not.
+    /// Records the result of a connection attempt: stores the connection, or starts the backoff.
     fn take(&self, dialing: &mut Dialing, dialled: Result<Arc<Link>, PeerError>) -> Result<Arc<Link>, PeerError> {
         match &dialled {
             Ok(link) => {
@@ -359,10 +365,11 @@ impl Door {
         }
     }
 
-    /// A connection that is ready for requests.
+    /// Opens a connection that is ready for requests: authenticated, and checked against the expected identity.
     async fn open(self: Arc<Door>) -> Result<Arc<Link>, PeerError> {
         let (mut stream, session) = self.dial().await?;
-        // An IP address changes only with the metadata or the settings, and then gets another peer.
+        // Only a host name can be stale. An IP address changes only with the metadata or the settings, and then a new
+        // `Peer` is created.
         if let Some(expected) = self.expected.as_ref().filter(|_| self.host.parse::<IpAddr>().is_err()) {
             identity::check(&mut stream, expected, self.address(), &self.config).await?;
         }
@@ -373,7 +380,7 @@ impl Door {
         Ok(link)
     }
 
-    /// An authenticated connection, and the delay before its session is renewed.
+    /// Connects and authenticates. Returns the stream, and the delay before its SASL session must be renewed.
     async fn dial(&self) -> Result<(Stream, Option<Duration>), PeerError> {
         let mut stream = self.dial_alone().await?;
         let Some(login) = &self.config.login else { return Ok((stream, None)) };
@@ -386,6 +393,7 @@ impl Door {
         }
     }
 
+    /// Opens the TCP connection and completes the TLS handshake, if the listener has TLS.
     async fn dial_alone(&self) -> Result<Stream, PeerError> {
         let after = self.config.connect_timeout;
         let address = || self.address();
@@ -415,11 +423,11 @@ impl Door {
     }
 }
 
-/// A connection to the first address of a host that takes one. A silent one has only its part of the time: it may be of
-/// IPv6, where only IPv4 gets through.
+/// Connects to the first of a host's addresses that accepts. Each address gets only a share of the time, because one
+/// may drop all packets, such as an IPv6 address on an IPv4 network.
 async fn reach(found: &[SocketAddr], within: Duration) -> io::Result<TcpStream> {
     let silence = || io::Error::from(io::ErrorKind::TimedOut);
-    // Those who are far away need some time, too.
+    // Each share is at least a quarter of the time, so that a distant host with many addresses is still reached.
     let part = within / found.len().clamp(1, 4) as u32;
     let (mut is_silent, mut refusal) = (false, None);
     for address in found {
@@ -429,12 +437,13 @@ async fn reach(found: &[SocketAddr], within: Duration) -> io::Result<TcpStream> 
             Err(_) => is_silent = true,
         }
     }
-    // Somebody may be where it is silent, whatever the others say.
+    // A timeout overrides a refusal, because the node may be running at the address that did not respond.
     Err(refusal.filter(|_| !is_silent).unwrap_or_else(silence))
 }
 
-/// Lets the kernel end a connection whose other end hears nothing any more. A new one is made within a second of two nodes
-/// hearing each other again; the old one might take as long again as they did not.
+/// Makes the kernel close the connection once the peer has acknowledged nothing for `unheard`. After a network
+/// partition, a new connection works within a second, while TCP's retransmission backoff could stall the old one for as
+/// long as the partition lasted.
 fn end_when_unheard(stream: &TcpStream, unheard: Duration) -> io::Result<()> {
     let socket = SockRef::from(stream);
     socket.set_tcp_user_timeout(Some(unheard))?;

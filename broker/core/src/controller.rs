@@ -2,9 +2,9 @@
 //! the broker's `Topics::change`.
 //!
 //! - `isr`: changes of in-sync replicas that leaders ask for.
-//! - `registration`: who may be a broker, what its heartbeats lead to, how it leaves.
+//! - `registration`: the registration, the heartbeats and the removal of brokers.
 //! - `disks`: what brokers have said of their disks, and how partitions go on without them.
-//! - `liveness`: who is heard.
+//! - `liveness`: which brokers to probe and to fence.
 //! - `size_rule`: every broker can fetch what any broker or topic accepts.
 //! - `reassign`: partitions move to other brokers, and back.
 //! - `balancer`: which reassignments the cluster starts by itself.

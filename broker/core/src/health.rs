@@ -6,7 +6,7 @@
 //! | condition | observation | deadline | action | way back | decided in |
 //! |---|---|---|---|---|---|
 //! | silent | the voters get no message from the active controller | `controller.quorum.election.timeout.ms` | elect another | it follows that one | `jackdaw_quorum` |
-//! | silent | the controller gets no response from a broker | none if it refuses connections; `broker.unresponsive.timeout.ms` if its followers get none either; else `broker.session.timeout.ms` | fence it | its next heartbeat | [`liveness`](crate::controller::liveness) |
+//! | silent | the controller gets no response from a broker | none if it refuses a connect probe; `broker.unresponsive.timeout.ms` if neither its followers nor a request probe get one; else `broker.session.timeout.ms` | fence it | its next heartbeat | [`liveness`](crate::controller::liveness) |
 //! | silent | no follower gets a response from a leader that the controller reaches | a third of the session | replace the leader | a preferred election after the [`backoff`] | [`reports`] |
 //! | silent | a leader gets no request from a follower | `replica.stall.time.max.ms` | it leaves the ISRs that keep two others | it catches up | `broker/src/partition/leader.rs` |
 //! | silent | a broker gets no metadata | three [`SILENCE`]s, and one if it is degraded; without a known successor, `broker.metadata.stall.timeout.ms` | send its clients elsewhere | its metadata catches up | [`metadata`] |

@@ -263,7 +263,7 @@ pub const HANDOVER_GRACE: Duration = Duration::from_millis(100);
 /// least every `replica.fetch.wait.max.ms`.
 pub const FOLLOWERS_ASK_WITHIN: Duration = Duration::from_millis(1000);
 
-/// How long the controller waits for a broker's listener to take a connection.
+/// The deadline of each connection of a connect probe, and of each request of a request probe.
 pub const DIAL_DEADLINE: Duration = Duration::from_secs(2);
 
 /// An append that takes longer than this has waited for the disk. Well above the time slice of a busy machine, for

@@ -1,8 +1,8 @@
-//! When openraft's clock ticks: as long as there is somebody who hears it.
+//! Pauses openraft's periodic tick while this node is the leader and the only member.
 //!
-//! openraft ticks at the pace of its heartbeats for as long as a node lives. A leader that is alone has nobody to tell that it is
-//! there, and would wake an idle process several times a second. openraft sleeps until a tick by [`AsyncRuntime::sleep_until`], and
-//! by nothing else: that is where it waits here for a reason to go on.
+//! openraft ticks at its heartbeat interval for as long as a node runs. A leader without followers sends no heartbeats,
+//! so the tick would only wake an idle process several times a second. openraft uses [`AsyncRuntime::sleep_until`] for
+//! the tick and for nothing else, so the tick is paused in that function.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -11,15 +11,15 @@ use openraft::{AsyncRuntime, Node, OptionalSend, RaftMetrics, ServerState, Tokio
 use tokio::sync::watch;
 
 tokio::task_local! {
-    /// Of the node that a task of openraft belongs to.
+    /// The clock of the node that the current openraft task belongs to.
     static CLOCK: Clock;
 }
 
-/// Tells whether there is somebody to tick for; there is once this is dropped.
+/// Pauses and resumes the ticks of a node's [`Clock`]s. Dropping it resumes them permanently.
 pub(crate) struct Pendulum(watch::Sender<bool>);
 
 impl Pendulum {
-    /// It swings until it is known that nobody is there.
+    /// The ticks are enabled at first.
     pub(crate) fn new() -> Pendulum {
         Pendulum(watch::Sender::new(true))
     }
@@ -28,7 +28,8 @@ impl Pendulum {
         Clock(self.0.subscribe())
     }
 
-    /// Swings, unless the node leads and is the only member; whether it does.
+    /// Pauses the ticks if the node is the leader and the only member, and resumes them otherwise. Returns whether they
+    /// are enabled.
     pub(crate) fn follow<N: Node>(&self, metrics: &RaftMetrics<u64, N>) -> bool {
         let leads = metrics.state == ServerState::Leader && metrics.running_state.is_ok();
         let swings = !leads || !metrics.membership_config.nodes().map(|(id, _)| *id).eq([metrics.id]);
@@ -37,24 +38,24 @@ impl Pendulum {
     }
 }
 
-/// Follows a [`Pendulum`].
+/// Lets a task wait while its node's [`Pendulum`] has paused the ticks.
 #[derive(Clone)]
 pub(crate) struct Clock(watch::Receiver<bool>);
 
 impl Clock {
-    /// Waits until there is somebody to tick for.
+    /// Waits until the ticks are enabled.
     pub(crate) async fn ticks(&mut self) {
-        // Nobody holds it back any more once the pendulum is gone.
+        // An error means that the sender was dropped, which resumes the ticks.
         let _ = self.0.wait_for(|swings| *swings).await;
     }
 
-    /// Has all that `start` starts by openraft's means follow this clock.
+    /// Runs `start`, and binds every task that openraft spawns in it to this clock.
     pub(crate) async fn drive<F: Future>(self, start: F) -> F::Output {
         CLOCK.scope(self, start).await
     }
 }
 
-/// tokio, but for openraft's ticks.
+/// openraft's tokio runtime, except that its tick can be paused.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Runtime;
 

@@ -1,4 +1,4 @@
-//! Snapshots by bytes and by time: openraft makes one after so many entries, however large they are.
+//! Triggers snapshots by the size and the age of the log. openraft itself counts only entries, however large they are.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,23 +10,23 @@ use crate::machine::Machine;
 use crate::node::{Inner, Quorum};
 use crate::tasks::QuorumTask;
 
-/// A snapshot that takes longer than this is given up, and another one made.
+/// After this time, the task stops waiting for a snapshot, and may trigger another one.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// A node that stops has less time.
+/// How long a shutdown waits for its snapshot, and then for the purge of the log.
 const PATIENCE_AT_STOP: Duration = Duration::from_secs(5);
-/// A start reads so much in a moment.
+/// A shutdown creates no snapshot for a log of fewer bytes, because the next startup replays it quickly.
 const WORTH_IT: u64 = 1 << 20;
-/// What is kept of the bytes that were too many, so that a member that was away for a moment needs no snapshot.
+/// After a snapshot, the log keeps up to the size limit divided by this number, so that a member that was briefly
+/// offline can catch up without the snapshot.
 const KEPT_PART: u64 = 4;
 
-/// As long as the node lives, makes a snapshot when the entries in memory have become too many bytes, or too old, and lets
-/// go of what it holds.
+/// Spawns the task that creates a snapshot and purges the log whenever the entries in memory are too large or too old.
 pub(crate) fn as_it_grows<M: Machine>(inner: &Arc<Inner<M>>) {
     let (mut applied, tasks) = (inner.machine.applied(), inner.tasks.clone());
     let (bytes, interval) = (inner.options.snapshot_bytes, inner.options.snapshot_interval);
     let inner = Arc::downgrade(inner);
     tasks.spawn(QuorumTask::Upkeep, async move {
-        // When something that was applied since the last snapshot will have been left alone for long enough.
+        // Expires one snapshot interval after the first entry that was applied since the last snapshot.
         let mut due: Option<Pin<Box<Sleep>>> = None;
         loop {
             let over = async {
@@ -45,7 +45,7 @@ pub(crate) fn as_it_grows<M: Machine>(inner: &Arc<Inner<M>>) {
             if due.is_none() {
                 due = interval.map(|interval| Box::pin(sleep(interval)));
             }
-            // It must not be what keeps the node alive.
+            // The task holds only a weak reference while it waits, so that it does not keep the node alive.
             let Some(inner) = inner.upgrade() else { return };
             if !is_due && inner.store.bytes() <= bytes {
                 continue;
@@ -61,8 +61,8 @@ pub(crate) fn as_it_grows<M: Machine>(inner: &Arc<Inner<M>>) {
     });
 }
 
-/// Makes a snapshot of what is applied up to there, and drops the entries that it holds, but for the last ones, of so many
-/// bytes; none when the node has ended.
+/// Creates a snapshot that covers the index `at`, and purges the covered entries, except for at most `kept` bytes of
+/// the latest ones. Returns `None` if the node has shut down.
 fn compact<M: Machine>(inner: &Inner<M>, at: u64, kept: u64) -> impl Future<Output = Option<()>> + Send + use<M> {
     let (raft, store, entries) = (inner.raft.clone(), inner.store.clone(), inner.options.kept_entries);
     async move {
@@ -79,7 +79,7 @@ fn compact<M: Machine>(inner: &Inner<M>, at: u64, kept: u64) -> impl Future<Outp
 }
 
 impl<M: Machine> Quorum<M> {
-    /// Makes a snapshot, if there is so much beyond the last one that the next start would notice. To be called before
+    /// Creates a snapshot if the log is large enough to slow down the next startup. Call it before
     /// [`Quorum::shutdown`].
     pub async fn compact_before_stop(&self) {
         if self.inner.store.bytes() < WORTH_IT {
@@ -90,7 +90,7 @@ impl<M: Machine> Quorum<M> {
             tracing::info!("cannot create a metadata snapshot; the next startup replays the metadata log");
             return;
         }
-        // The purge is asked for; the journal is shorter once it is done.
+        // The purge is asynchronous, so the shutdown waits until the log has shrunk.
         let shorter = async {
             while self.inner.store.bytes() >= WORTH_IT {
                 tokio::time::sleep(Duration::from_millis(1)).await;

@@ -1,11 +1,12 @@
-//! Which directory a node's files are in.
+//! The id of a node's quorum directory.
 
 use std::fmt::{Display, Formatter};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 
-/// The id that a directory got when it was made. A node with another one is another node, or has forgotten its vote.
+/// The unique id that a directory gets when it is created. If a node id appears with another directory id, it is used
+/// by a second node, or its node has lost its vote and its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DirectoryId(pub Uuid);
 

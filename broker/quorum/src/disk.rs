@@ -1,32 +1,33 @@
-//! Where the files of the quorum are: three of them, in one directory, or in a simulation's memory.
+//! The interface to the quorum's three files, which are stored in one directory, or in a simulation's memory.
 
 use std::io;
 use std::thread::JoinHandle;
 
 use crate::writer::Writer;
 
-/// Files by name. What a call has returned from is on the disk, but for what [`Append::write`] wrote. Where there is no room, they say
-/// so by [`io::ErrorKind::StorageFull`], and are asked again.
+/// Access to files by name. Each change is durable when its call returns, except for [`Append::write`]. A full disk is
+/// reported as [`io::ErrorKind::StorageFull`], and the caller retries.
 pub trait Disk: Send + Sync + 'static {
-    /// A file's bytes; none if there is none.
+    /// Reads a whole file; `None` if it does not exist.
     fn load(&self, name: &str) -> io::Result<Option<Vec<u8>>>;
-    /// Replaces or makes a file as a whole: after a crash it is the old one or the new one. Where there was no room, it is the old one.
+    /// Creates or replaces a file atomically: after a crash, it has either the old or the new content. On a full disk,
+    /// it keeps the old content.
     fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()>;
-    /// Opens a file to append to, and makes it if it is not there. Bytes behind the length are cut off first.
+    /// Opens a file for appending, and creates it if it is missing. A longer file is first truncated to `length`.
     fn append(&self, name: &str, length: u64) -> io::Result<Box<dyn Append>>;
-    /// Runs the journal's writer where it may wait for the disk.
+    /// Runs the journal's writer in a context in which it may block, and returns its thread, if it has one.
     fn run(&self, writer: Writer) -> io::Result<Option<JoinHandle<()>>>;
-    /// What errors call it.
+    /// The name of this disk in error messages, such as the directory's path.
     fn name(&self) -> String;
 }
 
-/// A file that grows.
+/// A file that is open for appending.
 pub trait Append: Send {
-    /// Writes at the end. A crash may leave any part of it, and so may a failure.
+    /// Appends the bytes. After a crash or an error, the file may hold any part of them.
     fn write(&mut self, bytes: &[u8]) -> io::Result<()>;
     /// Returns when everything written is on the disk.
     fn sync(&mut self) -> io::Result<()>;
-    /// Takes the room for so many bytes more behind the first `length`, where the disk can promise that.
+    /// Reserves disk space for `more` bytes after the first `length`, if the disk supports reservations.
     fn reserve(&mut self, _length: u64, _more: u64) -> io::Result<()> {
         Ok(())
     }

@@ -8,32 +8,32 @@ use std::time::Duration;
 use rustix::io::Errno;
 use tokio::sync::watch;
 
-/// How soon what did not fit is tried again.
+/// The pause before a write that found the disk full is retried.
 pub(crate) const AGAIN: Duration = Duration::from_millis(200);
 
-/// Whether an error goes away when there is room again, on the disk or for descriptors, and leaves nothing behind that
-/// nobody can vouch for.
+/// Whether an error reports a lack of disk space or file descriptors. Such an error is temporary, and the operation can
+/// safely be retried.
 pub(crate) fn is_want_of_room(error: &io::Error) -> bool {
     let descriptors = [Errno::MFILE, Errno::NFILE].map(|errno| Some(errno.raw_os_error()));
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
         || descriptors.contains(&error.raw_os_error())
 }
 
-/// What the files of one node wait for.
+/// Tracks whether a node's writes are waiting for disk space.
 #[derive(Default)]
 pub(crate) struct Room {
-    /// Why the journal waits, while it does.
+    /// The file system's error message, while a write is waiting for space.
     missing: watch::Sender<Option<String>>,
     closed: AtomicBool,
 }
 
 impl Room {
-    /// Whether nobody waits any more.
+    /// Whether writes fail instead of waiting for space, because the node is shutting down.
     pub(crate) fn is_closed(&self) -> bool {
         self.closed.load(Ordering::SeqCst)
     }
 
-    /// The journal waits, or no longer.
+    /// Records the error of a write that is waiting for space, or `None` once it has succeeded. Logs each transition.
     pub(crate) fn tell(&self, missing: Option<&io::Error>) {
         self.missing.send_if_modified(|known| {
             let changes = known.is_some() != missing.is_some();
@@ -54,12 +54,12 @@ impl Room {
         });
     }
 
-    /// Why the journal waits, while it does.
+    /// Watches the file system's error message, which is set while a write is waiting for space.
     pub(crate) fn missing(&self) -> watch::Receiver<Option<String>> {
         self.missing.subscribe()
     }
 
-    /// From now on, what does not fit fails.
+    /// Makes writes fail on a full disk from now on, instead of waiting for space.
     pub(crate) fn close(&self) {
         self.closed.store(true, Ordering::SeqCst);
     }

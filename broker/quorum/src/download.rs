@@ -1,4 +1,4 @@
-//! The snapshot that observers are downloading. It is read and checksummed once for all of their pieces.
+//! Caches the snapshot that observers are downloading, so that it is read and checksummed once for all of their chunks.
 
 use std::io;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tokio::sync::Mutex;
 use crate::machine::{At, Machine, StateMachine};
 use crate::wire::{self, Piece};
 
-/// Its memory is released once no piece was requested for this time.
+/// The cached snapshot is released once no chunk was requested for this time.
 const IDLE: Duration = Duration::from_secs(5);
 
 struct Held {
@@ -23,7 +23,7 @@ struct Held {
 pub(crate) struct Download(Arc<Mutex<Option<Held>>>);
 
 impl Download {
-    /// The last snapshot with its description; `None` if there is none.
+    /// The id and the bytes of the latest snapshot; `None` if there is no snapshot.
     pub(crate) async fn snapshot<M: Machine>(&self, machine: &StateMachine<M>) -> io::Result<Option<(Piece, Bytes)>> {
         let mut held = self.0.lock().await;
         let stored = machine.kept().borrow().upto.as_ref().map(At::of).unwrap_or_default();

@@ -1,8 +1,8 @@
-//! When this voter seeks another leader.
+//! Decides when this voter starts an election.
 //!
-//! It asks the others first whether they miss the leader too, and stands for election where a majority does. Whoever was frozen, or hears
-//! nobody, would otherwise come back with a higher term than all others, and depose a leader that they hear well. So openraft's own timer
-//! is on only where there is nobody to ask.
+//! A voter first runs a pre-vote: it polls the other voters, and becomes a candidate only if a majority has no leader
+//! either. Without that, a voter that was paused or partitioned would return with a higher term, and depose a healthy
+//! leader. So openraft's own election timer is enabled only for a single voter.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,12 +17,12 @@ use crate::tasks::QuorumTask;
 use crate::transport::Target;
 use crate::wire::Hello;
 
-/// Whether this node leads, or hears who does.
+/// Whether this node is the leader, or receives heartbeats from one.
 pub(crate) fn is_led<M: Machine>(inner: &Inner<M>) -> bool {
     inner.leadership.borrow().leader == Some(inner.options.id) || inner.silence.is_led()
 }
 
-/// Seeks another leader whenever there is none, as long as the node lives.
+/// Spawns the task that starts an election whenever this node has no leader. It runs until the node shuts down.
 pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
     let (tasks, timeout) = (inner.tasks.clone(), inner.options.election_timeout);
     let silence = Arc::clone(&inner.silence);
@@ -38,18 +38,18 @@ pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
             if silence.is_led() {
                 patience = 1.0;
             }
-            // Voters that miss the same leader at the same time should not stand against each other.
+            // The pause is random, so that voters that lose their leader at the same time do not split the vote.
             let pause = match silence.left() {
                 Duration::ZERO if may_lead(&node) => timeout.mul_f64(patience * rand::random_range(0.01..0.12)),
                 Duration::ZERO => timeout / 2,
-                // In short steps, because a pause of this process shows only at the end of one.
+                // The task sleeps in short steps, because it detects a pause of this process only when it wakes up.
                 left => left.min(timeout / 5),
             };
             drop(node);
             silence.sleep(pause).await;
             let Some(node) = inner.upgrade() else { return };
             let is_due = || silence.left().is_zero() && may_lead(&node);
-            // A heartbeat may arrive before the other voters respond.
+            // `is_due` is checked again, because a heartbeat may arrive during the pre-vote.
             if is_due() && is_missed_by_most(&node).await && is_due() {
                 silence.wait(timeout.mul_f64(patience * rand::random_range(0.1..0.4)));
                 patience = (patience * 1.5).min(4.0);
@@ -70,7 +70,7 @@ fn may_lead<M: Machine>(node: &Inner<M>) -> bool {
         && node.machine.read(M::follows)
 }
 
-/// Whether so many voters as it takes to elect a leader answer that they hear none either, and have no more than this one.
+/// The pre-vote. Returns whether a majority of the voters has no leader, and has no log that is ahead of this node's.
 async fn is_missed_by_most<M: Machine>(node: &Arc<Inner<M>>) -> bool {
     let membership = node.effective();
     let mut free = BTreeSet::from([node.options.id]);

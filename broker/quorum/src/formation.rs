@@ -1,8 +1,10 @@
-//! When a founder with an empty log may form the quorum, and how a node finds out that its quorum was replaced.
+//! Decides when a founder with an empty log may form the quorum, and detects that a recovery has replaced this node's
+//! quorum.
 //!
-//! An empty directory looks the same on the first day as on a day when its disk is not mounted. A majority of such voters must
-//! not elect a leader, so a founder writes the first entry only after every other founder has reported that no quorum exists.
-//! The metadata may also be on voters that were added later, which no founder can poll. So no quorum forms either while a founder
+//! A new directory cannot be distinguished from one whose disk is not mounted. A majority of voters with unmounted
+//! disks must not elect a leader, so a founder writes the first entry only after every other founder has reported that
+//! no quorum exists. The metadata may also be on voters that were added later, which no founder can poll. So no quorum
+//! forms either while a founder
 //! has *evidence* of one: partitions in its log directories, or a request from a node that has metadata.
 
 use std::collections::BTreeMap;
@@ -24,9 +26,9 @@ use crate::tasks::QuorumTask;
 use crate::transport::Target;
 use crate::wire::{Ask, Hello, Request};
 
-/// The first pause between two polls. It doubles up to the heartbeat interval.
+/// The first pause between two polls of the other founders. It doubles up to the heartbeat interval.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
-/// Founders that start together find each other within this time, so nothing is logged before it.
+/// Founders that start together reach each other within this time, so an ordinary wait is not logged before it.
 const QUIET: Duration = Duration::from_secs(2);
 /// How often the reason for waiting is logged again.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
@@ -62,12 +64,13 @@ enum Obstacle {
     Unreachable { peer: u64, error: String },
 }
 
-/// What shows that a quorum has existed, as long as this node's log is empty.
+/// A description of what shows that a quorum has existed before; `None` once this node's log has entries.
 pub(crate) fn evidence<M: Machine>(inner: &Inner<M>) -> Option<String> {
     inner.evidence.lock().clone().filter(|_| inner.store.last().is_none())
 }
 
-/// Remembers a request from a node that has metadata and is no founder. Its cluster id may differ, because empty founders choose a new one.
+/// Records a request as evidence of an earlier quorum, if its sender has metadata and is not a founder. The sender's
+/// cluster id may differ, because founders with empty directories choose a new one.
 pub(crate) fn note_evidence<M: Machine>(inner: &Inner<M>, request: &Request) {
     let (Voters::Founding(founders), own) = (&inner.options.voters, inner.options.id) else { return };
     if inner.identities.has_joined() {
@@ -86,8 +89,9 @@ pub(crate) fn note_evidence<M: Machine>(inner: &Inner<M>, request: &Request) {
     inner.evidence.lock().get_or_insert(evidence);
 }
 
-/// The directories of the other founders, if no quorum exists yet. `own` is this node's directory, and `evidence` its own.
-/// A node that `seeds` has imported metadata, which accounts for partitions on any founder.
+/// Returns the directory ids of the other founders if a new quorum may form, or else the obstacle. `own` and `evidence`
+/// are this node's directory id and evidence. A node that `seeds` ignores all evidence, because its imported metadata
+/// explains the partitions on the founders.
 fn decide(
     own: DirectoryId,
     responses: &Responses,
@@ -116,12 +120,13 @@ fn decide(
     }
 }
 
-/// The members of the first entry.
+/// The membership that the first log entry of a new quorum holds.
 pub(crate) fn peers(founders: &BTreeMap<u64, String>) -> BTreeMap<u64, Peer> {
     founders.iter().map(|(id, address)| (*id, Peer { address: address.clone(), directory: None })).collect()
 }
 
-/// Spawns the tasks of this module. `stored` is the membership that the node had at startup.
+/// Spawns the tasks that form the quorum, detect a later generation, and shut down a halted node. `stored` is the
+/// membership that the node had at startup.
 pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>, stored: Membership<u64, Peer>) {
     let node = Arc::downgrade(inner);
     match &inner.options.voters {
@@ -142,12 +147,12 @@ pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>, stored: Membership<u64, P
     });
 }
 
-/// The node, unless it has shut down.
+/// Returns the node, unless it has shut down.
 fn running<M: Machine>(node: &Weak<Inner<M>>) -> Option<Arc<Inner<M>>> {
     node.upgrade().filter(|node| node.raft.metrics().borrow().running_state.is_ok())
 }
 
-/// Sends a hello to each target concurrently. The requests end when the set is dropped.
+/// Sends a Hello request to each target concurrently. Dropping the returned set cancels the requests.
 fn greet(network: &Network, targets: Vec<Target>, within: Duration) -> JoinSet<(u64, Result<Hello, String>)> {
     let mut requests = JoinSet::new();
     for target in targets {
@@ -220,7 +225,7 @@ async fn initialize<M: Machine>(
     }
     identities.join(identities.generation()).map_err(|error| error.to_string())?;
     match inner.raft.initialize(members).await {
-        // It has voted for another founder meanwhile, which will send the first entry.
+        // This node has voted for another founder meanwhile, which will send it the first entry.
         Err(error) if error.api_error().is_some() => Ok(()),
         initialized => initialized.map_err(|error| error.to_string()),
     }

@@ -9,16 +9,16 @@
 //!     20     n  payload
 //! ```
 //!
-//! All frames of one write carry the number of the sync that covers them, and the next write begins only after that sync.
-//! So when a frame is broken, frames behind it tell what happened: with the same number, or the next, a crash tore a write
-//! that nobody was told about; with a later one, something that was synced is damaged.
+//! All frames of one write carry the number of the sync that covers them, and the next write begins only after that
+//! sync. So the frames after an invalid one reveal the cause. If their number is at most one above that of the last
+//! intact frame, a crash tore a write that was never acknowledged. If it is higher, synced data is corrupt.
 
 use crc_fast::{CrcAlgorithm, Digest};
 
 const MAGIC: [u8; 4] = *b"JKDQ";
 const HEAD: usize = 20;
 
-/// The largest payload; openraft is told to keep its batches far below.
+/// The size limit of a frame's payload, in bytes. A frame holds one record, which `COMMAND_MAX` keeps smaller.
 pub(crate) const PAYLOAD_MAX: usize = 64 << 20;
 
 /// Appends a frame to `out`.
@@ -40,7 +40,7 @@ fn checksum(length: [u8; 4], sync: [u8; 8], payload: &[u8]) -> u32 {
     u32::try_from(digest.finalize()).expect("a CRC of 32 bits")
 }
 
-/// A frame that is whole.
+/// A complete frame with a valid checksum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Frame<'a> {
     pub(crate) sync: u64,
@@ -53,7 +53,7 @@ impl Frame<'_> {
     }
 }
 
-/// The frame that `bytes` begin with, if they begin with a whole one.
+/// Decodes the frame at the start of `bytes`; `None` if it is incomplete or invalid.
 pub(crate) fn decode(bytes: &[u8]) -> Option<Frame<'_>> {
     let rest = bytes.strip_prefix(&MAGIC)?;
     let (length, rest) = rest.split_first_chunk::<4>()?;
@@ -65,28 +65,30 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<Frame<'_>> {
     right.then(|| Frame { sync: u64::from_le_bytes(*sync), payload })
 }
 
-/// What a file holds.
+/// The intact frames of a file.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Scan<'a> {
     pub(crate) frames: Vec<Frame<'a>>,
-    /// Bytes of whole frames from the beginning; what is behind was torn by a crash.
+    /// The length of the file's intact prefix. The bytes after it were torn by a crash.
     pub(crate) sound: usize,
 }
 
-/// A frame that had been synced, and is broken.
+/// A frame that had been synced, and is corrupt.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Damage {
+    /// The byte offset of the corrupt frame.
     pub(crate) at: usize,
-    /// Where a frame of a later sync stands.
+    /// The byte offset of a frame from a later sync, which proves that the corrupt frame had been synced.
     pub(crate) proof: usize,
 }
 
-/// Reads all frames. Torn bytes at the end are left out; damage before what was synced later is an error.
+/// Reads all frames, and ignores a torn tail. An invalid frame before the data of a later sync is an error.
 pub(crate) fn scan(bytes: &[u8]) -> Result<Scan<'_>, Damage> {
     let mut frames: Vec<Frame<'_>> = Vec::new();
     let mut sound = 0;
     while let Some(frame) = decode(&bytes[sound..]) {
-        // Numbers never go back, and by one at most forward: else these bytes are of another time of this file.
+        // A sync number equals the previous one, or exceeds it by one. Any other frame is left over from earlier
+        // contents of the file.
         let last = frames.last().map(|frame| frame.sync);
         if last.is_some_and(|last| frame.sync != last && frame.sync != last + 1) {
             break;

@@ -1,4 +1,5 @@
-//! Whose files these are, and who the others are.
+//! The identity file, `quorum.json`, which binds a directory to its cluster and node, and records the other members'
+//! directory ids. Also checks the configured voters at startup.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,22 +21,23 @@ use crate::options::{Options, StartError, Voters};
 use crate::store::{JOURNAL, Peer};
 use crate::wire::{Generation, Refusal};
 
-/// The file's name.
+/// The name of the identity file in the quorum's directory.
 pub(crate) const IDENTITY: &str = "quorum.json";
 
-/// Why a member of a replaced quorum stops.
+/// The error message with which a member of a replaced quorum stops.
 const SUPERSEDED: &str = "the metadata quorum was replaced by `jackdaw cluster recover`, and this node has the metadata of \
     the former quorum. Delete its quorum/ directory, start it, and run `jackdaw cluster add-voter`";
 
-/// What the file says.
+/// The content of the identity file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Identity {
     cluster: String,
     node: u64,
     directory: DirectoryId,
-    /// The voters that this node was first configured with, where it was.
+    /// The voters that this node was configured with at its first startup, if it was a founder.
     founders: Option<BTreeMap<u64, String>>,
-    /// The directories that members were first heard with. The quorum's log overrules them.
+    /// The directory id that each member reported at its first contact with this node. An id in the quorum's log
+    /// overrides it.
     #[serde(default)]
     heard: BTreeMap<u64, DirectoryId>,
     /// The generation of the quorum that the log belongs to.
@@ -49,20 +51,21 @@ struct Identity {
     seeds: bool,
 }
 
-/// The cluster that the quorum's files in `directory` belong to; none if they are missing or unreadable, which a startup on them
-/// reports.
+/// The cluster id in the identity file of `directory`; `None` if the file is missing or unreadable. The quorum's
+/// startup reports such errors.
 pub fn stored_cluster_id(directory: &Path) -> Option<String> {
     let bytes = Directory::unopened(directory).load(IDENTITY).ok()??;
     serde_json::from_slice::<Identity>(&bytes).ok().map(|identity| identity.cluster)
 }
 
-/// The identity of this node, and of those it heard.
+/// The identity of this node, and the directory ids of the members that it has had contact with.
 pub(crate) struct Identities {
     disk: Arc<dyn Disk>,
     known: Mutex<Identity>,
-    /// Whether this node has joined a generation. Until then it adopts that of the first leader that replicates to it.
+    /// Whether this node belongs to a generation of the quorum. Until then, it adopts the generation of the first
+    /// leader that replicates to it.
     has_joined: AtomicBool,
-    /// Why this node must leave the quorum, if it must.
+    /// The reason, once this node must leave the quorum.
     halted: watch::Sender<Option<String>>,
 }
 
@@ -72,7 +75,7 @@ impl Identities {
         Identities { disk: Arc::clone(disk), known: Mutex::new(known), has_joined, halted }
     }
 
-    /// Reads the file, if there is one, and checks that it is this node's.
+    /// Reads the identity file, if it exists, and checks that it belongs to this cluster and node.
     pub(crate) fn load(disk: &Arc<dyn Disk>, options: &Options) -> Result<Option<Identities>, StartError> {
         let path = Path::new(&disk.name()).join(IDENTITY);
         let io = |error| StartError::Io { path: path.clone(), error };
@@ -96,7 +99,7 @@ impl Identities {
         Ok(Some(Identities::new(disk, known)))
     }
 
-    /// For files that were just made.
+    /// Creates the identity file in a new directory.
     pub(crate) fn make(disk: &Arc<dyn Disk>, options: &Options, seeds: bool) -> Result<Identities, StartError> {
         let founders = match &options.voters {
             Voters::Founding(voters) => Some(voters.clone()),
@@ -111,7 +114,7 @@ impl Identities {
         Ok(Identities::new(disk, known))
     }
 
-    /// Changes the file, and then the copy in memory.
+    /// Applies `change` to the identity file, and then to the copy in memory.
     fn update(&self, change: impl FnOnce(&mut Identity)) -> io::Result<()> {
         let mut known = self.known.lock();
         let mut changed = known.clone();
@@ -123,12 +126,13 @@ impl Identities {
         Ok(())
     }
 
-    /// The directory that a member is known by: the one in the log, else the first that it reported.
+    /// The expected directory id of a member: `logged`, from the membership in the log, or else the first one that the
+    /// member reported.
     pub(crate) fn directory_of(&self, id: u64, logged: Option<DirectoryId>) -> Option<DirectoryId> {
         logged.or_else(|| self.known.lock().heard.get(&id).copied())
     }
 
-    /// Stores the directories of the other founders.
+    /// Stores the directory ids of the other founders.
     pub(crate) fn remember(&self, founders: BTreeMap<u64, DirectoryId>) -> io::Result<()> {
         self.update(|known| known.heard = founders)
     }
@@ -149,14 +153,14 @@ impl Identities {
         self.has_joined.load(Ordering::SeqCst)
     }
 
-    /// Binds this node to a generation.
+    /// Binds this node to a generation of the quorum.
     pub(crate) fn join(&self, generation: Generation) -> io::Result<()> {
         self.update(|known| known.generation = generation)?;
         self.has_joined.store(true, Ordering::SeqCst);
         Ok(())
     }
 
-    /// Halts this node for good if a member of its quorum reports a later generation.
+    /// Halts this node permanently if a member of its quorum reports a later generation.
     pub(crate) fn compare_generation(&self, reported: Generation) {
         if !self.has_joined() || reported <= self.generation() {
             return;
@@ -185,7 +189,8 @@ impl Identities {
         self.known.lock().founders.clone()
     }
 
-    /// What is known of these members and is not in the log yet: their directories, and where the configuration says they are.
+    /// The members whose entries in the log are outdated, with their new values: a directory id that was learned since,
+    /// or a configured address that differs.
     pub(crate) fn unlogged(
         &self,
         membership: &Membership<u64, Peer>,
@@ -200,8 +205,8 @@ impl Identities {
         membership.nodes().filter_map(now).collect()
     }
 
-    /// Whether a node that speaks as a member is that member. The first directory that one is heard with is its own, unless the
-    /// log names another.
+    /// Checks that the member `id` has reported its expected directory id. If neither the log nor the identity file has
+    /// an id for that member yet, stores the reported one.
     pub(crate) fn believe(&self, logged: Option<DirectoryId>, (id, other): (u64, DirectoryId)) -> Result<(), Refusal> {
         let mut known = self.known.lock();
         match logged.or_else(|| known.heard.get(&id).copied()) {
@@ -210,7 +215,7 @@ impl Identities {
             None if id == known.node => Err(Refusal::OtherDirectory { id, known: known.directory, other }),
             None => {
                 known.heard.insert(id, other);
-                // A member is heard of for the first time once.
+                // This blocking write happens only once for each member.
                 let saved = save(&self.disk, &known);
                 if saved.is_err() {
                     known.heard.remove(&id);
@@ -221,13 +226,14 @@ impl Identities {
     }
 }
 
-/// Where the members are named, if this one is there with this directory.
+/// The log position of the membership `stored`, if it lists the node with this directory id.
 pub(crate) fn named_at(stored: &StoredMembership<u64, Peer>, (id, directory): (u64, DirectoryId)) -> Option<At> {
     let peer = stored.membership().get_node(&id)?;
     stored.log_id().as_ref().map(At::of).filter(|_| peer.directory == Some(directory))
 }
 
-/// Starts a generation that is later than the stored one, and at least `at_least`. The former members are forgotten.
+/// Starts a generation that is later than the stored one, and at least `at_least`. Discards the former members'
+/// directory ids.
 pub(crate) fn start_generation(disk: &Arc<dyn Disk>, at_least: u64) -> io::Result<()> {
     let known: Identity = serde_json::from_slice(&disk.load(IDENTITY)?.ok_or(io::ErrorKind::NotFound)?)?;
     let generation = Generation(at_least.max(known.generation.0.saturating_add(1)));
@@ -240,7 +246,7 @@ fn save(disk: &Arc<dyn Disk>, identity: &Identity) -> io::Result<()> {
     disk.replace(IDENTITY, &bytes)
 }
 
-/// Checks the configured voters among themselves.
+/// Checks that the configured voters include this node, and have distinct addresses.
 pub(crate) fn check_options(options: &Options) -> Result<(), StartError> {
     let Voters::Founding(voters) = &options.voters else {
         return Ok(());
@@ -257,7 +263,8 @@ pub(crate) fn check_options(options: &Options) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Checks the configured voters against those of the quorum. Addresses may differ: the configured ones are used.
+/// Checks the ids of the configured voters against the stored ones. The addresses may differ, because the configured
+/// ones override the log.
 pub(crate) fn check_voters(
     options: &Options,
     identities: Option<&Identities>,
@@ -271,13 +278,13 @@ pub(crate) fn check_voters(
         .filter_map(|id| membership.get_node(&id).map(|peer| (id, peer.address.clone())))
         .collect();
     let founders = identities.and_then(Identities::founders);
-    // After a recovery, the list still names the former voters, which are added again one by one.
+    // After a recovery, the configuration still lists the former voters, which the operator adds again one by one.
     let is_recovered = identities.is_some_and(|identities| identities.generation() != Generation::default());
     if is_recovered && voters.keys().all(|id| configured.contains_key(id)) {
         return Ok(());
     }
     let same = |others: &BTreeMap<u64, String>| others.keys().eq(configured.keys());
-    // A list that was right when the quorum was made need not be touched when the quorum changes.
+    // The founders' list stays valid, so the operator need not edit the configuration after a membership change.
     let agreed = founders.as_ref().is_some_and(same) || same(&voters) || (voters.is_empty() && founders.is_none());
     let stored = if voters.is_empty() { founders.unwrap_or_default() } else { voters };
     let refused = || StartError::OtherVoters { stored: listed(&stored), configured: listed(configured) };

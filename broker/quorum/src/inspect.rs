@@ -1,4 +1,4 @@
-//! The files of a quorum as they lie on a disk, for people: they are only read, and reading goes on behind what is damaged.
+//! Decodes the quorum's files for the offline tools. Nothing is written, and decoding continues after corrupt bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,131 +10,131 @@ use crate::frame;
 use crate::machine::{self, At};
 use crate::store::{self, Peer};
 
-/// What is at a place of a journal.
+/// A range of bytes in a journal: one frame, or invalid bytes between frames.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
-    /// Its first byte.
+    /// The offset of the span's first byte.
     pub at: usize,
-    /// The byte after it.
+    /// The offset after the span's last byte.
     pub end: usize,
-    /// What it is.
+    /// The decoded content of the span.
     pub what: What,
 }
 
-/// What a place holds.
+/// The content of a span of the journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum What {
-    /// A record, written with the sync of this number.
+    /// A valid record.
     Record {
-        /// Grows by one with each sync.
+        /// The sequence number of the sync that made the record durable.
         sync: u64,
-        /// The record.
+        /// The decoded record.
         record: Record,
     },
-    /// A frame that is whole, and says nothing that is understood.
+    /// A frame that has a valid checksum, but cannot be parsed.
     Unknown {
-        /// Why not.
+        /// The parser's error message.
         reason: String,
     },
-    /// Bytes that a crash left of a write that nobody was told about: the next start cuts them.
+    /// The remains of an unacknowledged write that a crash interrupted. The next startup truncates them.
     Torn,
-    /// Bytes that had been synced, and are no frame any more.
+    /// Bytes that had been synced, and are no longer a valid frame.
     Damaged,
 }
 
-/// One thing that happened.
+/// One change of the log's state, as stored in the journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
-    /// The node votes for a leader of this term, or has heard of it.
+    /// The node has voted for a candidate, or has accepted a leader.
     Vote {
-        /// The term.
+        /// The term of the vote.
         term: u64,
-        /// Who is voted for.
+        /// The node id of the candidate or leader.
         node: u64,
-        /// A majority has elected it.
+        /// Whether a majority has elected that node.
         elected: bool,
     },
     /// An entry of the log.
     Entry {
-        /// Its place there.
+        /// The entry's term and index.
         at: At,
-        /// What it is.
+        /// The entry's payload.
         entry: Entry,
     },
-    /// Entries from this index on are gone.
+    /// The log was truncated.
     Truncate {
-        /// The index.
+        /// The index of the first entry that was removed.
         from: u64,
     },
-    /// Entries up to this one are gone: a snapshot holds them.
+    /// The start of the log was purged, because a snapshot covers it.
     Purge {
-        /// The last that is gone.
+        /// The last entry that was removed.
         upto: At,
     },
-    /// So far a majority has the log.
+    /// The commit index has advanced.
     Committed {
-        /// The last entry that it has.
+        /// The last entry that is known to be committed.
         upto: Option<At>,
     },
 }
 
-/// What an entry is.
+/// The payload of a log entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
-    /// A new leader's first.
+    /// The empty entry with which a new leader begins its term.
     Blank,
-    /// The application's.
+    /// A command of the application.
     Command(String),
-    /// Who belongs to the quorum from here on.
+    /// The quorum's membership from this entry on.
     Members(Members),
 }
 
-/// Who belongs to a quorum.
+/// The voters and learners of a quorum.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Members {
-    /// Those who vote; two sets while one gives way to the other, and a majority of each is needed.
+    /// The ids of the voters. A joint configuration has two sets, the old and the new, and needs a majority of each.
     pub voters: Vec<BTreeSet<u64>>,
-    /// All members with their addresses, and the ids of their directories where they are known.
+    /// The address of each member, and its directory id if that is known.
     pub nodes: BTreeMap<u64, (String, Option<DirectoryId>)>,
 }
 
-/// A snapshot.
+/// The content of a snapshot file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Snapshot {
-    /// The last entry that it stands for.
+    /// The last entry that the snapshot covers.
     pub at: At,
-    /// Who belonged to the quorum then.
+    /// The quorum's membership at that entry.
     pub members: Members,
     /// The application's state.
     pub state: Vec<u8>,
 }
 
-/// Whose directory it is.
+/// The content of the identity file, which binds a directory to its cluster and node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster's id.
     pub cluster: String,
-    /// `node.id`
+    /// The `node.id` of the directory's owner.
     pub node: u64,
     /// The directory's own id.
     pub directory: DirectoryId,
-    /// The voters that the node was first configured with, where it was.
+    /// The voters that the node was configured with at its first startup; empty if it was not a founder.
     pub founders: BTreeMap<u64, String>,
 }
 
-/// What a file in a quorum's directory is, by its name.
+/// The kinds of file in a quorum's directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
-    /// The log, votes and the rest: see [`journal`].
+    /// The log entries and votes, which [`journal`] decodes.
     Journal,
-    /// See [`snapshot`].
+    /// The latest snapshot, which [`snapshot`] decodes.
     Snapshot,
-    /// See [`identity`].
+    /// The identity file, which [`identity`] decodes.
     Identity,
 }
 
 impl FileKind {
-    /// The kind by a file's name, without its directory.
+    /// The kind of the file with this name, which has no directory part; `None` if it is not a file of the quorum.
     #[must_use]
     pub fn of(name: &str) -> Option<FileKind> {
         match name {
@@ -146,7 +146,7 @@ impl FileKind {
     }
 }
 
-/// All places of a journal, in their order and without a gap.
+/// Splits a journal into consecutive spans that cover all of its bytes.
 #[must_use]
 pub fn journal(bytes: &[u8]) -> Vec<Place> {
     let mut places: Vec<Place> = Vec::new();
@@ -154,7 +154,8 @@ pub fn journal(bytes: &[u8]) -> Vec<Place> {
     while at < bytes.len() {
         if let Some(frame) = frame::decode(&bytes[at..]) {
             let end = at + frame.length();
-            // What follows a hole says whether something is missing: a crash tears the last write only.
+            // A crash tears only the last write. So invalid bytes are corrupt, and not torn, if a frame of a later sync
+            // follows them.
             if let Some(hole) = places.last_mut().filter(|place| place.what == What::Torn)
                 && frame.sync > last.unwrap_or(0) + 1
             {
@@ -206,20 +207,20 @@ fn members(membership: &Membership<u64, Peer>) -> Members {
     }
 }
 
-/// What a snapshot's file holds.
+/// Decodes a snapshot file.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The file is corrupt or incomplete, or its header cannot be parsed.
 pub fn snapshot(bytes: &[u8]) -> Result<Snapshot, String> {
     let (meta, state) = machine::decode(bytes)?;
     let at = meta.last_log_id.as_ref().map(At::of).unwrap_or_default();
     Ok(Snapshot { at, members: members(meta.last_membership.membership()), state })
 }
 
-/// What the file of a directory's identity says.
+/// Decodes an identity file.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The file is not valid JSON, or lacks a required field.
 pub fn identity(bytes: &[u8]) -> Result<Identity, String> {
     #[derive(Deserialize)]
     struct Stored {

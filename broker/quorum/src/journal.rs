@@ -1,5 +1,6 @@
-//! One append-only file, and the directory it is in. A rewrite puts the live state into a new file, syncs that, renames it over the
-//! old one, and syncs the directory.
+//! The handle on the append-only journal, and the real file system's implementation of [`Disk`].
+//!
+//! A rewrite writes the current state to a new file, syncs it, renames it over the old file, and syncs the directory.
 
 #![allow(clippy::disallowed_methods, reason = "the files of the quorum are reached through this module")]
 
@@ -23,50 +24,50 @@ use crate::writer::{Done, Job, State, Writer};
 /// Why a journal cannot be opened.
 #[derive(Debug, Error)]
 pub enum JournalError {
-    /// The file system refused.
+    /// A file system call failed.
     #[error("{path}: {error}")]
     Io {
-        /// Which file.
+        /// The path of the journal or of its directory.
         path: PathBuf,
-        /// Why.
+        /// The file system's error.
         error: io::Error,
     },
-    /// What had been synced is no longer what it was.
+    /// Data that had been synced is corrupt.
     #[error(
         "{path}: corrupt at byte {at}, before data that was synced later (byte {proof}). A voter that loses its \
          state may elect two leaders: remove this node from the quorum, empty its directory, and add it again"
     )]
     Damaged {
-        /// Which file.
+        /// The path of the journal.
         path: PathBuf,
-        /// Where it is broken.
+        /// The byte offset of the first invalid frame.
         at: usize,
-        /// Where something is that was written afterwards.
+        /// The byte offset of a frame from a later sync, which proves that the invalid frame is not a torn write.
         proof: usize,
     },
-    /// A record that is whole and says nothing we know.
+    /// A record has a valid checksum, but cannot be parsed.
     #[error("{path}: cannot parse record {number}: {error}. It may have been written by a later version")]
     Unknown {
-        /// Which file.
+        /// The path of the journal.
         path: PathBuf,
-        /// From 0.
+        /// The record's position in the journal, counted from 0.
         number: usize,
-        /// Why.
+        /// The parser's error.
         error: serde_json::Error,
     },
 }
 
-/// An open journal. Dropped, it writes what was asked for, and closes.
+/// An open journal. Dropping it completes the queued writes, and closes the file.
 pub(crate) struct Journal {
     jobs: Option<UnboundedSender<Job>>,
     thread: Option<JoinHandle<()>>,
     room: Arc<Room>,
-    /// Bytes that are known to fit.
+    /// The bytes of reserved disk space that are still unused.
     left: Arc<AtomicU64>,
 }
 
 impl Journal {
-    /// Opens or creates the journal, cuts a torn tail, and returns the payloads in it.
+    /// Opens or creates the journal, truncates a torn tail, and returns the payloads of its frames.
     pub(crate) fn open(disk: &Arc<dyn Disk>, name: &'static str) -> Result<(Journal, Vec<Vec<u8>>), JournalError> {
         let path = Path::new(&disk.name()).join(name);
         let io = |error| JournalError::Io { path: path.clone(), error };
@@ -86,13 +87,13 @@ impl Journal {
         Ok((Journal { jobs: Some(jobs), thread, room, left }, payloads))
     }
 
-    /// Whether it has room, and for how long that is waited.
+    /// The tracker of whether the journal's disk is full.
     pub(crate) fn room(&self) -> &Arc<Room> {
         &self.room
     }
 
-    /// Makes sure that so many bytes more fit. Where the file system promises nothing, nothing is known, and `done` is told
-    /// that all is well.
+    /// Reserves disk space for this many more bytes. On a file system that cannot reserve space, `done` gets a success
+    /// anyway.
     pub(crate) fn reserve(&self, bytes: u64, done: Done) {
         if self.left.load(Ordering::Relaxed) >= bytes {
             done(Ok(()));
@@ -101,7 +102,7 @@ impl Journal {
         }
     }
 
-    /// Appends records, all behind those of earlier calls; `done` is called by the writer.
+    /// Appends records after those of earlier calls. The writer calls `done` once they are synced.
     pub(crate) fn append(&self, payloads: Vec<Vec<u8>>, done: Done) {
         self.ask(Job::Append { payloads, done });
     }
@@ -111,7 +112,7 @@ impl Journal {
         self.ask(Job::Note { payloads });
     }
 
-    /// Replaces everything asked for so far by these records.
+    /// Replaces the journal's content, including all earlier appends, with these records.
     pub(crate) fn rewrite(&self, payloads: Vec<Vec<u8>>, done: Done) {
         self.ask(Job::Rewrite { payloads, done });
     }
@@ -131,22 +132,23 @@ impl Drop for Journal {
         self.room.close();
         self.jobs = None;
         if let Some(thread) = self.thread.take() {
-            // A thread that panicked has said so, and its callers were told by their callbacks' end.
+            // The panic hook has already reported a panic of the writer, and its callers have seen their callbacks
+            // dropped.
             let _ = thread.join();
         }
     }
 }
 
-/// A directory of the file system.
+/// The quorum's directory in the real file system.
 pub(crate) struct Directory(PathBuf);
 
 impl Directory {
-    /// For reading only: it may not exist.
+    /// Returns a handle for reading, without creating the directory if it is missing.
     pub(crate) fn unopened(path: &Path) -> Directory {
         Directory(path.to_owned())
     }
 
-    /// Makes the directory if it is not there, and cleans up after a replacement that did not come to its end.
+    /// Creates the directory if it is missing.
     pub(crate) fn open(path: &Path) -> io::Result<Directory> {
         if !path.is_dir() {
             path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
@@ -163,7 +165,7 @@ impl Directory {
 
     fn write_temporary(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         let mut file = File::create(self.temporary(name))?;
-        // What does not fit is not begun.
+        // On a full disk, the reservation fails before any byte is written.
         file.reserve(0, bytes.len() as u64)?;
         file.write_all(bytes)?;
         file.sync_data()
@@ -176,7 +178,8 @@ impl Disk for Directory {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
-        // After a failed sync, Linux keeps the unwritten pages in the cache as clean. Only the disk's content counts.
+        // After a failed sync, Linux keeps the unwritten pages in the cache as clean. They are evicted, so that the
+        // read returns what is on the disk.
         match rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed) {
             Ok(()) | Err(rustix::io::Errno::NOSYS) => {}
             Err(errno) => return Err(errno.into()),
@@ -187,16 +190,17 @@ impl Disk for Directory {
     }
 
     fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        // Opened first: without a descriptor for it, nothing is replaced that is not durable afterwards.
+        // The directory is opened first, so that a lack of file descriptors cannot prevent its sync after the rename.
         let directory = File::open(&self.0)?;
         let temporary = self.temporary(name);
         let replaced = self.write_temporary(name, bytes).and_then(|()| std::fs::rename(&temporary, self.0.join(name)));
         if replaced.is_err() {
-            // The room that it takes is what others want. Where it cannot be removed either, the next replacement empties it.
+            // Frees the disk space of the temporary file. If that fails too, the next replacement truncates the file.
             let _ = std::fs::remove_file(&temporary);
         }
         replaced?;
-        // What is there now is the new one, whatever this says: nobody may go on as if nothing had happened.
+        // The file is already replaced, so the error's kind is erased: callers must not treat it as a full disk, and
+        // continue with the old file.
         directory.sync_all().map_err(io::Error::other)
     }
 
@@ -211,7 +215,8 @@ impl Disk for Directory {
         if file.metadata()?.len() > length {
             file.set_len(length)?;
         }
-        // What the process before wrote and did not sync was read, and must not be forgotten later.
+        // The caller may have read bytes that the previous process wrote but did not sync. They must survive a power
+        // failure from now on.
         file.sync_data()?;
         Ok(Box::new(file))
     }
@@ -237,12 +242,12 @@ impl Append for File {
 
     fn reserve(&mut self, length: u64, more: u64) -> io::Result<()> {
         let reserved = rustix::fs::fallocate(&*self, FallocateFlags::KEEP_SIZE, length, more);
-        // Not every file system can promise it; a write will tell.
+        // Some file systems do not support `fallocate`. On those, only a write detects a full disk.
         reserved.map_err(io::Error::from).or_else(|error| if is_want_of_room(&error) { Err(error) } else { Ok(()) })
     }
 }
 
-/// Makes names in the directory of `path` durable.
+/// Syncs the parent directory of `path`, which makes the creation of `path` durable.
 fn sync_directory(path: &Path) -> io::Result<()> {
     let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     File::open(directory)?.sync_all()

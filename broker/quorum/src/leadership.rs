@@ -1,4 +1,5 @@
-//! Who leads, and whether that is us and safe to act on.
+//! Tracks which node is the leader, and whether this node is ready to act as the leader. Also has the leader's
+//! resignation, the early election after it, and the leader's upkeep of the membership.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,19 +22,19 @@ use crate::tasks::{QuorumTask, Tasks};
 use crate::transport::Target;
 use crate::wire::Ask;
 
-/// Who leads the quorum, as this node knows it.
+/// This node's view of the quorum's leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Leadership {
-    /// The leader; none while one is sought, or where this node leads and has lost touch with the majority.
+    /// The leader's node id. It is `None` during an election, and on a leader that has lost contact with the majority.
     pub leader: Option<u64>,
-    /// Grows with every election.
+    /// The Raft term, which increases with every election.
     pub term: u64,
-    /// This node leads, a majority heard it within the election timeout, and everything committed before its term is applied:
-    /// decisions on the applied state are safe.
+    /// This node is the leader, a majority has acknowledged it within the election timeout, and it has applied
+    /// everything that was committed before its term. So it can safely decide on its applied state.
     pub ready: bool,
 }
 
-/// Follows openraft until it ends.
+/// Spawns the task that derives the [`Leadership`] from openraft's metrics, until openraft shuts down.
 pub(crate) fn watch(
     raft: &Raft<TypeConfig>,
     mut judge: Judge,
@@ -57,7 +58,8 @@ pub(crate) fn watch(
             let now = match changed {
                 Ok(Ok(())) => judge.judge(&metrics.borrow_and_update()),
                 Ok(Err(_)) => Leadership { leader: None, ready: false, ..*sender.borrow() },
-                // openraft is stuck, in a write perhaps: what it said last may no longer hold.
+                // openraft has published nothing for a whole lease, perhaps because a write blocks it. Its last metrics
+                // may be stale.
                 Err(_) => judge.silent(&metrics.borrow()),
             };
             if sender.borrow().ready && !now.ready && !judge.has_lease(&metrics.borrow()) {
@@ -78,11 +80,12 @@ pub(crate) fn watch(
     receiver
 }
 
-/// Makes what openraft says into what may be relied on.
+/// Derives the [`Leadership`] from openraft's metrics, the leader's lease, and the time since the last heartbeat.
 pub(crate) struct Judge {
     id: u64,
     lease: Duration,
-    /// The term we were first seen to lead, and the last entry then: what is to be applied before we are ready.
+    /// The term in which this node became the leader, and its last log index at that time. The node is ready once it
+    /// has applied that index.
     since: Option<(u64, Option<u64>)>,
     network: Network,
     silence: Arc<Silence>,
@@ -102,7 +105,8 @@ impl Judge {
     fn judge(&mut self, metrics: &RaftMetrics<u64, Peer>) -> Leadership {
         let term = metrics.current_term;
         let ended = metrics.running_state.is_err();
-        // A leader that was taken out of the quorum leads on until that is committed, and decides nothing any more.
+        // A leader that was removed from the voters stays openraft's leader until the removal is committed, but must
+        // not decide anything.
         let votes = metrics.membership_config.voter_ids().any(|id| id == self.id);
         if metrics.state != ServerState::Leader || ended || !votes {
             self.since = None;
@@ -121,12 +125,14 @@ impl Judge {
         Leadership { leader: Some(self.id), term, ready }
     }
 
-    /// Whether a majority has acknowledged this leader within the election timeout, and it has not released them since.
+    /// Whether a majority has acknowledged this leader within the election timeout, and the leader has not resigned
+    /// since.
     fn has_lease(&self, metrics: &RaftMetrics<u64, Peer>) -> bool {
         !*self.resigning.borrow() && self.network.is_heard(self.id, metrics.membership_config.membership(), self.lease)
     }
 
-    /// Nothing was heard of openraft for a lease. Whoever is alone is not deposed meanwhile.
+    /// The leadership after openraft has published no metrics for a whole lease. Only a single voter stays the leader,
+    /// because no other node can have replaced it.
     fn silent(&mut self, metrics: &RaftMetrics<u64, Peer>) -> Leadership {
         if metrics.membership_config.voter_ids().eq([self.id]) {
             return self.judge(metrics);
@@ -134,14 +140,14 @@ impl Judge {
         Leadership { leader: self.other_leader(metrics), term: metrics.current_term, ready: false }
     }
 
-    /// Another node that leads, as long as it is heard.
+    /// The leader's id, if it is another node whose heartbeats have not timed out.
     fn other_leader(&self, metrics: &RaftMetrics<u64, Peer>) -> Option<u64> {
         metrics.current_leader.filter(|leader| *leader != self.id && self.silence.is_led())
     }
 }
 
-/// As long as the node lives, lets it lead only while it can read what was committed, unless there is nobody else. It votes and
-/// keeps the log in any case.
+/// Spawns the task that stops this node's heartbeats while it cannot read a committed command, so that another voter
+/// takes over. A single voter stays the leader. In either case, the node still votes and stores the log.
 pub(crate) fn leave_to_those_who_follow<M: Machine>(inner: &Arc<Inner<M>>) {
     let (mut metrics, tasks) = (inner.raft.metrics(), inner.tasks.clone());
     let (inner, mut leads) = (Arc::downgrade(inner), true);
@@ -150,7 +156,7 @@ pub(crate) fn leave_to_those_who_follow<M: Machine>(inner: &Arc<Inner<M>>) {
             let Some(node) = inner.upgrade() else { return };
             let may_lead = node.machine.read(M::follows) || node.is_alone();
             if may_lead != std::mem::replace(&mut leads, may_lead) {
-                // A leader that says nothing is given up.
+                // Without heartbeats, the followers elect another leader.
                 node.raft.runtime_config().heartbeat(may_lead);
             }
             node.raft.runtime_config().elect(node.is_alone());
@@ -158,8 +164,8 @@ pub(crate) fn leave_to_those_who_follow<M: Machine>(inner: &Arc<Inner<M>>) {
     });
 }
 
-/// Gives up the lease, stops the heartbeats, and lets the other voters begin an election at once. Those of an earlier release
-/// begin after their timeout.
+/// Steps down: releases the lease, stops the heartbeats, and notifies the other voters, which start an election at
+/// once. Voters of an earlier release wait for their election timeout instead.
 pub(crate) fn resign<M: Machine>(inner: &Arc<Inner<M>>) -> bool {
     let (membership, timeout) = (inner.effective(), inner.options.election_timeout);
     if !inner.leadership.borrow().ready || inner.is_alone() || inner.resigning.send_replace(true) {
@@ -181,11 +187,12 @@ pub(crate) fn resign<M: Machine>(inner: &Arc<Inner<M>>) -> bool {
     true
 }
 
-/// Starts an election soon, and again, unless there is another leader by then.
+/// Starts elections at short intervals, for one election timeout or until the leader `lost` is replaced.
 ///
-/// A voter keeps to its leader for the election timeout, and refuses the others until then; but not once it is a candidate
-/// itself. So when all who lost the leader try a few times, one of them finds the others free. The pauses grow: where a vote
-/// takes longer than the first ones, candidates would depose each other, and leaders nobody has heard of yet, without end.
+/// A follower rejects vote requests until its leader's lease expires, but a candidate does not. So if every voter that
+/// lost the leader retries a few times, one of them gets the votes. The pauses grow, because a vote can take longer
+/// than the first pauses. Candidates would then keep deposing each other, and each new leader before its first
+/// heartbeat.
 pub(crate) fn seek_another<M: Machine>(inner: &Arc<Inner<M>>, lost: u64) {
     if inner.options.id == lost || !inner.machine.read(M::follows) || inner.seeking.swap(true, Ordering::SeqCst) {
         return;
@@ -212,14 +219,15 @@ pub(crate) fn seek_another<M: Machine>(inner: &Arc<Inner<M>>, lost: u64) {
     });
 }
 
-/// As long as this node leads, brings to its end what an earlier leader left half-way, and writes into the log where the
-/// members are and which directories they have: until all know that, a member that lost its directory may be taken for a new one by those who never heard it.
+/// Spawns the task that maintains the membership while this node is the leader. It completes a joint configuration that
+/// an earlier leader left unfinished, and writes the members' addresses and directory ids to the log. Until the ids are
+/// in the log, a node that never had contact with a member cannot detect that this member has lost its directory.
 pub(crate) fn tend<M: Machine>(inner: &Arc<Inner<M>>) {
     let (tasks, mut leadership) = (inner.tasks.clone(), inner.leadership.clone());
     let (inner, pause) = (Arc::downgrade(inner), inner.options.heartbeat);
     tasks.spawn(QuorumTask::Upkeep, async move {
         while leadership.wait_for(|now| now.ready).await.is_ok() {
-            // The others are heard with the first heartbeats.
+            // The members' directory ids arrive with their responses to the first heartbeats.
             tokio::time::sleep(pause).await;
             let Some(inner) = inner.upgrade() else { return };
             let done = tend_once(&inner).await;
@@ -233,8 +241,8 @@ pub(crate) fn tend<M: Machine>(inner: &Arc<Inner<M>>) {
 
 pub(crate) type Changed = Result<ClientWriteResponse<TypeConfig>, RaftError<u64, ClientWriteError<u64, Peer>>>;
 
-/// What a change of the members comes to. openraft never answers one whose leader was deposed and got a snapshot in
-/// place of its entry: it is given up so long after the leader was deposed.
+/// Waits for the result of a membership change, but for at most `patience` after this node has lost its leadership.
+/// openraft never completes a change whose entry was replaced by the next leader's snapshot.
 pub(crate) async fn outcome(
     raft: &Raft<TypeConfig>,
     patience: Duration,
@@ -255,7 +263,7 @@ pub(crate) async fn outcome(
     }
 }
 
-/// Whether there is no more to do.
+/// Commits at most one pending update of the membership. Returns true if the membership needs no more updates.
 async fn tend_once<M: Machine>(inner: &Inner<M>) -> bool {
     let _one_at_a_time = inner.changing.lock().await;
     if !inner.is_leader() {
@@ -264,14 +272,15 @@ async fn tend_once<M: Machine>(inner: &Inner<M>) -> bool {
     let membership = inner.effective();
     let unlogged = inner.identities.unlogged(&membership, |id, peer| inner.network.address(id, peer));
     let change = if membership.get_joint_config().len() > 1 {
-        // Nothing more is asked for than the voters that it was to have.
+        // An empty change makes openraft leave the joint configuration for its new set of voters.
         ChangeMembers::AddVoterIds(BTreeSet::new())
     } else if unlogged.is_empty() {
         return membership.nodes().all(|(_, peer)| peer.directory.is_some());
     } else {
         ChangeMembers::SetNodes(unlogged)
     };
-    // A voter that is being taken out is kept as no learner: if it leads, openraft would let it lead on.
+    // A removed voter is not retained as a learner. If it is the leader, openraft would otherwise keep it as the
+    // leader.
     let change = inner.raft.change_membership(change, false);
     if let Err(error) = outcome(&inner.raft, inner.options.request_timeout, change).await {
         tracing::debug!(%error, "cannot update the membership of the metadata quorum yet");

@@ -1,7 +1,8 @@
-//! openraft's state machine: applies committed commands to the application's, and keeps its last snapshot on the disk.
+//! openraft's state machine, which applies committed commands to the application's [`Machine`], and stores its latest
+//! snapshot.
 //!
-//! The state itself is in memory. At start it is restored from the snapshot, and openraft applies again what was committed
-//! since.
+//! The state itself is in memory. At startup it is restored from the snapshot, and openraft replays the entries that
+//! were committed since.
 
 use std::io::{self, Cursor};
 use std::path::Path;
@@ -23,12 +24,12 @@ use crate::frame;
 use crate::journal::Directory;
 use crate::store::{Command, Peer, Reply, TypeConfig};
 
-/// Where a command stands in the log of the quorum.
+/// The position of an entry in the quorum's log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct At {
-    /// The term of the leader that proposed it.
+    /// The term of the leader that appended the entry.
     pub term: u64,
-    /// Its place; no other command has it. Not every place holds a command.
+    /// The entry's index in the log. The indexes of commands have gaps, because some entries hold no command.
     pub index: u64,
 }
 
@@ -38,31 +39,33 @@ impl At {
     }
 }
 
-/// What the application makes of commands. Every member must come to the same state from the same commands.
+/// The application's state machine. It must be deterministic: all members must reach the same state from the same
+/// commands.
 pub trait Machine: Send + 'static {
-    /// Applies a committed command. It cannot fail: a command that may not be carried out is answered so.
+    /// Applies a committed command. This cannot fail: the reply reports a command that the application rejects.
     fn apply(&mut self, at: At, command: Command) -> Reply;
-    /// Whether it has carried out all that it was given. One that could not read a command is behind, whatever it was given:
-    /// no snapshot is made of it, so that the command is there for a later release, and it does not lead.
+    /// Whether the state machine could read every command that it was given. If not, its node creates no snapshot, so
+    /// that the command stays in the log for a later release, and does not lead.
     fn follows(&self) -> bool {
         true
     }
-    /// Something that gives the state of now as bytes. It is called elsewhere, while commands are applied, so it should hold
-    /// a cheap copy of the state and do the work when it is called.
+    /// Returns a closure that serializes the current state. The closure runs on another thread while further commands
+    /// are applied, so it should capture a cheap copy of the state, and do the work only when it is called.
     fn snapshot(&self) -> Box<dyn FnOnce() -> Vec<u8> + Send>;
-    /// Takes over a state; the error says what is wrong with the bytes.
+    /// Replaces the state with that of a snapshot. The error describes why the bytes are invalid.
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String>;
 }
 
-/// The snapshot's file.
+/// The name of the snapshot file in the quorum's directory.
 pub(crate) const SNAPSHOT: &str = "quorum.snapshot";
-/// What a snapshot's file ends with.
+/// The payload of the last frame of a snapshot file.
 const END: &[u8] = b"end";
 
 pub(crate) type Meta = SnapshotMeta<u64, Peer>;
 type Stored<T> = Result<T, StorageError<u64>>;
 
-/// A snapshot, read from the disk: in memory it would be the state once more.
+/// A snapshot that was read from the disk. Snapshots are loaded on demand, because one in memory would be a second copy
+/// of the state.
 pub(crate) struct Loaded {
     pub(crate) meta: Meta,
     pub(crate) data: Bytes,
@@ -72,28 +75,30 @@ struct State<M> {
     machine: M,
     applied: Option<LogId<u64>>,
     membership: StoredMembership<u64, Peer>,
-    /// The one on the disk.
+    /// The metadata of the snapshot on the disk.
     snapshot: Option<Meta>,
-    /// Makes the names of snapshots differ that hold the same entries.
+    /// Counts the snapshots that were built, so that two snapshots of the same entry get different ids.
     snapshots: u64,
 }
 
-/// The state machine of one member. Clones are the same machine.
+/// The state machine of one member. Clones are handles to the same state.
 pub struct StateMachine<M> {
     state: Arc<Mutex<State<M>>>,
     disk: Arc<dyn Disk>,
-    /// Held while a snapshot goes to the disk: one is built beside an installation. True after [`StateMachine::close`].
+    /// Held while a snapshot is read or written, because openraft can build one while it installs another. The value is
+    /// true after [`StateMachine::close`].
     saving: Arc<tokio::sync::Mutex<bool>>,
     applied: watch::Sender<At>,
     kept: watch::Sender<Kept>,
     room: Arc<Room>,
 }
 
-/// Up to where the snapshot on the disk goes.
+/// The status of the snapshot on the disk.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Kept {
+    /// The last entry that the snapshot covers.
     pub(crate) upto: Option<LogId<u64>>,
-    /// Another one could not be written, and none will be any more.
+    /// Writing a newer snapshot has failed, and no further one will be written.
     pub(crate) failed: bool,
 }
 
@@ -105,19 +110,19 @@ impl<M> Clone for StateMachine<M> {
     }
 }
 
-/// What stands before the state in a snapshot file: a frame of this, then a frame of the state.
+/// The first frame of a snapshot file. The frames with the application's state follow it.
 #[derive(Serialize, Deserialize)]
 struct Head {
     meta: Meta,
 }
 
 impl<M: Machine> StateMachine<M> {
-    /// Opens the machine with the snapshot in the directory, if there is one.
+    /// Creates the state machine, and restores the snapshot in the directory, if one exists.
     pub fn open(directory: &Path, machine: M) -> io::Result<StateMachine<M>> {
         StateMachine::on(Arc::new(Directory::open(directory)?), machine, Arc::default())
     }
 
-    /// Opens the machine with the snapshot on the disk, if there is one.
+    /// Creates the state machine, and restores the snapshot on the disk, if one exists.
     pub(crate) fn on(disk: Arc<dyn Disk>, machine: M, room: Arc<Room>) -> io::Result<StateMachine<M>> {
         let membership = StoredMembership::default();
         let mut state = State { machine, applied: None, membership, snapshot: None, snapshots: 0 };
@@ -131,18 +136,18 @@ impl<M: Machine> StateMachine<M> {
         Ok(StateMachine { state: Arc::new(Mutex::new(state)), disk, saving: Arc::default(), applied, kept, room })
     }
 
-    /// Up to where the snapshot on the disk goes.
+    /// Watches the status of the snapshot on the disk.
     pub(crate) fn kept(&self) -> watch::Receiver<Kept> {
         self.kept.subscribe()
     }
 
-    /// Who belongs to the quorum, as far as was applied.
+    /// The last membership that was applied.
     pub(crate) fn membership(&self) -> Membership<u64, Peer> {
         self.state.lock().membership.membership().clone()
     }
 
-    /// Reads the last snapshot. Where there is no descriptor for it, the state of now is given: it does as well, and
-    /// openraft would end at the error.
+    /// Reads the latest snapshot. If no file descriptor is available, returns a snapshot of the current state instead,
+    /// because openraft would shut down on the error.
     pub(crate) async fn load(&self) -> io::Result<Option<Loaded>> {
         let (saving, disk) = (Arc::clone(&self.saving), Arc::clone(&self.disk));
         let _saving = saving.lock().await;
@@ -164,8 +169,8 @@ impl<M: Machine> StateMachine<M> {
         }
     }
 
-    /// A snapshot of now, which is not on the disk. Its bytes are made while commands are applied. None of a machine that is
-    /// behind: it would lack a command that it says it holds.
+    /// Serializes the current state, without storing it or blocking further commands. Returns `None` if the state
+    /// machine could not read a command, because the snapshot would claim to cover that command.
     async fn now(&self) -> io::Result<Option<(Meta, Vec<u8>)>> {
         let (meta, data) = {
             let mut state = self.state.lock();
@@ -181,7 +186,7 @@ impl<M: Machine> StateMachine<M> {
         Ok(Some((meta, tokio::task::spawn_blocking(data).await?)))
     }
 
-    /// The last entry that was applied.
+    /// Watches the last entry that was applied.
     pub fn applied(&self) -> watch::Receiver<At> {
         self.applied.subscribe()
     }
@@ -191,13 +196,14 @@ impl<M: Machine> StateMachine<M> {
         self.applied.send_if_modified(|known| std::mem::replace(known, applied) != applied);
     }
 
-    /// Looks at the application's machine.
+    /// Runs a closure on the application's state machine. No command is applied meanwhile.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         look(&self.state.lock().machine)
     }
 
-    /// Puts a snapshot on the disk, unless a newer one is there, and waits for room where there is none. If all else
-    /// waits for it, the others are told that there is none: what they send would be kept in memory.
+    /// Writes a snapshot unless a newer one is stored, and retries while the disk is full. `all_waits` means that
+    /// openraft is blocked by this write. The node then reports its full disk and rejects requests, which would
+    /// otherwise queue in memory.
     async fn save(&self, meta: &Meta, data: &[u8], all_waits: bool) -> Stored<()> {
         let mut told = false;
         let bytes = Arc::new(encode(meta, data));
@@ -228,8 +234,9 @@ impl<M: Machine> StateMachine<M> {
         Err(StorageIOError::write_snapshot(Some(meta.signature()), AnyError::new(&error)).into())
     }
 
-    /// Waits for a snapshot that is being written, and rejects later ones. openraft builds them in a task that outlives its
-    /// shutdown, and the next node in this directory must not find one that is ahead of the state that it has loaded.
+    /// Waits for a snapshot that is being written, and rejects later ones. openraft builds snapshots in a task that
+    /// outlives its shutdown. That task must not replace the snapshot after a restarted node has loaded its state from
+    /// this directory.
     pub(crate) async fn close(&self) {
         *self.saving.lock().await = true;
     }
@@ -241,7 +248,7 @@ impl<M: Machine> StateMachine<M> {
             return Err(io::Error::other("the node has shut down"));
         }
         let known = self.state.lock().snapshot.as_ref().and_then(|known| known.last_log_id);
-        // One may have been installed meanwhile, and must not give way to an older one.
+        // A newer snapshot may have been installed meanwhile, and must not be overwritten.
         if known > meta.last_log_id {
             return Ok(());
         }
@@ -269,7 +276,7 @@ fn encode(meta: &Meta, data: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(head.len() + data.len() + 64);
     frame::encode(1, &head, &mut bytes);
     data.chunks(frame::PAYLOAD_MAX).for_each(|piece| frame::encode(1, piece, &mut bytes));
-    // So that a file cut between two pieces is not taken for a whole one.
+    // The end marker reveals a file that was truncated between two frames.
     frame::encode(1, END, &mut bytes);
     bytes
 }

@@ -1,4 +1,4 @@
-//! Who belongs to the quorum, how far each is, and how that changes: one member at a time.
+//! The members of the quorum, their replication status, and membership changes, of which one runs at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,22 +17,22 @@ use crate::options::Voters;
 use crate::store::{Peer, TypeConfig};
 use crate::transport::Target;
 
-/// Why the membership was not changed, or may not have been.
+/// Why a membership change failed, or why its outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MembershipError {
-    /// Another node leads, or none does.
+    /// This node is not the leader.
     #[error("this node is not the leader of the metadata quorum")]
     NotLeader {
-        /// Who leads, if known.
+        /// The id of the current leader, if it is known.
         leader: Option<u64>,
     },
-    /// No majority confirmed it in time: it may be carried out yet.
+    /// No majority stored the change in time. It may still be committed.
     #[error("no majority of the metadata quorum responded within {} ms: the change may still be applied", within.as_millis())]
     TimedOut {
-        /// How long was waited.
+        /// The timeout that expired.
         within: Duration,
     },
-    /// It was added, and has too little of the log to vote yet.
+    /// The node was added as a learner, but its log lags too far behind for it to become a voter.
     #[error(
         "node {id} is not a voter yet: it did not catch up with the metadata log within {} ms{}. Check its log and \
          retry: replication resumes where it stopped",
@@ -40,109 +40,113 @@ pub enum MembershipError {
         why.as_ref().map_or_else(String::new, |why| format!(" ({why})"))
     )]
     Behind {
-        /// Which.
+        /// The learner's node id.
         id: u64,
-        /// How long was waited.
+        /// How long the leader waited for the learner to catch up.
         within: Duration,
-        /// Why it is of no use, if it says so.
+        /// The error of the last exchange, if the learner rejected a request or sent an invalid response.
         why: Option<String>,
     },
-    /// Another change is under way.
+    /// Another membership change is in progress.
     #[error("another voter change is in progress: retry later")]
     Busy,
-    /// It is a member already.
+    /// The node to add is already a voter.
     #[error("node {id} is already a member of the quorum, at {address}")]
     Known {
-        /// Which.
+        /// The voter's node id.
         id: u64,
-        /// Where.
+        /// The voter's current address.
         address: String,
     },
-    /// It is no member.
+    /// The node is not a member of the quorum.
     #[error("node {id} is not a member of the quorum")]
     Unknown {
-        /// Which.
+        /// The requested node id.
         id: u64,
     },
-    /// The last voter stays.
+    /// The only voter cannot be removed.
     #[error("node {id} is the only voter: add another one first")]
     LastVoter {
-        /// Which.
+        /// The voter's node id.
         id: u64,
     },
-    /// Those who would be left could decide nothing: the change would stay half-way, and all others behind it.
+    /// No majority of the remaining voters follows the leader. The removal could not be committed, and would block all
+    /// later changes.
     #[error(
         "node {id} is still needed: no majority of the remaining voters, {left:?}, follows the leader. Start them, \
          or first remove those that are permanently lost"
     )]
     TooFewLeft {
-        /// Which.
+        /// The id of the voter to remove.
         id: u64,
-        /// Who would be left.
+        /// The ids of the voters that would remain.
         left: Vec<u64>,
     },
-    /// Whoever is at the address is not who it should be.
+    /// The node to add is unreachable, has another identity than the requested one, or belongs to another quorum.
     #[error("the node at {address} cannot be added: {why}")]
     NotThere {
-        /// Where.
+        /// The requested address.
         address: String,
-        /// Why.
+        /// A description of the failure or the mismatch.
         why: String,
     },
-    /// The disk has no room for it. Nothing was changed.
+    /// The disk has no space for the change. Nothing was changed.
     #[error("no disk space for the metadata log, so nothing was changed: {why}. Free some space and retry")]
     NoRoom {
-        /// What the disk says.
+        /// The file system's error message.
         why: String,
     },
-    /// This node's part in the quorum has ended.
+    /// This node has left the quorum, because a write failed or the node was shut down.
     #[error("this node no longer participates in the metadata quorum: {0}")]
     Fatal(String),
 }
 
-/// A member, as the quorum's log names it.
+/// A member of the quorum, according to the latest membership in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
-    /// Its controller listener.
+    /// The `host:port` of the member's controller listener.
     pub address: String,
-    /// The id of its directory, where known.
+    /// The id of the member's quorum directory, if it is known.
     pub directory: Option<DirectoryId>,
-    /// Whether it votes; else it learns.
+    /// True for a voter, and false for a learner.
     pub voter: bool,
 }
 
-/// How far a member is, as the leader knows it.
+/// The replication status of a member. Only the leader knows all of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Who it is.
+    /// The member's address, directory id and role.
     pub member: Member,
-    /// The last entry that is known to be on its disk; none where this node does not lead.
+    /// The index of the last entry that is known to be on the member's disk; `None` if this node is not the leader.
     pub matched: Option<u64>,
-    /// How long ago it last answered this leader; none for the leader itself, or when it never did.
+    /// The time since the member last responded to this leader; `None` for the leader itself, and if it never
+    /// responded.
     pub since_contact: Option<Duration>,
-    /// Why it is of no use though it answers, for example because it lost its directory.
+    /// The error of the last exchange, if the member rejected a request or sent an invalid response, as after the loss
+    /// of its directory.
     pub refused: Option<String>,
-    /// The generation of commands that it can read; none where it has not answered this node.
+    /// The latest generation of commands that the member can read; `None` until it has responded to this node.
     pub reads: Option<u16>,
 }
 
 /// The state of the quorum, for `DescribeQuorum`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
-    /// Who leads.
+    /// The id of the current leader, if it is known.
     pub leader: Option<u64>,
-    /// The term.
+    /// The current Raft term.
     pub term: u64,
-    /// The last entry that this node has applied: everything up to it is committed.
+    /// The index of the last entry that this node has applied. All entries up to it are committed.
     pub high_watermark: u64,
-    /// Whether a change of the voters is under way, so that majorities of the old and the new ones are needed.
+    /// Whether the membership is a joint configuration, in which a commit needs majorities of both the old and the new
+    /// voters.
     pub changing: bool,
-    /// All members.
+    /// The voters and learners, by node id.
     pub members: BTreeMap<u64, MemberStatus>,
 }
 
 impl<M: Machine> Quorum<M> {
-    /// All members, as this node knows them.
+    /// The voters and learners in this node's latest membership, by node id.
     pub fn members(&self) -> BTreeMap<u64, Member> {
         let membership = self.inner.effective();
         let voters: Vec<u64> = membership.voter_ids().collect();
@@ -163,7 +167,7 @@ impl<M: Machine> Quorum<M> {
         self.inner.raft.metrics().borrow().vote.leader_id().voted_for()
     }
 
-    /// The state of the quorum; how far the others are is known to the leader only.
+    /// The state of the quorum. Only the leader knows the replication progress of the other members.
     pub fn status(&self) -> Status {
         let leadership = *self.inner.leadership.borrow();
         let metrics = self.inner.raft.metrics().borrow().clone();
@@ -186,8 +190,8 @@ impl<M: Machine> Quorum<M> {
         }
     }
 
-    /// Adds a member that does not vote yet, and waits until it has nearly everything. Whoever is at the address is
-    /// asked first who it is. Called again, it waits again.
+    /// Verifies the identity of the node at `address`, adds it as a learner, and waits until it has nearly caught up. A
+    /// repeated call for the same learner only verifies and waits again.
     pub async fn add_learner(
         &self,
         id: u64,
@@ -207,8 +211,8 @@ impl<M: Machine> Quorum<M> {
         if hello.last.is_some() && hello.generation != self.inner.identities.generation() {
             return Err(not_there(OTHER_GENERATION.to_owned()));
         }
-        // One that was taken out still knows the voters of then, itself among them, and others that were taken out since; but then
-        // this leader too. One that knows only itself decides alone.
+        // A node that was removed from this quorum may list voters that were removed later, so unknown voters are
+        // accepted if it lists this leader too. A node that lists only itself is a separate single-voter quorum.
         let stranger = |voter: &u64| *voter != id && !self.members().contains_key(voter);
         let knows_us = hello.voters.contains(&self.inner.options.id);
         let elsewhere = (hello.voters.iter().any(stranger) && !knows_us) || hello.voters.iter().eq([&id]);
@@ -217,9 +221,10 @@ impl<M: Machine> Quorum<M> {
         }
         let peer = Peer { address, directory: Some(hello.directory) };
         let is_same = |known: &Member| known.address == peer.address && known.directory == peer.directory;
-        // With each change of the members openraft begins a snapshot anew that is on its way to one of them.
+        // An unchanged learner is not added again, because each membership change restarts openraft's snapshot
+        // transfers.
         if !known.as_ref().is_some_and(is_same) {
-            // One that was added and never voted may have another disk or address by now: it would be known by the former.
+            // The learner has a new disk or address. It is removed first, or the membership would keep the former one.
             if known.is_some() {
                 self.remove_learner(id).await?;
             }
@@ -228,14 +233,16 @@ impl<M: Machine> Quorum<M> {
         self.catches_up(id).await
     }
 
-    /// Waits until a member has nearly all of the log. It may never have: no other change of the members waits for it.
+    /// Waits until a learner has nearly all of the log. It may never catch up, so this wait does not block other
+    /// membership changes.
     async fn catches_up(&self, id: u64) -> Result<(), MembershipError> {
         let options = &self.inner.options;
         let (within, missing) = (options.request_timeout, options.snapshot_entries + options.kept_entries);
         let is_near = |now: &RaftMetrics<u64, Peer>| {
-            // Another one leads: whoever asks next is told so.
+            // This node is no longer the leader. The caller's next membership change reports that.
             let Some(replication) = &now.replication else { return true };
-            // One that has taken nothing may never do, and as a voter it would be waited for.
+            // The learner must have stored at least one entry. Otherwise it may be broken, and as a voter it could
+            // block commits.
             let matched = replication.get(&id).copied().flatten();
             matched.is_some_and(|matched| matched.index + missing >= now.last_log_index.unwrap_or_default())
         };
@@ -245,7 +252,7 @@ impl<M: Machine> Quorum<M> {
         if is_near { Ok(()) } else { Err(behind()) }
     }
 
-    /// Lets a learner vote.
+    /// Promotes a learner to a voter.
     pub async fn promote(&self, id: u64) -> Result<(), MembershipError> {
         match self.members().get(&id) {
             None => Err(MembershipError::Unknown { id }),
@@ -257,12 +264,14 @@ impl<M: Machine> Quorum<M> {
         }
     }
 
-    /// Whether this node was [started as the seed](Quorum::start_as_seed), and has not added the other founders yet.
+    /// Whether this node was started as the [seed](crate::Options::seeds) of a new quorum, and has not added the other
+    /// founders yet.
     pub fn is_seeding(&self) -> bool {
         self.inner.identities.seeds()
     }
 
-    /// On the seed, makes the other founders voters. They are promoted in one change, because no other leader would finish it.
+    /// On the seed, adds the other founders as voters. They are promoted in one change, because another leader would
+    /// not add the rest.
     pub async fn add_founders(&self) -> Result<(), MembershipError> {
         if let Voters::Founding(founders) = &self.inner.options.voters
             && self.is_seeding()
@@ -277,13 +286,13 @@ impl<M: Machine> Quorum<M> {
         self.inner.identities.end_seeding().map_err(|error| MembershipError::Fatal(error.to_string()))
     }
 
-    /// Takes a member out of the quorum that does not vote. openraft refuses this where it has become a voter meanwhile.
+    /// Removes a learner from the quorum. openraft rejects the change if the learner has become a voter meanwhile.
     pub async fn remove_learner(&self, id: u64) -> Result<(), MembershipError> {
         let learner = ChangeMembers::RemoveNodes([id].into());
         self.within(|raft| async move { raft.change_membership(learner, false).await }).await
     }
 
-    /// Takes a member, voter or not, out of the quorum. A leader that removes itself steps down.
+    /// Removes a voter or a learner from the quorum. A leader that removes itself steps down.
     pub async fn remove(&self, id: u64) -> Result<(), MembershipError> {
         let members = self.members();
         let change = match members.get(&id) {
@@ -304,7 +313,8 @@ impl<M: Machine> Quorum<M> {
         self.within(|raft| async move { raft.change_membership(change, false).await }).await
     }
 
-    /// Waits until a majority of these voters follows this node, and says whether it does. Who does not lead is told so later.
+    /// Waits until a majority of these voters follows this node, and returns false on a timeout. Returns true if this
+    /// node is not the leader, because the membership change then reports that error.
     async fn is_followed_by(&self, voters: &BTreeSet<u64>) -> bool {
         let (options, network) = (&self.inner.options, &self.inner.network);
         let followed = async {
@@ -315,7 +325,8 @@ impl<M: Machine> Quorum<M> {
         tokio::time::timeout(options.request_timeout, followed).await.is_ok()
     }
 
-    /// Carries a change out, even when it takes longer than is waited: one left half-way needs two majorities.
+    /// Runs a membership change in a task of its own, and waits for it for the request timeout. The change continues
+    /// after a timeout, because an unfinished one would leave a joint configuration, which needs two majorities.
     async fn within<F>(&self, change: impl FnOnce(Raft<TypeConfig>) -> F) -> Result<(), MembershipError>
     where
         F: Future<Output = Changed> + Send + 'static,

@@ -1,4 +1,4 @@
-//! openraft's network on the application's transport.
+//! Sends openraft's requests through the application's transport, and tracks the last contact with each member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -26,43 +26,44 @@ use crate::store::{Peer, TypeConfig};
 use crate::transport::{CallError, Target, Transport};
 use crate::wire::{self, Answer, Ask, Hello, Refusal, Request, Response, Route};
 
-/// Bytes of an append above which it is divided.
+/// An AppendEntries request of more than this many bytes is split.
 const APPEND: usize = 8 << 20;
-/// Bytes of a snapshot that go in one request.
+/// The size of the chunks in which a snapshot is sent, in bytes.
 const PIECE: usize = 4 << 20;
 
-/// Why a node of another generation is rejected.
+/// The error message for a node that belongs to another generation of the quorum.
 pub(crate) const OTHER_GENERATION: &str = "it has the metadata of another quorum of this cluster, from before or after a \
     `jackdaw cluster recover`. Stop the node that is out of date, delete its quorum/ directory, and start it";
 
-/// Makes the connections to the other members. Clones share what was heard.
+/// Creates openraft's client for each member. Clones share the record of the last contact with each member.
 #[derive(Clone)]
 pub(crate) struct Network {
     cluster: String,
     identities: Arc<Identities>,
     transport: Arc<dyn Transport>,
-    /// Addresses of the configuration, which overrule those of the log.
+    /// The configured addresses by node id. They override the addresses in the log.
     configured: Arc<BTreeMap<u64, String>>,
     request_timeout: Duration,
-    /// How long the answer to an append is of use.
+    /// The timeout of an AppendEntries request.
     append_timeout: Duration,
     backoff: Duration,
     heard: Arc<Mutex<BTreeMap<u64, Heard>>>,
-    /// Where the log names this node with its directory; nobody asks before the node runs.
+    /// Computes [`Route::named`] for outgoing requests. It is set once openraft has started.
     named: Arc<OnceLock<WhereNamed>>,
 }
 
 type WhereNamed = Box<dyn Fn() -> Option<At> + Send + Sync>;
 
-/// What was last heard of a member.
+/// The last contact with one member.
 #[derive(Default)]
 struct Heard {
+    /// When the member last sent a valid response.
     answered: Option<Instant>,
-    /// When the last append was sent that it has taken from this leader.
+    /// When this leader sent the latest AppendEntries request that the member has acknowledged.
     followed: Option<Instant>,
-    /// Why it is of no use, if that was the last.
+    /// The error of the last exchange, if the member rejected the request or sent an invalid response.
     refused: Option<String>,
-    /// The generation of commands that it can read.
+    /// The latest generation of commands that the member can read.
     reads: Option<u16>,
 }
 
@@ -87,7 +88,8 @@ impl Network {
         }
     }
 
-    /// From now on others are told where the log names this node as it is.
+    /// Sets the function that computes [`Route::named`]: the position of the latest membership entry, if that entry
+    /// lists this node with its current directory id.
     pub(crate) fn tell_where_named(&self, named: impl Fn() -> Option<At> + Send + Sync + 'static) {
         let _ = self.named.set(Box::new(named));
     }
@@ -98,23 +100,23 @@ impl Network {
         Route { cluster: self.cluster.clone(), from: Some(own), to: Some(to), named, expects: None, generation }
     }
 
-    /// Where a member is reached.
+    /// The address of a member: the configured one if there is one, or else the one in the log.
     pub(crate) fn address(&self, id: u64, peer: &Peer) -> String {
         self.configured.get(&id).unwrap_or(&peer.address).clone()
     }
 
-    /// How long ago a member answered.
+    /// The time since the member's last valid response.
     pub(crate) fn since_contact(&self, id: u64) -> Option<Duration> {
         self.heard.lock().get(&id)?.answered.as_ref().map(Instant::elapsed)
     }
 
-    /// Whether a majority of the voters has heard this leader, `own`, within that time. openraft knows it less well: it
-    /// takes an answer for one to the last request.
+    /// Whether a majority of the voters has acknowledged a request that the leader `own` sent within the given time.
+    /// openraft's own record is too optimistic, because it attributes a late response to the latest request.
     pub(crate) fn is_heard(&self, own: u64, membership: &Membership<u64, Peer>, within: Duration) -> bool {
         membership.get_joint_config().iter().all(|voters| self.is_heard_by(voters, own, within))
     }
 
-    /// Whether a majority of these has.
+    /// Like [`Network::is_heard`], for one set of voters.
     pub(crate) fn is_heard_by(&self, voters: &BTreeSet<u64>, own: u64, within: Duration) -> bool {
         let heard = self.heard.lock();
         let followed = |id: &u64| heard.get(id).and_then(|heard| heard.followed);
@@ -122,17 +124,17 @@ impl Network {
         2 * voters.iter().filter(hears).count() > voters.len()
     }
 
-    /// Why a member that answers is of no use, if it is of none.
+    /// The error of the last exchange with a member, if it rejected the request or sent an invalid response.
     pub(crate) fn refused(&self, id: u64) -> Option<String> {
         self.heard.lock().get(&id)?.refused.clone()
     }
 
-    /// The generation of commands that a member can read, if it has answered.
+    /// The latest generation of commands that a member can read; `None` until it has responded.
     pub(crate) fn reads(&self, id: u64) -> Option<u16> {
         self.heard.lock().get(&id)?.reads
     }
 
-    /// Who is at an address?
+    /// Requests the identity and the state of the node at the target's address.
     pub(crate) async fn hello(&self, target: Target) -> Result<Hello, String> {
         self.greet(target, Ask::Hello).await
     }
@@ -162,18 +164,19 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// What openraft has to say to one member.
+/// openraft's client for one member.
 ///
-/// openraft waits for the answer to an append no longer than for a heartbeat, and then sends it again. Members may be further
-/// apart: so what it gave up goes on here, and its answer is taken for that of the next one.
+/// openraft waits only one heartbeat interval for the response to an AppendEntries request, and then sends the request
+/// again. A round trip can take longer than that. So abandoned requests stay in flight here, and a late response serves
+/// as the response to the retry.
 pub(crate) struct Line {
     way: Arc<MemberLink>,
     appends: JoinSet<Appended>,
-    /// Sent in place of a heavy append that is in flight.
+    /// Heartbeats that are sent instead of a retry while a large AppendEntries request is in flight.
     heartbeats: JoinSet<()>,
 }
 
-/// What became of an append.
+/// An AppendEntries request that has ended, with its response or error.
 struct Appended {
     vote: Vote<u64>,
     prev: Option<LogId<u64>>,
@@ -182,18 +185,18 @@ struct Appended {
     answer: Result<Answer, AskError>,
 }
 
-/// Bytes of an append above which it is not sent again while it is under way.
+/// An AppendEntries request of more than this many bytes is not retried while an earlier one is in flight.
 const HEAVY: usize = 64 << 10;
 
-/// The way to one member.
+/// Sends requests to one member, and checks that the responses come from that member.
 struct MemberLink {
     target: Target,
-    /// As the log names it.
+    /// The member's directory id, according to the membership in the log.
     directory: Option<DirectoryId>,
     network: Network,
 }
 
-#[expect(clippy::disallowed_methods, reason = "openraft measures by the same clock when members were heard")]
+#[expect(clippy::disallowed_methods, reason = "openraft times its heartbeats by the same clock")]
 pub(crate) fn now() -> Instant {
     Instant::now()
 }
@@ -244,7 +247,7 @@ impl MemberLink {
             CallError::Unreachable(_) => AskError::Unreachable(AnyError::new(&error)),
             CallError::NoAnswer(_) => AskError::NoAnswer(AnyError::new(&error)),
         })?;
-        // Whoever answers wrongly will do so again: that is as good as not being there.
+        // An invalid response would recur on a retry, so the member counts as unreachable, and openraft backs off.
         let (response, _): (Response, Bytes) = wire::decode(&answer).map_err(|error| self.refuse(&error))?;
         match response.answer {
             Answer::Refused(refusal) => return Err(self.refuse(&refusal)),
@@ -269,7 +272,7 @@ impl MemberLink {
         let (node, address, why) = (self.target.id, &self.target.address, error.to_string());
         let mut heard = self.network.heard.lock();
         let heard = heard.entry(node).or_default();
-        // It is asked with every heartbeat, and need not be complained of as often.
+        // The error recurs with every heartbeat, so it is logged only when it changes.
         if heard.refused.as_ref() != Some(&why) {
             tracing::warn!(
                 node,
@@ -314,11 +317,11 @@ impl RaftNetwork<TypeConfig> for Line {
                 continue;
             }
             match appended.answer {
-                // One that was sent before or after may still be answered.
+                // Another copy of this request is in flight, and may still get a response.
                 Err(AskError::NoAnswer(_)) if !self.appends.is_empty() => {}
                 Err(error) => return Err(error.into()),
                 Ok(Answer::Append(answer)) => {
-                    // What the others would say is of a time before this.
+                    // Cancels the other requests in flight, because their responses could be older than this one.
                     self.appends = JoinSet::new();
                     self.way.renew_lease(&answer, appended.sent);
                     return Ok(match answer {
@@ -339,7 +342,7 @@ impl RaftNetwork<TypeConfig> for Line {
         _: InstallSnapshotRequest<TypeConfig>,
         _: RPCOption,
     ) -> Result<InstallSnapshotResponse<u64>, Rpc<RaftError<u64, openraft::error::InstallSnapshotError>>> {
-        // `full_snapshot` below sends all of it.
+        // openraft never calls this, because `full_snapshot` below sends the whole snapshot.
         Err(misfit().into())
     }
 
@@ -382,7 +385,8 @@ impl Line {
         });
     }
 
-    /// On a slow link, an append can take longer than the leader's lease and the follower's election timeout.
+    /// Sends an empty AppendEntries request. On a slow link, a large request can take longer than the leader's lease
+    /// and the follower's election timeout.
     fn heartbeat(&mut self, vote: Vote<u64>, prev_log_id: Option<LogId<u64>>) {
         while self.heartbeats.try_join_next().is_some() {}
         let (way, sent) = (Arc::clone(&self.way), now());
@@ -396,7 +400,7 @@ impl Line {
 }
 
 impl MemberLink {
-    /// Records that the member still followed when an append was `sent`, unless its response says otherwise.
+    /// Records that the member followed this leader at the time `sent`, unless its response reports a higher vote.
     fn renew_lease(&self, response: &AppendEntriesResponse<u64>, sent: Instant) {
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             let mut heard = self.network.heard.lock();
@@ -424,7 +428,7 @@ impl MemberLink {
             match usize::try_from(have) {
                 Ok(have) if have == bytes.len() && end == bytes.len() => return Ok(SnapshotResponse::new(vote)),
                 Ok(have) if have == end => offset = end,
-                // It was restarted meanwhile, or another leader's came between.
+                // The member has lost the earlier chunks, because it restarted or received a chunk from another leader.
                 _ => return Err(AskError::NoAnswer(AnyError::error("the snapshot chunks are inconsistent")).into()),
             }
         }

@@ -1,4 +1,4 @@
-//! One node of the quorum.
+//! One node of the quorum: its startup, its proposals and its shutdown.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -28,56 +28,57 @@ use crate::store::{Command, Peer, Reply, Store, TypeConfig};
 use crate::tasks::{QuorumTask, Tasks};
 use crate::transport::Transport;
 
-/// Why a proposal was not carried out, or may not have been.
+/// Why a proposal failed, or why its outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ProposeError {
-    /// Another node leads, or none does. Nothing was changed.
+    /// This node is not the leader, or is not ready yet. Nothing was changed.
     #[error("this node is not the leader of the metadata quorum{}", leader.map_or_else(String::new, |leader| format!(": the leader is node {leader}")))]
     NotLeader {
-        /// Who leads, if known.
+        /// The id of the current leader, if it is known.
         leader: Option<u64>,
     },
-    /// This node led when it was asked, and was deposed before a majority confirmed: it may be carried out yet.
+    /// This node lost its leadership before a majority stored the command. The next leader may still commit it.
     #[error("this node lost leadership of the metadata quorum during the request: the change may still be applied")]
     Deposed {
-        /// Who leads now, if known.
+        /// The id of the new leader, if it is known.
         leader: Option<u64>,
     },
-    /// No majority confirmed it in time: it may be carried out yet.
+    /// No majority stored the command in time. It may still be committed.
     #[error("no majority of the metadata quorum responded within {} ms: the change may still be applied", within.as_millis())]
     TimedOut {
-        /// How long was waited.
+        /// The timeout that expired.
         within: Duration,
     },
-    /// The disk has no room for it. Nothing was changed.
+    /// The disk has no space for the command. Nothing was changed.
     #[error("no disk space for the metadata log, so nothing was changed: {why}. Free some space and retry")]
     NoRoom {
-        /// What the disk says.
+        /// The file system's error message.
         why: String,
     },
-    /// The disk has no room for what was begun.
+    /// The disk became full after the command was accepted. It may still be committed when space is available.
     #[error("no disk space for the metadata log: {why}. The change may still be applied when space is available")]
     WaitsForRoom {
-        /// What the disk says.
+        /// The file system's error message.
         why: String,
     },
-    /// It is larger than a member takes. Nothing was changed.
+    /// The command exceeds [`COMMAND_MAX`]. Nothing was changed.
     #[error("a change of {bytes} bytes is larger than {limit}: split it into several requests")]
     TooLarge {
-        /// Its size.
+        /// The size of the command.
         bytes: usize,
-        /// What is taken.
+        /// The largest size that is accepted, in bytes.
         limit: usize,
     },
-    /// This node's part in the quorum has ended: a write failed, or it was shut down.
+    /// This node has left the quorum, because a write failed or the node was shut down.
     #[error("this node no longer participates in the metadata quorum: {0}")]
     Fatal(String),
 }
 
-/// The largest command. As JSON within JSON it may be several times as long, and has to fit into a message then.
+/// The size limit of a command, in bytes. A command is JSON that is escaped again inside a JSON message, so it can grow
+/// several times, and must still fit into [`MESSAGE_MAX`](crate::MESSAGE_MAX).
 pub const COMMAND_MAX: usize = 10 << 20;
 
-/// A running node of the quorum. Clones are the same node.
+/// A running node of the quorum. Clones are handles to the same node.
 pub struct Quorum<M: Machine> {
     pub(crate) inner: Arc<Inner<M>>,
 }
@@ -98,24 +99,24 @@ pub(crate) struct Inner<M: Machine> {
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) runtime: tokio::runtime::Handle,
     pub(crate) tasks: Tasks,
-    /// A snapshot of which a part has come.
+    /// The incomplete snapshot that this node is receiving from the leader.
     pub(crate) receiving: tokio::sync::Mutex<Option<Receiving>>,
     pub(crate) download: crate::download::Download,
-    /// Held while the membership changes.
+    /// Held during a membership change, so that only one runs at a time.
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
-    /// Whether another leader is being sought.
+    /// Whether a task is starting early elections, because the leader has exited or resigned.
     pub(crate) seeking: AtomicBool,
-    /// Whether this leader is waiting for a successor.
+    /// Whether this node has resigned as the leader, and is waiting for a successor.
     pub(crate) resigning: watch::Sender<bool>,
     pub(crate) silence: Arc<Silence>,
-    /// While the log is empty: what shows that a quorum has existed, in words.
+    /// A description of what shows that a quorum has existed before. It matters only while the log is empty.
     pub(crate) evidence: parking_lot::Mutex<Option<String>>,
     pub(crate) clock: Clock,
 }
 
 impl<M: Machine> Inner<M> {
-    /// Whether this node leads and is one of the voters. openraft takes changes of the membership from a leader that has just been
-    /// taken out, too, and is not made for it.
+    /// Whether this node is the leader and also a voter. openraft accepts membership changes from a leader that was
+    /// just removed from the voters, but does not handle them correctly.
     pub(crate) fn is_leader(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
@@ -128,14 +129,14 @@ impl<M: Machine> Inner<M> {
         self.raft.metrics().borrow().membership_config.voter_ids().eq([self.options.id])
     }
 
-    /// The members, as the log names them, committed or not.
+    /// The latest membership in the log, whether or not it is committed.
     pub(crate) fn effective(&self) -> Membership<u64, Peer> {
         self.raft.metrics().borrow().membership_config.membership().clone()
     }
 }
 
-/// Checks that the log and the snapshot, which reaches to `kept`, hold every committed entry. openraft would wait for ever for
-/// the missing ones.
+/// Checks that the log and the snapshot, whose last entry is `kept`, together hold every committed entry. Otherwise
+/// openraft would wait forever for the missing entries.
 fn check_log(disk: &Arc<dyn Disk>, store: &Store, kept: Option<LogId<u64>>) -> Result<(), StartError> {
     let path = PathBuf::from(disk.name());
     if let Some(purged) = store.purged().filter(|purged| Some(*purged) > kept) {
@@ -152,11 +153,11 @@ fn check_log(disk: &Arc<dyn Disk>, store: &Store, kept: Option<LogId<u64>>) -> R
 }
 
 impl<M: Machine> Quorum<M> {
-    /// Opens the files in the directory and takes part in the quorum, on the current tokio runtime. It should be one that
-    /// nothing blocks, since a leader that is late with its heartbeats is given up.
+    /// Opens the files in the directory and joins the quorum, on the current tokio runtime. Nothing may block that
+    /// runtime, because the followers replace a leader whose heartbeats are late.
     ///
     /// # Errors
-    /// The files cannot be read, or belong elsewhere. Nothing on the disk has been changed then.
+    /// The files cannot be read, or belong to another node or cluster. Nothing on the disk has been changed then.
     pub async fn start(options: Options, machine: M, transport: Arc<dyn Transport>) -> Result<Quorum<M>, StartError> {
         Quorum::start_wrapped(options, machine, transport, false, |disk| disk).await
     }
@@ -295,12 +296,13 @@ impl<M: Machine> Quorum<M> {
         Ok(Quorum { inner })
     }
 
-    /// Returns true when such a task has panicked, and false when the node has ended without that.
+    /// Returns true when a task of this kind has panicked, and false when the node has shut down without such a panic.
     pub fn has_failed(&self, task: QuorumTask) -> impl Future<Output = bool> + Send + use<M> {
         self.inner.tasks.has_failed(task)
     }
 
-    /// Proposes a command, and waits until it is applied here. Only a leader that is ready takes one.
+    /// Proposes a command, and waits until this node has applied it. Only a [ready](Leadership::ready) leader accepts
+    /// commands.
     pub async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
         let bytes = command.0.len();
         if bytes > COMMAND_MAX {
@@ -317,7 +319,8 @@ impl<M: Machine> Quorum<M> {
         if !leadership.ready {
             return Err(ProposeError::NotLeader { leader: leadership.leader });
         }
-        // Where there are others, one of them leads when this one is out of room.
+        // Only a single voter reserves disk space first. In a larger quorum, another voter takes over from a leader
+        // with a full disk.
         if self.inner.is_alone()
             && let Err(error) = self.inner.store.reserve(bytes).await
         {
@@ -334,8 +337,8 @@ impl<M: Machine> Quorum<M> {
         };
         match written {
             Ok(Ok(written)) => Ok(written.data),
-            // openraft says so when it never took the entry, and also when another leader replaced it in this node's log: yet
-            // another one may still have it.
+            // openraft returns this error if it never appended the entry, but also if a new leader overwrote the entry
+            // in this node's log. A third node may still have the entry, so the outcome is unknown.
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to)))) => {
                 Err(ProposeError::Deposed { leader: to.leader_id.filter(|leader| *leader != self.inner.options.id) })
             }
@@ -344,66 +347,69 @@ impl<M: Machine> Quorum<M> {
         }
     }
 
-    /// [`Quorum::propose`] for a thread that is none of the quorum's runtime.
+    /// Like [`Quorum::propose`], but blocks the calling thread, which must not belong to the quorum's runtime.
     pub fn propose_blocking(&self, command: Command) -> Result<Reply, ProposeError> {
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
         let quorum = self.clone();
-        // Nobody may wait any more; that is not our matter.
+        // The send fails only if the caller has stopped waiting.
         self.inner.runtime.spawn(async move { drop(sender.send(quorum.propose(command).await)) });
         receiver.recv().unwrap_or_else(|_| Err(ProposeError::Fatal("its runtime has stopped".to_owned())))
     }
 
-    /// Whether this node's log is empty: it waits for the quorum to form, or to be added to it.
+    /// Whether this node's log is empty, because it is waiting for the quorum to form, or to be added to it.
     pub fn is_empty(&self) -> bool {
         self.inner.store.last().is_none()
     }
 
-    /// Why this node has left the quorum although its files are intact: they do not go with those of the other voters.
+    /// Why this node has left the quorum although its files are intact, if it has: its metadata conflicts with that of
+    /// the other voters.
     pub fn halted(&self) -> Option<String> {
         self.inner.identities.halted().borrow().clone()
     }
 
-    /// Who leads, and whether decisions here are safe.
+    /// Watches which node is the leader, and whether this node is ready to accept commands.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.inner.leadership.clone()
     }
 
-    /// Whether a majority confirms that this node leads, asked now. All that was committed before is applied here then.
+    /// Confirms with a majority of the voters that this node is still the leader. If this returns true, the node has
+    /// applied everything that was committed before the call.
     pub async fn is_confirmed(&self) -> bool {
         let confirmed = tokio::time::timeout(self.inner.options.request_timeout, self.inner.raft.ensure_linearizable());
         matches!(confirmed.await, Ok(Ok(_)))
     }
 
-    /// Looks at the application's machine, between two commands.
+    /// Runs a closure on the application's state machine. No command is applied meanwhile.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         self.inner.machine.read(look)
     }
 
-    /// The last entry that is applied here. It changes after what was applied can be read.
+    /// Watches the last entry that this node has applied. The value changes only after [`Quorum::read`] can see that
+    /// entry's effect.
     pub fn applied(&self) -> watch::Receiver<At> {
         self.inner.machine.applied()
     }
 
-    /// Answers a request of another node, as its [`Transport`] brought it. The bytes are not trusted: what cannot be understood
-    /// is answered so.
+    /// Handles a request that another node has sent through its [`Transport`], and returns the response. The bytes are
+    /// not trusted: a malformed request gets an error response.
     pub async fn handle(&self, request: Bytes) -> Bytes {
         crate::serve::handle(&self.inner, request).await
     }
 
-    /// The connection to the leader closed and cannot be made again: seek another one soon, rather than after the election timeout.
+    /// Starts an election soon, without waiting for the election timeout. The application calls this when its
+    /// connection to the leader has closed, and the leader's port refuses a new one.
     pub fn leader_connection_lost(&self, leader: u64) {
         self.inner.silence.end_backoff();
         leadership::seek_another(&self.inner, leader);
     }
 
-    /// Lets another voter lead, if there is one. Returns whether this leader has stepped down; it still votes, and resumes if none
-    /// is elected. Waits neither for a disk nor for the election.
+    /// Steps down as the leader if there is another voter, and returns whether it did. The node still votes, and
+    /// resumes as the leader if no other is elected. Waits neither for the disk nor for the election.
     pub fn resign(&self) -> bool {
         leadership::resign(&self.inner)
     }
 
-    /// Waits until this node's part in the quorum ends, and says why: a failed write, or [`Quorum::shutdown`]. A node that had a vote
-    /// should not go on without it.
+    /// Waits until this node has left the quorum, and returns the reason: a failed write, or [`Quorum::shutdown`].
     pub async fn ended(&self) -> String {
         let mut metrics = self.inner.raft.metrics();
         let ended = metrics.wait_for(|now| now.running_state.is_err()).await;
@@ -420,20 +426,21 @@ impl<M: Machine> Quorum<M> {
         }
     }
 
-    /// Why this node's part in the quorum has ended, if nobody asked for that. Known before [`Quorum::leadership`] closes.
+    /// Why this node has left the quorum, unless it is running or was shut down on purpose. The reason is available
+    /// before the channel of [`Quorum::leadership`] closes.
     pub fn failure(&self) -> Option<String> {
         let metrics = self.inner.raft.metrics();
         let is_gone = metrics.has_changed().is_err();
         let why = match metrics.borrow().running_state.clone() {
             Err(Fatal::Stopped) => self.halted(),
             Err(fatal) => Some(fatal.to_string()),
-            // Who panics leaves no word.
+            // After a panic, openraft's task closes the metrics channel without storing an error.
             Ok(()) => is_gone.then(|| "it panicked".to_owned()),
         };
         why.filter(|_| !self.inner.store.room().is_closed())
     }
 
-    /// Ends this node's part in the quorum; what was asked for is on the disk afterwards. What waits for room on the disk is given up.
+    /// Leaves the quorum, and completes the pending writes. Writes that are waiting for disk space fail.
     pub async fn shutdown(&self) {
         self.inner.store.room().close();
         if let Err(error) = self.inner.raft.shutdown().await {

@@ -1,4 +1,4 @@
-//! A broker that does not vote follows what the voters committed: it asks one of them again and again.
+//! An observer: a broker without a vote, which replicates the committed commands by polling a voter.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,28 +13,28 @@ use crate::leadership::Leadership;
 use crate::machine::{At, Machine};
 use crate::wire::{self, Answer, Ask, Generation, News, Piece, Pull, Refusal, Request, Response, Route, WireError};
 
-/// Why an answer could not be taken.
+/// Why an observer could not use a voter's response.
 #[derive(Debug, Error)]
 pub enum ObserveError {
-    /// The bytes are none of a voter's.
+    /// The response is malformed.
     #[error("cannot parse the voter's response: {0}")]
     Wire(#[from] WireError),
-    /// The voter said no.
+    /// The voter rejected the request.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// It does not follow on what is here; nothing was taken.
+    /// The response does not continue from the observer's position. Nothing was applied.
     #[error("the voter responded with {got}, but this node has applied {applied}")]
     Gap {
-        /// Where the answer goes on.
+        /// The index of the first command in the response, or of the last entry that its snapshot covers.
         got: u64,
-        /// What is applied.
+        /// The index of the last entry that the observer has applied.
         applied: u64,
     },
-    /// The voter knows of no leader, or of an older one than is known here: it was taken out of the quorum, or is cut off from it, or
-    /// another leader is being sought. What it brought is taken; another voter may know more.
+    /// The voter knows no leader, or only one of an older term: it was removed from the quorum, it is partitioned from
+    /// the other voters, or an election is in progress. Its entries were applied, but another voter may have more.
     #[error("the voter does not know the leader")]
     NoLeader,
-    /// The machine cannot make anything of the snapshot.
+    /// The snapshot has a wrong checksum, or the state machine cannot restore it.
     #[error("cannot load the voter's snapshot: {0}")]
     Snapshot(String),
 }
@@ -42,7 +42,7 @@ pub enum ObserveError {
 struct State<M> {
     machine: M,
     at: At,
-    /// A snapshot that is not whole yet, and its bytes so far.
+    /// The snapshot that is being downloaded, and the bytes received so far.
     partial: Option<(Piece, Vec<u8>)>,
     voters: BTreeMap<u64, String>,
     /// The generation of the quorum that the state comes from.
@@ -51,7 +51,7 @@ struct State<M> {
     is_superseded: bool,
 }
 
-/// Follows the quorum without a vote. Clones are the same observer.
+/// Replicates the quorum's committed commands without a vote. Clones are handles to the same observer.
 pub struct Observer<M> {
     state: Arc<Mutex<State<M>>>,
     cluster_id: Arc<str>,
@@ -67,7 +67,7 @@ impl<M> Clone for Observer<M> {
 }
 
 impl<M: Machine> Observer<M> {
-    /// An observer that knows nothing yet.
+    /// Creates an observer that has applied no entry yet.
     pub fn new(cluster_id: &str, machine: M) -> Observer<M> {
         let (at, generation) = (At::default(), Generation::default());
         let state = State { machine, at, partial: None, voters: BTreeMap::new(), generation, is_superseded: false };
@@ -79,7 +79,8 @@ impl<M: Machine> Observer<M> {
         }
     }
 
-    /// The bytes to give to [`Quorum::handle`](crate::Quorum::handle) of any voter. It answers when there is news, or after `wait`.
+    /// Encodes the next request for [`Quorum::handle`](crate::Quorum::handle) of any voter. The voter responds when it
+    /// has new entries or another leader, and at the latest after `wait`.
     pub fn request(&self, max_bytes: u64, wait: Duration) -> Bytes {
         let state = self.state.lock();
         let partial = state.partial.as_ref().map(|(of, bytes)| (*of, bytes.len() as u64));
@@ -92,7 +93,8 @@ impl<M: Machine> Observer<M> {
         wire::encode(&Request { route, ask: Ask::Pull(pull) }, &[])
     }
 
-    /// Takes a voter's answer. Whether it brought anything; if not, ask again. After an error, ask another one.
+    /// Applies a voter's response, and returns whether the observer's position has advanced. After an error, the caller
+    /// should send the next request to another voter.
     pub fn take(&self, answer: &Bytes) -> Result<bool, ObserveError> {
         let (response, body) = wire::decode::<Response>(answer)?;
         let pulled = match response.answer {
@@ -120,8 +122,8 @@ impl<M: Machine> Observer<M> {
         drop(state);
         let mut is_led = false;
         self.leadership.send_if_modified(|known| {
-            // An answer of an older term is of a voter that knows less. One of a term without a leader may be of a voter that nobody
-            // votes for any more, and whose term grows: the next leader's need not reach it.
+            // A response from an older term is stale, so its leader is ignored. A term without a leader is not adopted:
+            // an isolated voter may have raised its term above that of the next real leader.
             is_led = leadership.leader.is_some() && leadership.term >= known.term;
             let now = match is_led {
                 true => leadership,
@@ -134,28 +136,28 @@ impl<M: Machine> Observer<M> {
         if is_led { Ok(at != before) } else { Err(ObserveError::NoLeader) }
     }
 
-    /// Looks at the application's machine, between two commands.
+    /// Runs a closure on the application's state machine. No command is applied meanwhile.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         look(&self.state.lock().machine)
     }
 
-    /// Whether a [`Recovery`](crate::Recovery) has replaced the quorum that this observer's state comes from. It cannot follow
-    /// the new one.
+    /// Whether a [`Recovery`](crate::Recovery) has replaced the quorum that this observer's state comes from. The
+    /// observer cannot follow the new quorum.
     pub fn is_superseded(&self) -> bool {
         self.state.lock().is_superseded
     }
 
-    /// The last entry that is applied here.
+    /// Watches the last entry that this observer has applied.
     pub fn applied(&self) -> watch::Receiver<At> {
         self.applied.subscribe()
     }
 
-    /// Who leads, as the voter that was asked last knows it.
+    /// Watches which node is the leader, according to the voters' responses.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.subscribe()
     }
 
-    /// The voters and their controller listeners, as last heard; empty before the first answer.
+    /// The voters and the addresses of their controller listeners, from the last response; empty before the first one.
     pub fn voters(&self) -> BTreeMap<u64, String> {
         self.state.lock().voters.clone()
     }

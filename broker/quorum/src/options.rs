@@ -1,4 +1,4 @@
-//! How a node of the quorum is started, and why it is not.
+//! The startup options of a quorum node, and the errors of its startup.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,52 +11,55 @@ use thiserror::Error;
 use crate::directory::DirectoryId;
 use crate::journal::JournalError;
 
-/// Who votes when the quorum is made.
+/// How a node learns the initial voters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Voters {
-    /// These, and this node is one of them; a single one is the leader at once. Every one of them is started with the same list.
+    /// The voters that form a new quorum, with their addresses by node id. They include this node, and all of them must
+    /// be configured with the same list. A single founder becomes the leader at once.
     Founding(BTreeMap<u64, String>),
-    /// Whoever the quorum says: this node holds a place in it already, or waits to be added by its leader.
+    /// The voters come from the metadata log. This node is already a member, or waits until the leader adds it.
     AsStored,
 }
 
-/// How a node is started.
+/// The configuration of a quorum node.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// `node.id`
+    /// This node's `node.id`.
     pub id: u64,
-    /// Where the files are; made if it is not there.
+    /// The directory of the quorum's files. It is created if it is missing.
     pub directory: PathBuf,
-    /// The id that the directory gets if it is new, and none of its own has been chosen for it yet: it must be as new.
+    /// The id that the directory gets if it is new; `None` chooses a random one. No earlier quorum directory may have
+    /// had this id.
     pub directory_id: Option<DirectoryId>,
-    /// Nodes of another cluster are refused.
+    /// The cluster id. Requests from nodes of another cluster are rejected.
     pub cluster_id: String,
-    /// `controller.quorum.voters`, or nothing where that is not set.
+    /// The initial voters, from `controller.quorum.voters`.
     pub voters: Voters,
-    /// Where the others reach this node, `host:port`; empty where nobody does.
+    /// The `host:port` at which the other nodes reach this one. It is empty for a standalone broker.
     pub address: String,
-    /// The generation of commands that this node can read; the others are told.
+    /// The latest generation of commands that this node can read. Every response reports it.
     pub reads: u16,
-    /// A leader that is not heard of for this long is given up, and no other is elected sooner unless it is known to be gone
-    /// ([`Quorum::leader_connection_lost`](crate::Quorum::leader_connection_lost)). An election follows within half of it.
+    /// A voter suspects the leader after this time without a heartbeat, and starts an election within another half of
+    /// it. It starts one sooner only if the leader has resigned or [exited](crate::Quorum::leader_connection_lost).
     /// After a wrong suspicion, a voter waits up to four times as long.
     pub election_timeout: Duration,
-    /// How often a leader says that it is there; an election timeout has room for several.
+    /// The interval between the leader's heartbeats. Several of them must fit into the election timeout.
     pub heartbeat: Duration,
     /// How long a proposal or membership change may take.
     pub request_timeout: Duration,
-    /// A snapshot is made after this many entries.
+    /// A snapshot is created after this many new entries.
     pub snapshot_entries: u64,
-    /// Or after entries of this many bytes; those are all held in memory.
+    /// A snapshot is also created when the log's entries, which are all held in memory, exceed this many bytes.
     pub snapshot_bytes: u64,
-    /// Or so long after the first entry that no snapshot holds.
+    /// A snapshot is also created this long after the first entry that is not in a snapshot yet.
     pub snapshot_interval: Option<Duration>,
-    /// Entries that are kept though a snapshot holds them, so that a member that was away for a moment needs no snapshot.
+    /// How many entries stay in the log although a snapshot covers them, so that a member that was briefly offline can
+    /// catch up without the snapshot.
     pub kept_entries: u64,
 }
 
 impl Options {
-    /// Kafka's defaults.
+    /// Returns options with Kafka's default timeouts and limits.
     pub fn new(id: u64, directory: impl Into<PathBuf>, cluster_id: &str, voters: Voters) -> Options {
         let address = match &voters {
             Voters::Founding(voters) => voters.get(&id).cloned().unwrap_or_default(),
@@ -84,7 +87,8 @@ impl Options {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let config = Config {
             cluster_name: self.cluster_id.clone(),
-            // openraft keeps to a leader for the maximum; how long candidates wait for votes lies between the two.
+            // openraft uses the maximum as the leader's lease. A candidate waits for votes for a random time between
+            // the two.
             election_timeout_min: millis(self.election_timeout / 2),
             election_timeout_max: millis(self.election_timeout),
             heartbeat_interval: millis(self.heartbeat),
@@ -102,81 +106,81 @@ impl Options {
 /// Why a node of the quorum cannot be started. Nothing on the disk has been changed.
 #[derive(Debug, Error)]
 pub enum StartError {
-    /// Its files cannot be read.
+    /// The journal cannot be opened.
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// The file system refused, or a snapshot is damaged.
+    /// A file system call failed, or a file is corrupt.
     #[error("{path}: {error}")]
     Io {
-        /// Which file or directory.
+        /// The affected file or directory.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         error: io::Error,
     },
-    /// The directory is another cluster's.
+    /// The directory belongs to another cluster.
     #[error(
         "{path} belongs to cluster {stored}, and this node is configured for cluster {configured}: \
          set log.dirs and metadata.log.dir to the directories of one cluster"
     )]
     OtherCluster {
-        /// Where it is stored.
+        /// The path of the identity file.
         path: PathBuf,
-        /// What is stored.
+        /// The cluster id in that file.
         stored: String,
-        /// What was asked for.
+        /// The cluster id that this node is configured with.
         configured: String,
     },
-    /// The directory is another node's.
+    /// The directory belongs to another node.
     #[error(
         "{path} holds the vote of node {stored}, and this is node {configured}: one vote under two ids may elect two \
          leaders. Set node.id={stored}, or empty the directory"
     )]
     OtherNode {
-        /// Where it is stored.
+        /// The path of the identity file.
         path: PathBuf,
-        /// What is stored.
+        /// The node id in that file.
         stored: u64,
-        /// What was asked for.
+        /// This node's `node.id`.
         configured: u64,
     },
-    /// The journal is gone, and with it this node's vote.
+    /// The journal is missing, so this node has lost its vote.
     #[error(
         "{path} is missing, but other files of the quorum exist: a voter that lost its vote may elect two leaders. \
          Restore the file, or remove this voter from the quorum, empty its directory, and add it again"
     )]
     NoJournal {
-        /// Which file.
+        /// The expected path of the journal.
         path: PathBuf,
     },
-    /// Entries are gone that no snapshot holds.
+    /// Entries were purged from the log, but no snapshot covers them.
     #[error(
         "{path} holds no entries up to {purged}, and its snapshot {}: a crash may have lost a newly installed \
          snapshot. Remove this voter from the quorum, empty its directory, and add it again",
         kept.map_or_else(|| "is missing".to_owned(), |kept| format!("ends at {kept}"))
     )]
     NoSnapshot {
-        /// Which directory.
+        /// The quorum's directory.
         path: PathBuf,
-        /// The last entry that is gone.
+        /// The index of the last purged entry.
         purged: u64,
-        /// The last entry that the snapshot holds, if there is one.
+        /// The index of the last entry that the snapshot covers; `None` if there is no snapshot.
         kept: Option<u64>,
     },
-    /// There is a journal, and nothing says whose.
+    /// The journal exists, but the identity file that names its node is missing.
     #[error(
         "{path} holds a quorum journal, but no quorum.json that identifies its node: restore that file, or delete \
          the quorum's files from the directory"
     )]
     NoIdentity {
-        /// Which directory.
+        /// The quorum's directory.
         path: PathBuf,
     },
-    /// The configured voters are neither those that the quorum was founded with nor those of now.
+    /// The configured voters match neither the quorum's founders nor its current voters.
     #[error("controller.quorum.voters names {configured}, but {}", describe_stored_voters(stored))]
     OtherVoters {
-        /// The voters of now, as `id@address`.
+        /// The current voters, as a list of `id@address`.
         stored: String,
-        /// What was asked for.
+        /// The configured voters, as a list of `id@address`.
         configured: String,
     },
     /// This node is not among the founding voters.
@@ -184,7 +188,7 @@ pub enum StartError {
         "controller.quorum.voters names {configured}, but not this node, {id}: a controller must be one of the voters"
     )]
     NotAVoter {
-        /// This node.
+        /// This node's `node.id`.
         id: u64,
         /// The configured voters, as `id@address`.
         configured: String,
@@ -192,23 +196,23 @@ pub enum StartError {
     /// Two founding voters share an address.
     #[error("controller.quorum.voters gives nodes {first} and {second} the same address, {address}")]
     SameAddress {
-        /// One of them.
+        /// The lower of the two node ids.
         first: u64,
-        /// The other.
+        /// The higher of the two node ids.
         second: u64,
-        /// What both have.
+        /// The address that both voters have.
         address: String,
     },
-    /// Timeouts that cannot work together.
+    /// openraft rejects the combination of the election timeout and the heartbeat interval.
     #[error("controller.quorum.election.timeout.ms is incompatible with the heartbeat interval: {error}")]
     Timeouts {
-        /// What openraft says.
+        /// openraft's error message.
         error: String,
     },
-    /// openraft ended before it began.
+    /// openraft failed during its startup.
     #[error("the metadata quorum cannot be started: {error}")]
     Raft {
-        /// Why.
+        /// openraft's error message.
         error: String,
     },
 }

@@ -20,20 +20,22 @@ use crate::options::StartError;
 use crate::store::{Command, JOURNAL, Peer, Record, Store};
 use crate::writer::Writer;
 
-/// What the files of a surviving member hold.
+/// A summary of the files of a surviving member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Survivor {
     /// The cluster id.
     pub cluster: String,
-    /// Its `node.id`.
+    /// The member's `node.id`.
     pub node: u64,
-    /// The last entry of its log. Of several survivors, the one with the greatest has lost the least.
+    /// The last entry of the member's log. Of several survivors, the one with the greatest value has lost the fewest
+    /// entries.
     pub last: At,
     /// The voters of the former quorum, with their addresses.
     pub voters: BTreeMap<u64, String>,
 }
 
-/// A disk that is only read. Opening a journal for writing truncates its tail, which a running node may have synced meanwhile.
+/// A wrapper that prevents writes to a disk. Opening a journal for writing truncates its tail, which a running node may
+/// have synced meanwhile.
 struct ReadOnly(Arc<dyn Disk>);
 
 impl Disk for ReadOnly {
@@ -71,10 +73,10 @@ impl Append for ReadOnly {
 /// A recovery that has read the files and has not changed any of them yet.
 pub struct Recovery {
     disk: Arc<dyn Disk>,
-    /// The journal as it was read.
+    /// The bytes of the journal when it was read, to detect a later write.
     journal: Vec<u8>,
     survivor: Survivor,
-    /// This node in the new membership.
+    /// This node's address and directory id in the new membership.
     peer: Peer,
     last: LogId<u64>,
 }
@@ -124,7 +126,7 @@ impl Recovery {
         Ok(Recovery { disk, journal, survivor, peer, last })
     }
 
-    /// What was found.
+    /// A summary of the files that were read.
     pub fn survivor(&self) -> &Survivor {
         &self.survivor
     }
@@ -159,7 +161,7 @@ impl Recovery {
         records.push(Record::Committed(Some(log_id)));
         // The generation comes first, so that the new entries never reach a former voter.
         identity::start_generation(&self.disk, now_ms).map_err(io)?;
-        // A full disk is an error here; a running node would wait for space.
+        // Turns a full disk into an error. A running node would wait for space instead.
         store.room().close();
         store.record_blocking(records).map_err(io)
     }

@@ -1,4 +1,4 @@
-//! What a node answers to others.
+//! Validates and handles the requests of other members and of observers.
 
 use std::io::Cursor;
 use std::sync::Arc;
@@ -16,14 +16,14 @@ use crate::node::Inner;
 use crate::store::{Peer, TypeConfig};
 use crate::wire::{self, Answer, Ask, Hello, News, Pull, Pulled, Refusal, Request, Response, Route};
 
-/// The largest snapshot that is taken.
+/// The size limit of a snapshot that this node accepts from the leader, in bytes.
 const SNAPSHOT_MAX: u64 = 1 << 30;
-/// The longest that an observer is kept waiting.
+/// The longest time that an observer's request waits for new entries.
 const WAIT_MAX: Duration = Duration::from_secs(30);
-/// The most bytes of commands, or of a snapshot, that an observer gets at once.
+/// The most bytes of commands, or of a snapshot, in one response to an observer.
 const PULL_MAX: u64 = 4 << 20;
 
-/// A snapshot of which a part has come.
+/// An incomplete snapshot that this node is receiving from the leader.
 pub(crate) struct Receiving {
     vote: Vote<u64>,
     meta: SnapshotMeta<u64, Peer>,
@@ -52,10 +52,11 @@ async fn answer<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(A
     }
     check_sender(inner, &request.route, &request.ask)?;
     check_admission(inner, &request.route, &request.ask)?;
-    // What observers ask for is committed, and is read. Where another one leads, the others know more of it.
+    // A node with a full disk can still serve observers, which only read committed entries. But if another node is the
+    // leader, this node falls behind, so the observer should use another voter.
     let is_led = inner.leadership.borrow().leader.is_some_and(|leader| leader != inner.options.id);
     let is_told = matches!(request.ask, Ask::Pull(_)) && !is_led;
-    // Before it waits in memory behind what waits for the disk.
+    // With a full disk, requests are rejected here. Otherwise they would queue in memory after the blocked write.
     if let Some(why) = inner.store.room().missing().borrow().clone().filter(|_| !is_told) {
         return Err(Refusal::NoRoom(why));
     }
@@ -63,7 +64,8 @@ async fn answer<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(A
     let answer = match request.ask {
         Ask::Append(rpc) => {
             check_entries(&rpc)?;
-            // First: a node that hears a leader names it to others.
+            // The heartbeat is recorded before openraft handles it. Otherwise the new leader would still count as
+            // silent when openraft reports it.
             if rpc.vote >= inner.raft.metrics().borrow().vote {
                 inner.silence.end(rpc.vote);
             }
@@ -161,16 +163,16 @@ fn check_sender<M: Machine>(inner: &Inner<M>, route: &Route, ask: &Ask) -> Resul
         (Some(from), _) => from,
     };
     let known = Arc::clone(&inner.raft.metrics().borrow().membership_config);
-    // Whoever is no member here may be one that we have not heard of yet.
+    // A sender that is not a member here may have been added by an entry that this node does not have yet.
     let Some(peer) = known.membership().get_node(&from.0) else { return Ok(()) };
     let believed = inner.identities.believe(peer.directory, from);
-    // Our log may be of a time when it had another directory: the asking member's goes further, and names it as it is now. Without
-    // that, who is behind would refuse the very leader that brings it the rest.
+    // If the sender's membership is newer than this node's, the sender may have rejoined with a new directory, so the
+    // mismatch is accepted. Otherwise a lagging node would reject the leader that sends it the newer membership.
     let is_older = route.named > known.log_id().as_ref().map(At::of);
     if is_older { Ok(()) } else { believed }
 }
 
-/// openraft takes for granted that entries follow each other.
+/// Checks that the entries have consecutive indexes, which openraft assumes without a check.
 fn check_entries(rpc: &AppendEntriesRequest<TypeConfig>) -> Result<(), Refusal> {
     let first = rpc.prev_log_id.map_or(0, |id| id.index + 1);
     let wrong = rpc.entries.iter().zip(first..).find(|(entry, index)| entry.log_id.index != *index);
@@ -199,7 +201,7 @@ async fn install<M: Machine>(
     };
     let have = now.bytes.len() as u64;
     if offset != have || offset + body.len() as u64 > total {
-        // The sender begins again.
+        // The chunk does not continue the received bytes, so the leader must restart the transfer.
         return Ok(Answer::Install { vote, have: 0 });
     }
     now.bytes.extend_from_slice(body);
@@ -216,9 +218,9 @@ async fn install<M: Machine>(
     Ok(Answer::Install { vote: installed.vote, have })
 }
 
-/// Answers an observer when there is news, or it has waited long enough.
+/// Responds to an observer when an entry is applied, the leader changes, or the request's wait time has passed.
 async fn pulled<M: Machine>(inner: &Arc<Inner<M>>, pull: Pull) -> Result<(Answer, Bytes), Refusal> {
-    // An observer stays with a voter that responds, and this one may never get the metadata.
+    // An observer keeps using a voter that responds, and a voter with an empty log may never get the metadata.
     if inner.store.last().is_none() {
         return Err(Refusal::Ended("its log is empty".to_owned()));
     }
@@ -228,13 +230,13 @@ async fn pulled<M: Machine>(inner: &Arc<Inner<M>>, pull: Pull) -> Result<(Answer
         let more = applied.wait_for(|at| at.index > pull.after.index);
         let other = leadership.wait_for(|now| (now.leader, now.term) != pull.known);
         tokio::select! {
-            // Their senders live as long as the node.
+            // The senders of both channels live as long as the node, so neither wait fails.
             _ = more => (),
             _ = other => (),
         }
     };
     let wait = Duration::from_millis(pull.wait_ms).min(WAIT_MAX);
-    // Whichever: the answer is what is known then.
+    // A timeout is no error: the response has the current state in either case.
     let _ = tokio::time::timeout(wait, anything).await;
     let upto = *inner.machine.applied().borrow();
     let (news, body) = news(inner, &pull, upto).await?;
@@ -248,7 +250,7 @@ async fn pulled<M: Machine>(inner: &Arc<Inner<M>>, pull: Pull) -> Result<(Answer
 async fn news<M: Machine>(inner: &Inner<M>, pull: &Pull, upto: At) -> Result<(News, Bytes), Refusal> {
     let after = pull.after;
     if upto.index <= after.index {
-        // This voter may be behind the one that was asked before.
+        // Nothing is new. This voter may even lag behind the one that the observer used before.
         return Ok((News::Commands { commands: Vec::new(), upto: after }, Bytes::new()));
     }
     let max_bytes = pull.max_bytes.min(PULL_MAX);

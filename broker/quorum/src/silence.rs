@@ -18,7 +18,7 @@ use crate::network::now;
 
 /// How long the timeout stays raised after the last wrong suspicion.
 const BACKOFF: Duration = Duration::from_secs(60);
-/// The longest timeout, in election timeouts.
+/// The backoff raises the timeout to at most this multiple of the election timeout.
 const MAX_FACTOR: u32 = 4;
 
 /// The time since the leader's last heartbeat.
@@ -30,11 +30,11 @@ pub(crate) struct Silence {
 struct Times {
     /// The leader's vote and the time of its last heartbeat, plus this voter's delays since then.
     heartbeat: Option<(Vote<u64>, Instant)>,
-    /// An election in flight may complete until then.
+    /// This voter starts no election before this time, so that one in flight can complete.
     wait_until: Instant,
     /// When the current [`Silence::sleep`] should end.
     wake_at: Option<Instant>,
-    /// The factor of the timeout, and when it expires.
+    /// The factor by which the timeout is raised, and when that factor expires.
     backoff: Option<(u32, Instant)>,
 }
 
@@ -59,12 +59,12 @@ impl Times {
 impl Silence {
     /// `timeout` is the election timeout.
     pub(crate) fn new(timeout: Duration) -> Silence {
-        // An existing leader sends a heartbeat within that time.
+        // An existing leader sends a heartbeat within a fifth of the timeout, so the first election waits that long.
         let times = Times { heartbeat: None, wait_until: now() + timeout / 5, wake_at: None, backoff: None };
         Silence { timeout, times: Mutex::new(times) }
     }
 
-    /// Notes a request from the leader that has this vote.
+    /// Records a heartbeat or another request from the leader that has this vote.
     pub(crate) fn end(&self, vote: Vote<u64>) {
         let (mut times, now) = (self.times.lock(), now());
         if times.heartbeat.is_some_and(|(last, _)| last == vote) && times.since_heartbeat(now) >= Some(self.timeout) {
@@ -73,17 +73,17 @@ impl Silence {
         times.heartbeat = Some((vote, now));
     }
 
-    /// Notes a wrong suspicion.
+    /// Doubles the timeout, after a leader was wrongly suspected.
     pub(crate) fn back_off(&self) {
         self.times.lock().back_off(now());
     }
 
-    /// Returns to the election timeout.
+    /// Resets the timeout to the configured election timeout.
     pub(crate) fn end_backoff(&self) {
         self.times.lock().backoff = None;
     }
 
-    /// Gives a candidate this time to win its election.
+    /// Delays this voter's next election by at least `time`, so that the current candidate can win.
     pub(crate) fn wait(&self, time: Duration) {
         let mut times = self.times.lock();
         times.wait_until = times.wait_until.max(now() + time);

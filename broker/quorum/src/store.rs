@@ -1,7 +1,7 @@
-//! openraft's log storage on the journal.
+//! openraft's log storage, on top of the journal.
 //!
-//! The journal holds what happened, in order: entries, votes, truncations, purges, and how far was committed. Replayed, it
-//! gives the state that is also in memory. A purge rewrites the journal when most of it is dead.
+//! The journal records each change in order: entries, votes, truncations, purges, and the commit index. Replaying it
+//! restores the state in memory. A purge rewrites the journal if most of its records are obsolete.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -28,20 +28,21 @@ use crate::journal::{Directory, Journal, JournalError};
 use crate::machine::{At, Kept};
 use crate::writer::Done;
 
-/// What the application proposes: text that only it understands.
+/// A change that the application proposes. The quorum treats the text as opaque.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command(pub String);
 
-/// What the application answers when a command was applied.
+/// The application's result of applying a command.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reply(pub String);
 
-/// Where a member is reached, and which directory it keeps its vote in.
+/// The address and the directory id of a member, as stored in membership entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
-    /// `host:port` of its controller listener.
+    /// The `host:port` of the member's controller listener.
     pub address: String,
-    /// The id of its directory, where known: a member that comes with another one has forgotten its vote.
+    /// The id of the member's quorum directory, if it is known. A member that returns with another id has lost its vote
+    /// and its log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<DirectoryId>,
 }
@@ -58,23 +59,23 @@ openraft::declare_raft_types!(
         AsyncRuntime = Runtime,
 );
 
-/// The journal's name.
+/// The name of the journal file in the quorum's directory.
 pub(crate) const JOURNAL: &str = "quorum.journal";
-/// Journal bytes below which a rewrite is not worth it.
+/// A journal of fewer bytes is never rewritten.
 const REWRITE_MIN: usize = 1 << 20;
 
-/// Room that a leader leaves for votes, and for changes of the members.
+/// The bytes of disk space that a leader reserves in addition to a command, for votes and membership changes.
 const MARGIN: u64 = 64 << 10;
 
-/// One thing that happened.
+/// One change of the log's state, as stored in the journal.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Record {
     Entry(Entry<TypeConfig>),
     Vote(Vote<u64>),
-    /// Entries from this index on are gone.
+    /// Removes the entries from this index on.
     Truncate(u64),
-    /// Entries up to this one are gone.
+    /// Removes the entries up to and including this one.
     Purge(LogId<u64>),
     Committed(Option<LogId<u64>>),
 }
@@ -82,13 +83,14 @@ pub(crate) enum Record {
 #[derive(Debug, Default)]
 struct State {
     entries: BTreeMap<u64, Entry<TypeConfig>>,
-    /// Bytes of each entry's record.
+    /// The size in bytes of each entry's journal record, by log index.
     sizes: BTreeMap<u64, usize>,
     vote: Option<Vote<u64>>,
     purged: Option<LogId<u64>>,
     committed: Option<LogId<u64>>,
-    /// Bytes of all records in the journal, and of those that still matter.
+    /// The total size of all records in the journal, in bytes.
     written: usize,
+    /// The total size of the records whose entries are still in the log, in bytes.
     live: usize,
 }
 
@@ -121,12 +123,13 @@ impl State {
         self.live -= self.sizes.split_off(&index).values().sum::<usize>();
     }
 
-    /// The shortest journal that gives this state.
+    /// The fewest journal records that restore this state.
     fn records(&self) -> Vec<Record> {
         let mut records: Vec<Record> = self.vote.map(Record::Vote).into_iter().collect();
         records.extend(self.purged.map(Record::Purge));
         records.extend(self.entries.values().cloned().map(Record::Entry));
-        // Always the last: damage is told by what is behind it, and this alone may be lost.
+        // Always the last record: corruption is detected only by the frames after it, and this is the only record that
+        // is safe to lose.
         records.push(Record::Committed(self.committed));
         records
     }
@@ -135,11 +138,11 @@ impl State {
 struct Shared {
     journal: Journal,
     state: Mutex<State>,
-    /// Which snapshot is on the disk; nobody says so where a log stands for itself.
+    /// The status of the snapshot on the disk. It is unset if the log is used without a state machine.
     kept: OnceLock<watch::Receiver<Kept>>,
 }
 
-/// The log of one member of the quorum. Clones are the same log.
+/// The log of one member of the quorum. Clones are handles to the same log.
 #[derive(Clone)]
 pub struct Store {
     shared: Arc<Shared>,
@@ -172,24 +175,24 @@ impl Store {
         Ok(Store { shared: Arc::new(Shared { journal, state: Mutex::new(state), kept: OnceLock::new() }) })
     }
 
-    /// From now on nothing is purged that is not in a snapshot on the disk.
+    /// Makes each later purge wait until a snapshot on the disk covers the purged entries.
     pub(crate) fn keep_what_is_in_no_snapshot(&self, kept: watch::Receiver<Kept>) {
         let _ = self.shared.kept.set(kept);
     }
 
-    /// Whether there is room for the journal, and for how long that is waited.
+    /// The tracker of whether the journal's disk is full.
     pub(crate) fn room(&self) -> &Arc<Room> {
         self.shared.journal.room()
     }
 
-    /// Makes sure that a command of so many bytes fits, and the little that the quorum writes by itself.
+    /// Reserves disk space for a command of this many bytes, and for the quorum's own small records.
     pub(crate) async fn reserve(&self, command: usize) -> io::Result<()> {
         let (done, reserved) = done();
         self.shared.journal.reserve(2 * command as u64 + MARGIN, done);
         wait(reserved).await
     }
 
-    /// The last entry of the log, gone or not.
+    /// The id of the log's last entry, even if that entry was purged.
     pub(crate) fn last(&self) -> Option<LogId<u64>> {
         let state = self.shared.state.lock();
         state.entries.last_key_value().map(|(_, entry)| entry.log_id).or(state.purged)
@@ -205,7 +208,7 @@ impl Store {
         self.shared.state.lock().vote.map_or(0, |vote| vote.leader_id.term)
     }
 
-    /// The entries from this index on.
+    /// Copies the entries from this index on.
     pub(crate) fn entries_from(&self, index: u64) -> Vec<Entry<TypeConfig>> {
         self.shared.state.lock().entries.range(index..).map(|(_, entry)| entry.clone()).collect()
     }
@@ -217,13 +220,13 @@ impl Store {
         synced.recv().unwrap_or_else(|_| Err(io::Error::other("the metadata journal's thread has stopped")))
     }
 
-    /// The last entry that is gone.
+    /// The id of the last entry that was purged.
     pub(crate) fn purged(&self) -> Option<LogId<u64>> {
         self.shared.state.lock().purged
     }
 
-    /// The last of the entries up to `upto` that is not worth keeping, if there is one: so many of those before it are
-    /// kept, as long as they are no more than so many bytes.
+    /// The index up to which the log can be purged after a snapshot of `upto`; `None` if nothing can. The latest
+    /// entries up to `upto` are retained, within the limits `entries` and `bytes`.
     pub(crate) fn dispensable(&self, upto: u64, entries: u64, bytes: u64) -> Option<u64> {
         let state = self.shared.state.lock();
         let mut kept = (0, 0);
@@ -236,7 +239,7 @@ impl Store {
         None
     }
 
-    /// The last membership in the log, if it holds one.
+    /// The last membership in the log, if the log holds one.
     pub(crate) fn last_membership(&self) -> Option<Membership<u64, Peer>> {
         let state = self.shared.state.lock();
         state.entries.values().rev().find_map(|entry| match &entry.payload {
@@ -245,8 +248,8 @@ impl Store {
         })
     }
 
-    /// Has a node that led others be elected again before it leads on: they may have more than its disk has kept, and
-    /// would take what it writes in its old term for what they have.
+    /// At startup, makes a former leader win a new election before it leads again, unless it is the only voter. Its
+    /// followers may have entries that its own disk has lost, and would mistake new entries of the old term for those.
     pub(crate) fn lead_no_more(&self, id: u64, members: &Membership<u64, Peer>) {
         let mut state = self.shared.state.lock();
         if let Some(vote) = state.vote.as_mut().filter(|vote| vote.leader_id.node_id == id) {
@@ -254,22 +257,24 @@ impl Store {
         }
     }
 
-    /// Bytes of the entries that are kept.
+    /// The total size of the entries in the log, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.shared.state.lock().live as u64
     }
 
-    /// Whether nothing was ever written.
+    /// Whether this log has never stored a vote or an entry.
     pub(crate) fn is_fresh(&self) -> bool {
         let state = self.shared.state.lock();
         state.vote.is_none() && state.entries.is_empty() && state.purged.is_none()
     }
 
-    /// Commands after `after` up to `upto`, which is applied, and the last entry they reach to; none if the log no longer goes back
-    /// that far, or holds something else at either end. At least one command is given, however large.
+    /// The commands that follow `after`, up to the applied entry `upto`, and the position of the last entry that they
+    /// cover. Returns `None` if the entries were purged, or the log has another term at either position. The first
+    /// command is returned even if it exceeds `max_bytes`.
     pub(crate) fn commands(&self, after: At, upto: At, max_bytes: u64) -> Option<(Vec<(At, Command)>, At)> {
         let state = self.shared.state.lock();
-        // Where another leader's snapshot was installed just now, what is here was perhaps never committed, and goes in a moment.
+        // Right after a new leader's snapshot was installed, the log may still hold uncommitted entries that are about
+        // to be purged.
         if state.entries.get(&upto.index).is_none_or(|entry| entry.log_id.leader_id.term != upto.term) {
             return None;
         }
@@ -277,7 +282,7 @@ impl Store {
             Some(entry) => entry.log_id.leader_id.term == after.term,
             None => state.purged.map_or(after == At::default(), |id| At::of(&id) == after),
         };
-        // Nothing at all is known: from the first entry on, whose index is 0.
+        // An observer without any state starts at the first entry, whose index is 0.
         let from = if after == At::default() && state.purged.is_none() { 0 } else { after.index + 1 };
         if !known && from > 0 {
             return None;
@@ -300,7 +305,8 @@ impl Store {
         Some((commands, reached))
     }
 
-    /// Applies records to memory, and hands them to the journal under the same lock, so that both have one order.
+    /// Applies records to the state in memory, and queues them for the journal under the same lock, so that both have
+    /// the same order.
     fn record(&self, records: Vec<Record>, done: Done) -> io::Result<()> {
         let payloads = encode(&records)?;
         let mut state = self.shared.state.lock();
@@ -317,7 +323,7 @@ impl Store {
         wait(synced).await
     }
 
-    /// Rewrites the journal, if most of it is dead.
+    /// Rewrites the journal if most of its records are obsolete.
     async fn rewrite(&self) -> io::Result<()> {
         let (done, synced) = done();
         let before = {
@@ -331,7 +337,7 @@ impl Store {
             std::mem::replace(&mut state.written, shorter)
         };
         match wait(synced).await {
-            // The longer one says the same. The next purge tries again.
+            // The old journal is still valid, and the next purge retries the rewrite.
             Err(error) if is_want_of_room(&error) => {
                 self.shared.state.lock().written += before;
                 Ok(())
@@ -355,7 +361,7 @@ fn encode(records: &[Record]) -> io::Result<Vec<Vec<u8>>> {
 
 fn done() -> (Done, oneshot::Receiver<io::Result<()>>) {
     let (sender, receiver) = oneshot::channel();
-    // Who no longer waits need not be told.
+    // The send fails only if the caller has stopped waiting.
     let done = move |result| drop(sender.send(result));
     (Box::new(done), receiver)
 }
@@ -401,7 +407,8 @@ impl RaftLogStorage<TypeConfig> for Store {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId<u64>>) -> Result<()> {
-        // It need not be durable: it comes with the next sync, and an older one costs only a replay.
+        // The commit index is written with the next sync. If a crash loses it, the node only applies the latest entries
+        // later.
         let records = vec![Record::Committed(committed)];
         let payloads = encode(&records).map_err(logs)?;
         let mut state = self.shared.state.lock();
@@ -438,7 +445,8 @@ impl RaftLogStorage<TypeConfig> for Store {
     }
 
     async fn purge(&mut self, log_id: LogId<u64>) -> Result<()> {
-        // openraft asks for this as soon as it has handed a snapshot on to be installed. Without either, a member could not start.
+        // openraft purges as soon as it has begun to install a snapshot. The purge waits for the snapshot, because
+        // after a crash a member with neither the entries nor the snapshot could not start.
         if let Some(kept) = self.shared.kept.get() {
             let mut kept = kept.clone();
             let kept = kept.wait_for(|kept| kept.failed || kept.upto >= Some(log_id)).await;

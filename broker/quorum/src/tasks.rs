@@ -6,9 +6,9 @@ use tokio::sync::watch;
 /// A long-lived task of the quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum QuorumTask {
-    /// Tracks the leader. Without it, the node cannot tell whether it may act as one.
+    /// Tracks the leader. Without this task, the node does not know whether it may act as the leader.
     Leadership,
-    /// Elections, snapshots and changes of the members.
+    /// The tasks for elections, snapshots and membership changes.
     Upkeep,
 }
 
@@ -19,7 +19,7 @@ pub(crate) struct Tasks {
 }
 
 impl Tasks {
-    /// On the current runtime.
+    /// Creates a spawner for the current tokio runtime.
     pub(crate) fn new() -> Tasks {
         Tasks { runtime: Handle::current(), failed: watch::Sender::default() }
     }
@@ -33,7 +33,7 @@ impl Tasks {
         });
     }
 
-    /// Returns true when such a task has panicked, and false when all tasks have ended without that.
+    /// Returns true when a task of this kind has panicked, and false when all tasks have ended without such a panic.
     pub(crate) fn has_failed(&self, task: QuorumTask) -> impl Future<Output = bool> + Send + use<> {
         let mut failed = self.failed.subscribe();
         async move { failed.wait_for(|failed| failed.contains(&task)).await.is_ok() }

@@ -1,4 +1,4 @@
-//! How nodes of the quorum reach each other: bytes to a node, bytes back. The application owns the connections.
+//! The interface through which a node sends requests to other nodes. The application owns the connections.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -10,34 +10,35 @@ use thiserror::Error;
 /// The node that a request is for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
-    /// Its `node.id`.
+    /// The receiver's `node.id`.
     pub id: u64,
-    /// Its controller listener, `host:port`.
+    /// The `host:port` of the receiver's controller listener.
     pub address: String,
 }
 
-/// Why a request got no answer.
+/// Why a request got no response.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum CallError {
-    /// Nobody is there: no connection can be made, so the next try waits a little.
+    /// No connection could be established. The caller backs off before it retries.
     #[error("unreachable: {0}")]
     Unreachable(String),
-    /// It was sent, and may have been carried out.
+    /// The request may have been sent, and the receiver may have handled it.
     #[error("no response: {0}")]
     NoAnswer(String),
 }
 
-/// An answer to come.
+/// The future response to a request.
 pub type Call<'a> = Pin<Box<dyn Future<Output = Result<Bytes, CallError>> + Send + 'a>>;
 
 /// Sends requests of the quorum to other nodes.
 pub trait Transport: Send + Sync + 'static {
-    /// Gives `request` to [`Quorum::handle`](crate::Quorum::handle) of the node, and its answer back. It ends once no byte has moved
-    /// for the deadline, and may be dropped before. Requests may be lost, repeated and overtaken.
+    /// Delivers `request` to [`Quorum::handle`](crate::Quorum::handle) on the target, and returns the response. The
+    /// call fails once no byte has moved for `deadline`, and the caller may drop it earlier. Requests may be lost,
+    /// duplicated and reordered.
     fn call(&self, target: Target, request: Bytes, deadline: Duration) -> Call<'_>;
 }
 
-/// For a quorum of one, which never calls anybody.
+/// The transport of a single-node quorum, which sends no requests. Every call fails.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoTransport;
 

@@ -1,4 +1,5 @@
-//! Requests and answers between nodes of the quorum, as bytes.
+//! The encoding of requests and responses between nodes of the quorum. The names of fields and variants are part of the
+//! format.
 //!
 //! ```text
 //! offset  size  what
@@ -25,26 +26,26 @@ use crate::store::{Command, Peer, TypeConfig};
 const VERSION: u8 = 1;
 const HEAD: usize = 5;
 
-/// The largest request or answer that is read.
+/// The size limit of a request or response, in bytes.
 pub const MESSAGE_MAX: usize = 64 << 20;
 
 /// Distinguishes a recovered quorum from the quorums that it replaces: 0 before any recovery, and larger after each.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Generation(pub(crate) u64);
 
-/// Who asks whom.
+/// The header of a request, which identifies its sender and its intended receiver.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Route {
     pub(crate) cluster: String,
-    /// The asking voter; none for an observer.
+    /// The sender's node id and directory id; `None` for an observer.
     pub(crate) from: Option<(u64, DirectoryId)>,
-    /// None where it is not known who is there.
+    /// The node id of the intended receiver; `None` if the sender knows only its address.
     pub(crate) to: Option<u64>,
-    /// Where the asking voter's log names the members, if it names this one with its directory. Whose log is older may still
-    /// name it with one that it had before.
+    /// The position of the latest membership entry in the sender's log, if that entry lists the sender with its current
+    /// directory id. A receiver with an older membership may still know the sender by an earlier directory id.
     #[serde(default)]
     pub(crate) named: Option<At>,
-    /// The directory that the sender knows the receiver by, if it knows one.
+    /// The directory id that the sender expects the receiver to have, if it knows one.
     #[serde(default)]
     pub(crate) expects: Option<DirectoryId>,
     /// The sender's generation of the quorum.
@@ -63,37 +64,37 @@ pub(crate) struct Request {
 pub(crate) enum Ask {
     Append(AppendEntriesRequest<TypeConfig>),
     Vote(VoteRequest<u64>),
-    /// A piece of a snapshot; the bytes are the body.
+    /// A chunk of a snapshot from the leader. The message's body holds the bytes.
     Install {
         vote: Vote<u64>,
         meta: SnapshotMeta<u64, Peer>,
         offset: u64,
         total: u64,
     },
-    /// Who is there?
+    /// Requests the receiver's identity and state. It also serves as the pre-vote request.
     Hello,
-    /// What was committed behind this?
+    /// An observer requests the committed entries that it lacks.
     Pull(Pull),
-    /// The leader steps down, and the receiver should seek another one. The response is that to `Hello`.
+    /// The leader steps down, so the receiver should start an election. The response is a [`Hello`].
     Resign,
 }
 
-/// What an observer asks for.
+/// An observer's request for the committed entries that follow `after`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pull {
     pub(crate) after: At,
     pub(crate) max_bytes: u64,
     pub(crate) wait_ms: u64,
-    /// The snapshot it has a part of, and how many bytes of it.
+    /// The snapshot that the observer is downloading, and how many of its bytes it has.
     pub(crate) partial: Option<(Piece, u64)>,
-    /// The leader and term that it knows: it is told at once when there are others.
+    /// The leader and the term that the observer knows. The voter responds at once if its own view differs.
     pub(crate) known: (Option<u64>, u64),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Response {
     pub(crate) from: (u64, DirectoryId),
-    /// The generation of commands that the answering node can read.
+    /// The latest generation of commands that the responding node can read.
     #[serde(default)]
     pub(crate) reads: u16,
     /// The responding node's generation of the quorum.
@@ -109,7 +110,7 @@ pub(crate) enum Answer {
     Vote(VoteResponse<u64>),
     Install {
         vote: Vote<u64>,
-        /// Bytes that are there; the next piece begins here.
+        /// How many bytes of the snapshot the receiver has. The next chunk starts at this offset.
         have: u64,
     },
     Hello(Hello),
@@ -119,36 +120,36 @@ pub(crate) enum Answer {
     OtherGeneration,
 }
 
-/// Who a node says it is.
+/// The identity and state of the responding node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
-    /// Its `node.id`.
+    /// The node's `node.id`.
     pub(crate) id: u64,
-    /// The id of its directory.
+    /// The id of the node's quorum directory.
     pub(crate) directory: DirectoryId,
-    /// Its voters, as far as it knows.
+    /// The voters in the node's latest membership.
     pub(crate) voters: Vec<u64>,
-    /// It leads, or hears who does.
+    /// The node is the leader, or receives heartbeats from one.
     #[serde(default)]
     pub(crate) is_led: bool,
-    /// The last entry of its log: it votes for nobody who has less.
+    /// The last entry of the node's log. The node votes for no candidate whose log is behind it.
     #[serde(default)]
     pub(crate) last: Option<LogId<u64>>,
-    /// The directory that it knows the caller by, if the caller is a member.
+    /// The directory id that the node has recorded for the caller, if the caller is a member.
     #[serde(default)]
     pub(crate) knows_caller_by: Option<DirectoryId>,
-    /// It has imported metadata, so it forms the quorum and adds the other founders.
+    /// The node has imported metadata, so it forms the quorum and adds the other founders.
     #[serde(default)]
     pub(crate) seeds: bool,
-    /// Its log is empty, and this shows that a quorum has existed.
+    /// A description of what shows that a quorum has existed before, if the node's log is empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) evidence: Option<String>,
-    /// Its generation of the quorum.
+    /// The node's generation of the quorum.
     #[serde(default)]
     pub(crate) generation: Generation,
 }
 
-/// What an observer gets.
+/// The response to an observer's [`Pull`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pulled {
     pub(crate) leader: Option<u64>,
@@ -160,13 +161,15 @@ pub(crate) struct Pulled {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum News {
-    /// Commands, and how far they bring the observer (there are entries without a command).
+    /// Committed commands. `upto` is the observer's new position, which can be after the last command, because some
+    /// entries hold none.
     Commands { commands: Vec<(At, Command)>, upto: At },
-    /// A piece of a snapshot; the bytes are the body.
+    /// A chunk of a snapshot. The message's body holds the bytes.
     Snapshot { of: Piece, offset: u64 },
 }
 
-/// Which snapshot. Two voters' may differ in their bytes, though not in what they say.
+/// Identifies a snapshot file. Two voters' snapshots of the same entry can differ in their bytes, so the position alone
+/// is not enough.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Piece {
     pub(crate) at: At,
@@ -180,77 +183,77 @@ impl Pulled {
     }
 }
 
-/// Why a node does not answer another.
+/// Why a node rejects a request or a response of another node.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Refusal {
-    /// The asking node is of another cluster.
+    /// The sender belongs to another cluster.
     #[error("this is cluster {own}, not {other}: check the controller addresses and the data directories")]
     OtherCluster {
-        /// The answering node's.
+        /// The receiver's cluster id.
         own: String,
-        /// The asking node's.
+        /// The sender's cluster id.
         other: String,
     },
-    /// The question was for another node.
+    /// The request was meant for another node.
     #[error("this is node {own}, not {asked}: the address of node {asked} in controller.quorum.voters is wrong")]
     OtherNode {
-        /// The answering node.
+        /// The id of the node that received the request.
         own: u64,
-        /// Who was asked.
+        /// The id of the node that the request was meant for.
         asked: u64,
     },
-    /// Two nodes have one id, or one has lost its directory.
+    /// Two nodes have the same id, or a node has lost its directory.
     #[error(
         "node {id} was known with directory {known}, but now reports directory {other}: two nodes have this id, or \
          it lost its directory. A voter that lost its vote may elect two leaders: give one of them another node.id, \
          or remove this voter from the quorum and add it again"
     )]
     OtherDirectory {
-        /// Whose id it is.
+        /// The node id in question.
         id: u64,
-        /// The directory it is known with.
+        /// The directory id that is recorded for this node id.
         known: DirectoryId,
-        /// The one it came with.
+        /// The directory id that the node has now.
         other: DirectoryId,
     },
-    /// The bytes say nothing we know.
+    /// The request is malformed or invalid.
     #[error("cannot parse the request: {0}")]
     NotUnderstood(String),
-    /// What the asking node knows is not what was committed.
+    /// The observer has applied an entry that is not in the voter's committed log.
     #[error(
         "entry {index} of term {term} was never committed here: one of the two nodes has lost its files, or belongs \
          to another cluster"
     )]
     Diverged {
-        /// What it says it has.
+        /// The index of the observer's last applied entry.
         index: u64,
-        /// Of which term.
+        /// The term of that entry.
         term: u64,
     },
-    /// This node's part in the quorum has ended.
+    /// The receiver has left the quorum, or cannot serve this request in its current state.
     #[error("this node no longer participates in the metadata quorum: {0}")]
     Ended(String),
-    /// Its disk has no room.
+    /// The receiver's disk is full.
     #[error("this node cannot participate in the metadata quorum until disk space is available: {0}")]
     NoRoom(String),
 }
 
-/// Why bytes are no message.
+/// Why a message cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum WireError {
-    /// Longer than anything that is sent.
+    /// The message exceeds [`MESSAGE_MAX`].
     #[error("{bytes} bytes exceed the limit of {MESSAGE_MAX}")]
     TooLarge {
-        /// The length.
+        /// The length of the message.
         bytes: usize,
     },
-    /// Not as the format says.
+    /// The message does not follow the format.
     #[error("{0}")]
     Malformed(String),
 }
 
-/// Of a snapshot.
+/// The CRC-32C of a snapshot.
 pub(crate) fn checksum(bytes: &[u8]) -> u32 {
     let crc = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, bytes);
     u32::try_from(crc).expect("a CRC of 32 bits")
@@ -267,7 +270,7 @@ pub(crate) fn encode(head: &impl Serialize, body: &[u8]) -> Bytes {
     bytes.freeze()
 }
 
-/// The head and the body.
+/// Decodes the JSON head of a message, and returns it with the body.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &Bytes) -> Result<(T, Bytes), WireError> {
     if bytes.len() > MESSAGE_MAX {
         return Err(WireError::TooLarge { bytes: bytes.len() });

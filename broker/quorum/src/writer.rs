@@ -1,8 +1,8 @@
-//! The one who writes and syncs the journal.
+//! The single writer of the journal, which writes and syncs it.
 //!
-//! Whatever waits when a sync has ended is written together and synced once. What finds no room is tried again until there is
-//! some: nobody was told that it is there, so what a try left behind is cut off before the next one. Any other failure is the last one: nothing is written
-//! after it.
+//! All appends that queue during a sync are written together, and synced once. An append that finds the disk full is
+//! retried until space is available. It was not acknowledged, so its partial bytes are truncated before each retry. Any
+//! other failure is permanent: nothing is written after it.
 //!
 //! Disk space for the next appends is reserved in advance, so a node keeps applying metadata when another program fills its disk.
 
@@ -17,14 +17,14 @@ use crate::disk::{Append, Disk};
 use crate::disk_space::{AGAIN, Room, is_want_of_room};
 use crate::frame;
 
-/// Told when what was written is on the disk, or never will be.
+/// The callback of a job. It is called when the job's data is on the disk, or the job has failed.
 pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Bytes that are reserved at once.
+/// Disk space is reserved in steps of at least this many bytes.
 const AHEAD: u64 = 1 << 20;
 
 pub(crate) enum Job {
-    /// Nobody waits for it: it goes along with the next one that somebody waits for.
+    /// Records that need no sync of their own. They are written with the next append.
     Note {
         payloads: Vec<Vec<u8>>,
     },
@@ -32,33 +32,33 @@ pub(crate) enum Job {
         payloads: Vec<Vec<u8>>,
         done: Done,
     },
-    /// Replaces everything so far. Where there is no room for it, nothing has changed, and appends go on.
+    /// Replaces the whole journal. If the disk is full, the old journal stays unchanged, and appends continue.
     Rewrite {
         payloads: Vec<Vec<u8>>,
         done: Done,
     },
-    /// Makes sure that so many bytes more fit.
+    /// Reserves disk space for this many more bytes.
     Reserve {
         bytes: u64,
         done: Done,
     },
 }
 
-/// What is done at once.
+/// One operation on the disk. Consecutive appends are merged into one step.
 enum Step {
     Append { payloads: Vec<Vec<u8>>, done: Vec<Done> },
     Rewrite { payloads: Vec<Vec<u8>>, done: Done },
     Reserve { bytes: u64, done: Done },
 }
 
-/// Writes and syncs the journal. It ends with the journal.
+/// Writes and syncs the journal, until the journal is closed.
 pub struct Writer {
     pub(crate) state: State,
     pub(crate) jobs: UnboundedReceiver<Job>,
 }
 
 impl Writer {
-    /// Works until the journal is closed.
+    /// Runs the queued jobs on the calling thread, until the journal is closed.
     pub fn run(mut self) {
         while let Some(first) = self.jobs.blocking_recv() {
             self.take(first);
@@ -69,7 +69,8 @@ impl Writer {
         self.state.end();
     }
 
-    /// The same in a simulation: `pause` is what stands between asking for something and its being written.
+    /// Like [`Writer::run`], for a simulation. `pause` is awaited before each batch of jobs, and simulates the disk's
+    /// latency.
     pub async fn run_paused<P: Future<Output = ()> + Send>(mut self, pause: impl Fn() -> P + Send) {
         while let Some(first) = self.jobs.recv().await {
             pause().await;
@@ -92,25 +93,25 @@ impl Writer {
 pub(crate) struct State {
     disk: Arc<dyn Disk>,
     name: &'static str,
-    /// None after a failure: whatever is behind `length` is cut off when it is opened again.
+    /// The open journal; `None` after a failed write or a rewrite. Reopening it truncates the file to `length`.
     file: Option<Box<dyn Append>>,
-    /// Bytes that are written and synced.
+    /// The number of bytes that are written and synced.
     length: u64,
-    /// Up to where bytes are known to fit.
+    /// The file length up to which disk space is reserved.
     reserved: u64,
-    /// The same, for those who ask: how many more.
+    /// The reserved bytes that are still unused. The journal's handle reads this without waiting for the writer.
     left: Arc<AtomicU64>,
-    /// The number of the next sync.
+    /// The sequence number of the next sync, which each frame carries.
     sync: u64,
     steps: VecDeque<Step>,
-    /// Records that wait for the next sync, which are older than what comes with it.
+    /// Records that need no sync of their own. They are written before the records of the next append.
     notes: Vec<Vec<u8>>,
     room: Arc<Room>,
     failed: Option<(io::ErrorKind, String)>,
 }
 
 impl State {
-    /// Goes on behind the first `length` bytes of the file, with this number of a sync.
+    /// Opens the journal for appends after its first `length` bytes. `sync` is the sequence number of the next sync.
     pub(crate) fn new(
         disk: &Arc<dyn Disk>,
         name: &'static str,
@@ -151,7 +152,7 @@ impl State {
                 self.steps.push_back(Step::Append { payloads, done: vec![done] });
             }
             (Job::Rewrite { payloads, done }, _) => {
-                // The new state knows what they say.
+                // The rewritten journal already includes the effect of the pending notes.
                 self.notes.clear();
                 self.steps.push_back(Step::Rewrite { payloads, done });
             }
@@ -159,7 +160,7 @@ impl State {
         }
     }
 
-    /// Does what is planned; false if something has to wait for room.
+    /// Runs the planned steps. Returns false if an append must be retried, because the disk is full.
     fn work(&mut self) -> bool {
         while let Some(step) = self.steps.pop_front() {
             match step {
@@ -172,7 +173,7 @@ impl State {
                             self.steps.push_front(Step::Append { payloads, done });
                             return false;
                         }
-                        // Nothing may follow on what is missing.
+                        // The failure is permanent, because a later append would leave a gap in the journal.
                         Err(error) => self.fail(error),
                     }
                     done.into_iter().for_each(|done| done(copy(&result)));
@@ -181,7 +182,8 @@ impl State {
                 Step::Reserve { bytes, done } => done(self.reserve(bytes)),
             }
             if self.failed.is_none() {
-                // Without space, the rest of the reserve is used, and the next step retries.
+                // If the disk is full, appends use the rest of the reserved space, and the next step retries the
+                // reservation.
                 let _ = self.reserve(AHEAD / 2);
             }
             self.left.store(self.reserved.saturating_sub(self.length), Ordering::Relaxed);
@@ -192,7 +194,7 @@ impl State {
     fn end(&mut self) {
         if !self.notes.is_empty() {
             let payloads = std::mem::take(&mut self.notes);
-            // Nobody waits for it, and it may be lost.
+            // Notes may be lost, and no caller waits for them, so an error is ignored.
             let _ = self.unless_failed(|state| state.append(&payloads));
         }
     }
@@ -209,15 +211,15 @@ impl State {
         Ok(())
     }
 
-    /// The file, to be put back when all went well.
+    /// Takes the open file, or reopens it. The caller puts it back only if it has left no partial write in it.
     fn open(&mut self) -> io::Result<Box<dyn Append>> {
         self.file.take().map_or_else(|| self.disk.append(self.name, self.length), Ok)
     }
 
     fn rewrite(&mut self, payloads: &[Vec<u8>]) -> io::Result<()> {
         let mut bytes = Vec::new();
-        // A number for each: a file that was replaced as a whole is never torn, so what is broken in it is damage, and those
-        // behind have to tell.
+        // Each frame gets its own sync number. An atomically replaced file is never torn, so an invalid frame in it is
+        // corruption, which a scan recognizes by the higher numbers that follow.
         let numbered = (self.sync..).zip(payloads);
         numbered.for_each(|(sync, payload)| frame::encode(sync, payload, &mut bytes));
         self.disk.replace(self.name, &bytes)?;
@@ -238,7 +240,8 @@ impl State {
         Ok(())
     }
 
-    /// Does nothing more after the first failure, of which want of room is none.
+    /// Runs `work` unless an earlier write has failed. Records its error as a permanent failure, unless the disk is
+    /// only full.
     fn unless_failed(&mut self, work: impl FnOnce(&mut State) -> io::Result<()>) -> io::Result<()> {
         if let Some((kind, text)) = &self.failed {
             return Err(io::Error::new(*kind, format!("an earlier write failed: {text}")));

@@ -118,7 +118,7 @@ impl Lifecycle {
     }
 }
 
-/// Who is heard.
+/// The active controller's state for the brokers: their sessions and their latest reports.
 pub struct Members {
     pub(crate) liveness: Mutex<Liveness>,
     /// Brokers that are being fenced, with their epochs.

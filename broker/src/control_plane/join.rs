@@ -29,24 +29,25 @@ use crate::topics::store::{MetadataError, Store, is_metadata};
 use crate::topics::{MetadataQuorum, log_dirs};
 use transport::QuorumTransport;
 
-/// What one node has to say who it is.
+/// The timeout of a request to another controller.
 const ASK: Duration = Duration::from_millis(1000);
-/// The same on a new connection, where nothing goes on without the answer. With TLS and a login that takes six times
-/// the way there and back.
+/// The timeout of an identity request whose response a new node needs before it can start. The request opens a
+/// connection, which takes six round trips with TLS and SASL.
 const MEET: Duration = Duration::from_secs(3);
-/// The same where no answer is an answer too.
+/// The timeout of an identity request that is only a check, so that startup continues without a response.
 const LOOK: Duration = Duration::from_millis(300);
-/// The pause before all are asked again.
+/// The pause between two rounds of requests to the controllers.
 const PAUSE: Duration = Duration::from_millis(100);
-/// After so many rounds the log says again what is waited for.
+/// A node that is still waiting logs the reason again after this many rounds.
 const ROUNDS_A_REPORT: u32 = 50;
 /// After a healthy restart, name servers may return the node's old address for this long.
 const OLD_ADDRESSES: Duration = Duration::from_secs(60);
-/// How long a voter may hold back its answer to an observer that knows everything.
+/// How long a voter may delay its response to an observer that has caught up.
 const LONG_POLL: Duration = Duration::from_millis(500);
-/// Bytes of commands in one answer to an observer.
+/// The most bytes of commands in one response to an observer.
 const PULL_BYTES: u64 = 4 << 20;
 
+/// Requests the identity of the controller at `address`, on a new connection.
 async fn ask(tls: &Tls, address: &str, from: &Config, within: Duration) -> Result<Who, String> {
     let (host, port) = host_and_port(address).ok_or_else(|| format!("{address} is not a valid host:port"))?;
     let config = PeerConfig {
@@ -66,41 +67,42 @@ async fn who(peer: &Peer, within: Duration) -> Result<Who, String> {
         .map_err(|error| format!("cannot parse the response from {}: {error}", peer.address()))
 }
 
-/// All controllers but this node that the configuration names.
+/// The addresses of the other controllers that the configuration lists.
 fn others(config: &Config) -> BTreeSet<String> {
     let voters = config.controller_quorum_voters.iter().filter(|voter| voter.id != config.node_id);
     let named = voters.map(|voter| voter.address.clone());
     named.chain(config.controller_quorum_bootstrap_servers.iter().cloned()).collect()
 }
 
-/// Whether the configuration names another node.
+/// Whether this node is a controller whose configuration lists no other controller.
 pub(crate) fn is_alone(config: &Config) -> bool {
     config.process_roles.controller && others(config).is_empty()
 }
 
-/// What a node that starts says of itself while the others are asked. `known` is the cluster that its directories name.
+/// The identity that this node reports during startup. `known` is the cluster id in its log directories, if they have
+/// one.
 pub(crate) fn introduce(config: &Config, known: Option<String>) -> Who {
     let (start, is_new) = (rand::random::<u64>().max(1), known.is_none());
     let cluster = config.cluster_id.clone().or(known);
     Who { node: config.node_id, cluster, is_new, start, listed: config.listed_voters(), ..Who::default() }
 }
 
-/// Finds out which cluster a node that starts is of: the one that its directories name; of a fresh node, that of the
-/// first of the others which is settled. None where this node is to make a new one: it is the voter of the lowest id, and all
-/// others say that they are new too.
+/// Determines the cluster id at startup: this node's own, or for a new node, the first that another controller reports.
+/// Returns `None` if this node must create a new cluster, because it is the voter with the lowest id, and all other
+/// voters are new too.
 ///
 /// # Errors
-/// The answers of the others do not go with this node.
+/// A controller's response conflicts with this node's identity or configuration.
 pub(crate) async fn settle(config: &Config, tls: &Tls, own: &Who) -> Result<Option<String>, Misfit> {
     check_own_address(config, tls, own).await?;
     match &own.cluster {
-        // A node that does not answer at once is not there, or has nothing to say against it.
+        // The responses are only checked for conflicts, so startup does not wait for a controller that is down or slow.
         Some(cluster) => ask_others(config, tls, own, LOOK).await.map(|_| Some(cluster.clone())),
         None => ask_for_cluster(config, tls, own).await,
     }
 }
 
-/// Whether it is this process that answers where the voter of this id is said to be.
+/// Checks that no other process responds at the address that `controller.quorum.voters` lists for this node.
 async fn check_own_address(config: &Config, tls: &Tls, own: &Who) -> Result<(), Misfit> {
     let Some(listed) = config.controller_quorum_voters.iter().find(|voter| voter.id == own.node) else { return Ok(()) };
     match ask(tls, &listed.address, config, LOOK).await {
@@ -111,7 +113,8 @@ async fn check_own_address(config: &Config, tls: &Tls, own: &Who) -> Result<(), 
 
 fn check_answer(config: &Config, own: &Who, at: (Option<i32>, &str), there: &Who) -> Result<(), Misfit> {
     match preflight::check(own, config.log_dirs.first().map(|dir| &**dir).unwrap_or("".as_ref()), at, there) {
-        // A node that has run before may have moved together with the others, and its connections check each node again.
+        // After a restart, all nodes may have new addresses while DNS still returns the old ones. Startup continues,
+        // because each later connection checks the identity of its peer.
         Err(Misfit::OtherNode { named, address, there }) if !own.is_new && has_host_name(&address) => {
             tracing::warn!(
                 voter = named,
@@ -129,8 +132,8 @@ fn has_host_name(address: &str) -> bool {
     host_and_port(address).is_some_and(|(host, _)| host.parse::<std::net::IpAddr>().is_err())
 }
 
-/// The answers of all other controllers that the configuration names. Where the quorum knows one of this node's id, that one
-/// is asked too.
+/// Requests and checks the identities of the other configured controllers. If one of them lists a voter with this
+/// node's id, that voter is checked too, to detect a duplicate id.
 async fn ask_others(
     config: &Config,
     tls: &Tls,
@@ -154,6 +157,7 @@ async fn ask_others(
     Ok(answers)
 }
 
+/// Polls the other controllers until one reports the cluster id. Returns `None` if this node must create the cluster.
 async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option<String>, Misfit> {
     let lowest = own.listed.first();
     for round in 0u32.. {
@@ -170,7 +174,8 @@ async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option
         if silent.is_empty() && config.process_roles.controller {
             let there = others(config).into_iter().zip(answers.into_iter().flatten()).collect();
             if let Err(misfit) = preflight::check_founder(own, config.controller_address(), there) {
-                // The others are to hear this one before it is gone: else they would wait for it.
+                // The other founders need time to poll this node and detect the conflict too. Otherwise they would keep
+                // waiting for it.
                 tokio::time::sleep(ASK).await;
                 return Err(misfit);
             }
@@ -192,8 +197,8 @@ async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option
     Ok(None)
 }
 
-/// Begins this node's part in the quorum, with its files in `folder`.
-/// `earlier` is the metadata log of an import or of an earlier release.
+/// Starts this node as a voter or an observer of the quorum, with the quorum's files in `folder`. `earlier` is the
+/// metadata log of an import or of an earlier release.
 pub(crate) fn join(
     config: &Config,
     tls: &Arc<Tls>,
@@ -214,7 +219,8 @@ pub(crate) fn join(
     let directory_id = log_dirs::fresh_id(log_dirs, folder);
     let quorum = Options { directory_id, ..quorum_options(config, folder, cluster_id) };
     let transport = Arc::new(QuorumTransport::new(config, tls, cluster_id));
-    // Not `imported`: a startup that was interrupted may have left an empty quorum/. A quorum that has an identity ignores this.
+    // `imported` is not used here, because it is `None` if an interrupted startup has left an empty `quorum/`
+    // directory. A quorum that already has an identity file ignores `seeds`.
     let has_records = earlier.is_some_and(|earlier| !earlier.is_empty());
     let seeds = has_records && is_founder && !is_alone(config);
     let has_partitions = log_dirs.iter().flat_map(|dir| dir.logs()).any(|log| !is_metadata(&log));
@@ -224,7 +230,7 @@ pub(crate) fn join(
     Ok(voter)
 }
 
-/// What the settings say of a controller's part in the quorum.
+/// The quorum's options for a controller with this configuration.
 fn quorum_options(config: &Config, folder: &std::path::Path, cluster_id: &str) -> Options {
     let id = node_id(config.node_id);
     let named: BTreeMap<u64, String> =
@@ -253,7 +259,8 @@ fn node_id(id: i32) -> u64 {
     u64::try_from(id).unwrap_or_default()
 }
 
-/// Follows the quorum from a broker that is no voter: asks one voter after the other, and stays with one that answers.
+/// On an observer, pulls the metadata from a voter. It keeps using one voter until a request fails, and then moves to
+/// the next.
 pub(crate) async fn observe(broker: Arc<Broker>) {
     let Some(observer) = broker.topics.quorum().as_observer().cloned() else { return };
     let transport = QuorumTransport::new(&broker.config(), &broker.tls, broker.cluster_id()).for_observer();
@@ -277,8 +284,8 @@ pub(crate) async fn observe(broker: Arc<Broker>) {
     }
 }
 
-/// On a voter, keeps a connection to the leader of the quorum: when it ends, and nobody is there any more, another leader is
-/// sought at once, and not after the election timeout.
+/// On a voter, keeps a connection to the quorum's leader. If that connection closes and a new one is refused, the voter
+/// starts an election at once, instead of waiting for the election timeout.
 pub(crate) async fn watch_leader(broker: Arc<Broker>) {
     let Some(quorum) = broker.topics.quorum().as_voter().cloned() else { return };
     let transport = QuorumTransport::new(&broker.config(), &broker.tls, broker.cluster_id());
@@ -301,7 +308,7 @@ pub(crate) async fn watch_leader(broker: Arc<Broker>) {
             () = watch => return,
         };
         if changed.is_err() {
-            // The quorum has ended here: with a reason, unless this node stops.
+            // This node has left the quorum. Unless it is shutting down, the quorum has the reason.
             if let Some(reason) = quorum.halted() {
                 broker.lifecycle.give_up(reason);
             } else if let Some(why) = quorum.failure() {
@@ -312,14 +319,15 @@ pub(crate) async fn watch_leader(broker: Arc<Broker>) {
     }
 }
 
-/// Calls `gone` when the process that answered there has ended. One that never did may be somewhere else: a node with a
-/// wrong address of the leader would have it deposed again and again.
+/// Calls `gone` each time a peer that has responded before refuses a connection. A peer that never responded may only
+/// have a wrong address here, and this node would then depose a healthy leader again and again.
 async fn tell_when_gone(peer: &Peer, gone: impl Fn()) {
     let mut was_there = false;
     loop {
         match peer.connect(ASK).await {
             Ok(()) => {
-                // Connections that end without an answer are made again after ever longer pauses, and idle ones end.
+                // The response also resets the peer's reconnect backoff, which would otherwise grow each time the idle
+                // connection is closed.
                 was_there |= who(peer, ASK).await.is_ok();
                 drop(peer.closed().await);
             }
@@ -333,8 +341,8 @@ async fn tell_when_gone(peer: &Peer, gone: impl Fn()) {
     }
 }
 
-/// This node's log of the metadata is broken. In a cluster it would go on leading by what it knew, and hear of no change any more: others
-/// do it better. Alone, it serves what it has.
+/// Handles a failure of this node's metadata log. In a cluster, the node shuts down, because it would keep leading
+/// partitions with stale metadata. A standalone broker continues to serve its existing topics.
 fn without_vote(broker: &Broker, why: &str) {
     if broker.cluster.is_alone() {
         tracing::error!(
@@ -356,8 +364,8 @@ pub(crate) async fn controller_version(broker: &Broker) -> Option<u64> {
     who.active.then_some(who.version)
 }
 
-/// Waits until this node knows what the active controller knew when it was asked.
-/// Also returns when this node has left the quorum, which the caller has to check.
+/// Waits until this node's metadata has reached the version that the active controller first reports. Also returns if
+/// this node has left the quorum, which the caller must check.
 pub(crate) async fn catch_up(broker: &Arc<Broker>) {
     let knows = |version: u64| broker.topics.quorum().catalog().image().version >= version;
     let mut target = None;
@@ -389,20 +397,20 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
             ask_to_learn(broker).await;
         }
         if round % (4 * ROUNDS_A_REPORT) == 2 * ROUNDS_A_REPORT {
-            // Beside it: one that does not answer shall not hold up the start.
+            // The diagnosis runs in its own task, so that an unresponsive controller does not delay the startup.
             spawn::task(tell_why_unheard(broker.clone(), PAUSE / 4 * round));
         }
         tokio::time::sleep(PAUSE / 4).await;
     }
 }
 
-/// Whether this node is a configured voter with an empty log. The quorum logs what it waits for.
+/// Whether this node is a configured voter with an empty log. In that case, the quorum logs the reason for the wait.
 fn is_forming(broker: &Broker) -> bool {
     let is_listed = broker.config().listed_voters().contains(&broker.node_id());
     is_listed && broker.topics.quorum().as_voter().is_some_and(Quorum::is_empty)
 }
 
-/// Says why this node may wait for the metadata in vain, as the controllers tell it, or why they tell nothing.
+/// Polls the controllers, and logs why this node may not be receiving the metadata.
 async fn tell_why_unheard(broker: Arc<Broker>, waited: Duration) {
     let own = Who { start: 0, ..introduce(&broker.config(), Some(broker.cluster_id().to_owned())) };
     let servers = broker.cluster.bootstrap_servers();
@@ -426,8 +434,8 @@ async fn why_unheard(broker: &Broker, own: &Who, address: &str) -> Option<String
     }
 }
 
-/// Tells the active controller where this node's own controller is. No leader tells that one anything, if its vote was taken
-/// and it was away since.
+/// Reports the address of this node's controller to the active controller, which then adds it as a learner. A node that
+/// was removed from the voters while it was down would otherwise get no metadata.
 async fn ask_to_learn(broker: &Arc<Broker>) {
     let address = broker.config().quorum_address().filter(|_| broker.cluster.roles().broker);
     let Some(address) = address.filter(|_| broker.topics.quorum().as_voter().is_some()) else { return };
@@ -435,7 +443,7 @@ async fn ask_to_learn(broker: &Arc<Broker>) {
         .with_broker_id(BrokerId(broker.node_id()))
         .with_broker_epoch(-1)
         .with_field(fields::CONTROLLER, address);
-    // As a heartbeat it is refused: this life of the broker is not registered yet.
+    // The controller uses the address, but rejects the heartbeat itself, because this process has not registered yet.
     if let Err(error) = call_controller(broker, &request, ASK).await {
         tracing::debug!(%error, "cannot notify a controller that this node is waiting for the metadata");
     }

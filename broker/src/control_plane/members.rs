@@ -1,6 +1,6 @@
 //! Broker membership on the active controller: handles registrations and heartbeats, and fences unresponsive brokers.
-//! The decisions are in `controller::{registration, liveness}`; this module adds the clock, the connection probes and
-//! the metadata writes.
+//! The decisions are in `controller::{registration, liveness}`; this module adds the clock, the connect probes, the
+//! request probes and the metadata writes.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -33,27 +33,31 @@ use crate::peer::{Peer, PeerConfig, PeerError};
 use crate::spawn;
 use crate::topics::{ChangeError, Removal};
 
-/// Between two attempts to write down that a broker is gone.
+/// The pause before a failed attempt to fence brokers is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// How often a broker is dialled in a row that takes connections and drops them.
+/// How many connections one connect probe opens to a broker that accepts them and closes them at once.
 const KNOCKS: u32 = 5;
 const KNOCK_BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(16));
-/// A connection that holds for so long is one to a process that runs.
+/// A connect probe succeeds if its connection stays open for this long.
 const MOMENT: Duration = Duration::from_millis(20);
-/// How long a probe waits for the response, however busy the broker is.
+/// How long a request probe waits for the response, however busy the broker is.
 const ANSWER_WITHIN: Duration = SILENCE.saturating_sub(READ_WITHIN);
-/// A probe that ends later shows that this process is starved, and nothing about the broker.
+/// A failed request probe that took longer is discarded: it shows that this process is starved, and nothing about the
+/// broker.
 const LATE_AFTER: Duration = Duration::from_millis(750);
-/// It is asked so often, on connections of their own: the packet that opens one may be lost.
+/// How many requests one request probe sends, each on its own connection, because the packet that opens a connection
+/// may be lost.
 const QUESTIONS: u32 = 3;
-/// A learner of the quorum that is there answers its leader several times as often.
+/// A learner that has not responded to the quorum's leader for this long counts as unreachable. A healthy one responds
+/// to every heartbeat.
 const SILENT: Duration = Duration::from_secs(3);
 
-/// Registers a broker, and gives its epoch. `connection` is the one that it asked on; none for the broker in this process,
-/// which needs no heartbeat to be heard and knows the metadata: it is not fenced even for a moment.
+/// Registers a broker, and returns its broker epoch. `connection` is the connection of the request, or `None` for the
+/// broker in this process. That broker already has the metadata, so it is usually unfenced by the same command.
 ///
 /// # Errors
-/// Outside: this is not the active controller, or the metadata cannot be written. Inside: the refusal.
+/// The outer error means that this node is not the active controller, or cannot write the metadata. The inner error is
+/// the rejection of the request.
 pub fn register(
     broker: &Broker,
     wish: &Application,
@@ -72,13 +76,14 @@ pub(crate) fn register_with_suspects(
     let (defaults, cluster_id) = (election_defaults(&broker.config()), broker.cluster_id());
     let is_own = connection.is_none();
     let now = broker.clock.monotonic();
-    // The former process of this node has ended, or we would not be here.
+    // If the broker is in this process, its previous process must have exited.
     let presence = if is_own { Presence::Gone } else { broker.members.liveness.lock().presence(now, wish.broker) };
     let (mut enabling, mut removed) = (Vec::new(), 0);
     let mut decide =
         |catalog: &Catalog| match registration::register(catalog.image(), cluster_id, presence, wish, defaults) {
             Ok(mut granted) => {
-                // First, so that the broker is never unfenced while it is eligible for them.
+                // The removals come first, so that the broker is never unfenced while its suspect replicas are eligible
+                // to lead.
                 let mut records = suspects::removals(catalog.image(), wish, reported, defaults);
                 removed += records.len();
                 if records.len() == suspects::REPORTED_AT_ONCE {
@@ -102,7 +107,8 @@ pub(crate) fn register_with_suspects(
             Err(refused) => (Vec::new(), Some(Err(refused))),
         };
     let granted = loop {
-        // This broker serves clients next, and leads nothing before its registration is published.
+        // The broker in this process serves clients next, so it waits until its registration is published. It leads
+        // nothing before that.
         let decided =
             if is_own { broker.topics.change(&mut decide) } else { broker.topics.store().change(&mut decide) };
         if let Some(granted) = decided? {
@@ -120,7 +126,8 @@ pub(crate) fn register_with_suspects(
     if let Ok(epoch) = &granted {
         broker.members.liveness.lock().heard(broker.clock.monotonic(), wish.broker, *epoch, connection);
         if let Some(leaders_end) = log_end(broker).filter(|_| !is_own) {
-            // The first heartbeat unfences the broker, so it can have caught up only with the log of this moment.
+            // The log's current end is recorded, so that the first heartbeat, which unfences the broker, can already show
+            // that the broker has caught up with it.
             let registered = Observer::heard(None, -1, leaders_end, broker.clock.now_ms());
             broker.members.observers.lock().entry(wish.broker).or_insert(registered);
         }
@@ -129,7 +136,8 @@ pub(crate) fn register_with_suspects(
     Ok(granted)
 }
 
-/// Commits the changes of the ELR that broker `from`, which has registered in `epoch`, requests after a crash.
+/// Commits the changes of the ELR that broker `from`, which has registered in `epoch`, requests after a crash. Logs
+/// `message` if there are any.
 pub(crate) fn change_eligibility(
     broker: &Broker,
     (from, epoch): (i32, i64),
@@ -149,10 +157,10 @@ pub(crate) fn change_eligibility(
     Ok(())
 }
 
-/// Handles a heartbeat. Only one that changes the metadata takes the command lock and blocks.
+/// Handles a broker's heartbeat. It takes the command lock and blocks only if the heartbeat changes the metadata.
 ///
 /// # Errors
-/// As [`register`].
+/// As for [`register`].
 pub fn beat(
     broker: &Broker,
     said: &Beat,
@@ -178,7 +186,8 @@ pub(crate) fn beat_with_hung(
         Ok::<_, BrokerEpochError>(reply)
     };
     let mut reply = {
-        // Locked before the catalog is read, so that the report of an earlier broker epoch cannot replace a later one.
+        // The lock is taken before the catalog is read, so that the report of an earlier broker epoch cannot replace a
+        // later one.
         let mut offline = members.offline.lock();
         let catalog = store.active_catalog()?;
         decide(&mut offline, &catalog)
@@ -196,15 +205,17 @@ pub(crate) fn beat_with_hung(
         broker.topics.changes().count_removals(Removal::Disk, removals);
     }
     if let Ok(reply) = &mut reply {
-        // Not the time of arrival: it may have waited for the command lock.
+        // The session restarts now, and not at the heartbeat's arrival, because the heartbeat may have waited for the
+        // command lock.
         let now = broker.clock.monotonic();
         let mut liveness = members.liveness.lock();
         reply.is_sure = liveness.heard(now, said.broker, said.epoch, connection);
         if liveness.missed(now, said.broker, &said.missed) {
             broker.members.news.notify_one();
         }
-        // No lease while the record that fences the broker is in flight; once it is applied, the version in the response
-        // covers it. Checked last, because the session can time out while the heartbeat is handled.
+        // A broker gets no lease while the record that fences it is in flight. Once the record is applied, the metadata
+        // version in the response covers it. This check is last, because the session can expire while the heartbeat is
+        // handled.
         reply.is_sure &= !members.fencing.lock().contains(&(said.broker, said.epoch));
     }
     Ok(reply)
@@ -215,13 +226,14 @@ fn removes_from_isr(image: &Image, record: &Record, broker: i32) -> bool {
         if image.is_in_sync(broker, *id, *partition) && !state.isr.contains(&broker))
 }
 
-/// The end offset of a voter's metadata log.
+/// The offset after the last applied entry of this node's metadata log; `None` on an observer.
 fn log_end(broker: &Broker) -> Option<i64> {
     let index = broker.topics.quorum().as_voter()?.applied().borrow().index;
     Some(i64::try_from(index).unwrap_or(i64::MAX - 1) + 1)
 }
 
-/// Takes note of how far a registered broker that does not vote has come in the log of the metadata.
+/// Records the end offset of an observer's metadata log, from its heartbeat. An observer pulls the metadata, so it is
+/// removed as a learner if it was one.
 pub fn follows(broker: &Arc<Broker>, id: i32, end: i64) {
     let Some(leaders_end) = log_end(broker) else { return };
     let mut observers = broker.members.observers.lock();
@@ -231,15 +243,15 @@ pub fn follows(broker: &Arc<Broker>, id: i32, end: i64) {
     learns(broker, id, None);
 }
 
-/// Sees to it that a registered broker with a controller in its process, at `address`, hears what is decided. Such a node does
-/// not ask for it, as an observer does: the leader brings it, to voters and learners. So one that is neither, as a voter that
-/// was taken out, is made a learner. Without an address, a learner is one no more.
+/// Adds or removes a registered broker as a learner of the quorum. `address` is that of the controller in the broker's
+/// process. Such a broker does not pull the metadata, and the leader replicates only to voters and learners, so it
+/// becomes a learner if it is neither, as after its removal from the voters. `None` removes the learner.
 pub fn learns(broker: &Arc<Broker>, id: i32, address: Option<String>) {
     change_learner(broker, id, address, false);
 }
 
-/// The same for one that starts, and waits for the metadata. It waits in vain where it is a learner from before, with an address or
-/// a disk that it has no more.
+/// Like [`learns`], for a broker that is starting and still waits for the metadata. If it is already a learner but does
+/// not respond, it is added again, because its address or its disk may have changed.
 pub fn hears_nothing(broker: &Arc<Broker>, id: i32, address: String) {
     change_learner(broker, id, Some(address), true);
 }
@@ -268,7 +280,8 @@ fn change_learner(broker: &Arc<Broker>, id: i32, address: Option<String>, hears_
     });
 }
 
-/// Whether the learners are to be changed for a node that is there or has gone, given whether it votes; none if it is no member.
+/// Whether a node must be added or removed as a learner. `votes` is true for a voter, false for a learner, and `None`
+/// for a node that is not a member.
 fn is_due(votes: Option<bool>, is_there: bool, hears_nothing: bool) -> bool {
     match (votes, is_there) {
         (None, is_there) => is_there,
@@ -277,10 +290,10 @@ fn is_due(votes: Option<bool>, is_there: bool, hears_nothing: bool) -> bool {
     }
 }
 
-/// Takes a broker out of the cluster.
+/// Removes a broker from the cluster.
 ///
 /// # Errors
-/// As [`register`].
+/// As for [`register`].
 pub fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpochError>, ChangeError> {
     let defaults = election_defaults(&broker.config());
     let done = broker.topics.change(|catalog| match registration::unregister(catalog.image(), id, defaults) {
@@ -317,7 +330,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         if std::mem::take(&mut is_startup) {
             broker.members.liveness.lock().probe_until_heard(now);
         }
-        // A registration ends the wait.
+        // Without other brokers there is nothing to check, and the next registration wakes this task.
         let (due, wait) = match term {
             Some(_) if has_other_brokers(&broker) => look(&broker, now),
             _ => (Due::default(), Duration::from_secs(3600)),
@@ -341,7 +354,7 @@ fn has_other_brokers(broker: &Broker) -> bool {
 }
 
 fn begin_or_end(broker: &Broker, now: Duration, begins: bool) {
-    // Of an earlier term: a disk may serve again since.
+    // The reports of an earlier term are discarded, because a disk may have recovered since.
     *broker.members.offline.lock() = Offline::default();
     *broker.members.full.lock() = Full::default();
     *broker.members.delays.lock() = Reports::default();
@@ -351,8 +364,8 @@ fn begin_or_end(broker: &Broker, now: Duration, begins: bool) {
         return;
     }
     liveness.set_unresponsive_timeout(unresponsive_timeout(&broker.config()));
-    // As decided, and not as published: a broker that came in just before the last controller ended is looked after
-    // too.
+    // Uses the applied metadata, because the published image may lack a broker that the previous controller unfenced
+    // last.
     let catalog = broker.topics.quorum().catalog();
     let active = catalog.image().brokers.iter().filter(|(_, known)| !known.fenced);
     liveness.begin(now, active.map(|(id, known)| (*id, known.registration.epoch)));
@@ -363,6 +376,7 @@ fn unresponsive_timeout(config: &Config) -> Duration {
     Duration::from_millis(explicit.unwrap_or(config.broker_session_timeout_ms / 6))
 }
 
+/// Checks the sessions. Returns the actions that are due, and the time until the next check.
 fn look(broker: &Broker, now: Duration) -> (Due, Duration) {
     let own = (broker.node_id(), broker.lifecycle.epoch());
     let held_up_since = broker.topics.store().oldest_command();
@@ -376,15 +390,15 @@ fn look(broker: &Broker, now: Duration) -> (Due, Duration) {
         liveness.held_up(now, since);
     }
     let due = liveness.tick(now);
-    // Under the liveness lock, so that the next heartbeat of these brokers sees it.
+    // The brokers are marked under the liveness lock, so that their next heartbeat gets no lease.
     broker.members.fencing.lock().extend(due.fence.iter().copied());
     (due, liveness.wait(now))
 }
 
-/// The brokers that are not fenced, nor about to be, with their epochs.
+/// The ids and epochs of the brokers that are neither fenced nor being fenced.
 fn unfenced(broker: &Broker) -> Vec<(i32, i64)> {
     let fencing = broker.members.fencing.lock();
-    // The applied state: publication may lag behind a fencing.
+    // Uses the applied metadata, because the published image may not show a recent fencing yet.
     let catalog = broker.topics.quorum().catalog();
     let active = catalog.image().brokers.iter().filter(|(_, known)| !known.fenced);
     active.map(|(id, known)| (*id, known.registration.epoch)).filter(|known| !fencing.contains(known)).collect()
@@ -406,7 +420,7 @@ fn act(broker: &Arc<Broker>, due: Due) {
     }
 }
 
-/// Writes down that brokers are gone, for as long as this node decides.
+/// Commits the records that fence these brokers, and retries for as long as this node is the active controller.
 async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
     let gone = Arc::new(gone);
     while broker.cluster.is_active_controller() {
@@ -425,7 +439,8 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
         match fenced.await {
             Ok(Ok(Some(failed))) => {
                 log_fenced(&gone, failed);
-                // One that comes back asks for it again, maybe with another disk or address.
+                // A fenced broker stops being a learner. If it returns, perhaps with another disk or address, its
+                // heartbeat adds it again.
                 gone.iter().for_each(|(id, _)| learns(&broker, *id, None));
                 return;
             }
@@ -458,7 +473,7 @@ fn log_fenced(fenced: &[(i32, i64)], failed: Vec<i32>) {
     }
 }
 
-/// Where other brokers reach this one.
+/// The host and port at which this node reaches the broker `id`.
 pub(super) fn address(broker: &Broker, id: i32, epoch: i64) -> Option<(String, u16)> {
     let catalog = broker.topics.quorum().catalog();
     let image = catalog.image();
@@ -467,14 +482,14 @@ pub(super) fn address(broker: &Broker, id: i32, epoch: i64) -> Option<(String, u
     own.or_else(|| known?.first().map(|endpoint| (endpoint.host.clone(), endpoint.port)))
 }
 
-/// Finds out whether a broker answers that somebody misses.
+/// Runs a request probe of a suspected broker, and acts on the result.
 async fn ask(broker: Arc<Broker>, id: i32, epoch: i64) {
     let began = broker.clock.monotonic();
     let found = match address(&broker, id, epoch) {
         None => Dialed::Unknown,
         Some((host, port)) => question(&host, port, &broker.channel.peer_config()).await,
     };
-    tracing::debug!(broker = id, ?found, "probed a broker whose heartbeats stopped");
+    tracing::debug!(broker = id, ?found, "sent a request probe to a suspected broker");
     let now = broker.clock.monotonic();
     if found == Dialed::Unknown && now.saturating_sub(began) > LATE_AFTER {
         broker.members.liveness.lock().probe_was_late(id, epoch);
@@ -485,7 +500,7 @@ async fn ask(broker: Arc<Broker>, id: i32, epoch: i64) {
     broker.members.news.notify_one();
 }
 
-/// `Taken` if it answers, whatever that is.
+/// Sends staggered ApiVersions requests. Any reaction counts as `Dialed::Taken`, even an error or a closed connection.
 async fn question(host: &str, port: u16, config: &PeerConfig) -> Dialed {
     let question = async |nth: u32| {
         tokio::time::sleep(ANSWER_WITHIN / QUESTIONS * nth).await;
@@ -508,11 +523,11 @@ async fn question(host: &str, port: u16, config: &PeerConfig) -> Dialed {
     }
 }
 
-/// Finds out whether the process of a broker is there.
+/// Runs a connect probe of a broker that has no heartbeat connection, and acts on the result.
 async fn dial(broker: Arc<Broker>, id: i32, epoch: i64) {
     let found = match address(&broker, id, epoch) {
         None => Dialed::Unknown,
-        // Whether somebody listens is clear before any handshake.
+        // The probe skips TLS, because the TCP connection alone shows whether a process is listening.
         Some((host, port)) => knock(&host, port, &PeerConfig { tls: None, ..broker.channel.peer_config() }).await,
     };
     let due = broker.members.liveness.lock().dialed(broker.clock.monotonic(), id, epoch, found);
@@ -520,13 +535,14 @@ async fn dial(broker: Arc<Broker>, id: i32, epoch: i64) {
     broker.members.news.notify_one();
 }
 
-/// Dials until it is clear what is there: a process that is just ending takes a connection, and drops it a moment later.
+/// Connects until a connection stays open or is refused. One attempt is not enough, because an exiting process accepts
+/// a connection, and closes it a moment later.
 async fn knock(host: &str, port: u16, config: &PeerConfig) -> Dialed {
     for attempt in 0..KNOCKS {
         let peer = Peer::new(host, port, config.clone());
         match peer.connect(limits::DIAL_DEADLINE).await {
             Ok(()) if tokio::time::timeout(MOMENT, peer.closed()).await.is_err() => return Dialed::Taken,
-            // One that lives may do so too, with too many connections: it is not to be kept busy.
+            // A running broker at its connection limit also closes new connections, so the retries back off.
             Ok(()) => tokio::time::sleep(KNOCK_BACKOFF.pause(attempt, rand::random())).await,
             Err(error) if error.is_refused() => return Dialed::Refused,
             Err(_) => return Dialed::Unknown,

@@ -15,13 +15,16 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::connection::{Exclusive, Link};
 
-/// A broker rejects re-authentications that are less than a second apart.
+/// The shortest interval between two authentications. A broker rejects re-authentications that are less than a second
+/// apart.
 const MIN_INTERVAL: Duration = Duration::from_millis(1100);
 
-/// A connection that is in use. Apache Kafka closes it if another request arrives within the SASL exchange.
+/// The SASL transport for re-authenticating an open connection. It holds back other requests, because Apache Kafka
+/// closes the connection if one arrives during the SASL exchange.
 struct InUse<'a> {
     link: &'a Link,
-    /// Taken by the first request, so that other calls do not wait for an OAuth server or a KDC.
+    /// The exclusive use of the connection. It begins only with the first SASL request, so that other calls do not wait
+    /// for an OAuth server or a KDC.
     exclusive: Option<Exclusive<'a>>,
 }
 
@@ -36,7 +39,7 @@ impl Transport for InUse<'_> {
     }
 }
 
-/// Authenticates, and returns the delay before the re-authentication; none if the session does not expire.
+/// Authenticates, and returns the delay before the re-authentication; `None` if the session does not expire.
 async fn authenticate(
     transport: &mut impl Transport,
     host: &str,

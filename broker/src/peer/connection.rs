@@ -26,17 +26,17 @@ use crate::net::buffers;
 use crate::net::stream::Stream;
 use crate::net::tls::Failure;
 
-/// A request on its way.
+/// A request that is queued for writing.
 struct Outbound {
     key: i16,
     version: i16,
     body: Bytes,
     answer: oneshot::Sender<Bytes>,
-    /// Its place among the requests in flight, given back with the answer.
+    /// The request's share of the limit on requests in flight. It is released with the response.
     place: OwnedSemaphorePermit,
 }
 
-/// A request that was written.
+/// A request that was written, and is waiting for its response.
 struct Pending {
     correlation_id: i32,
     has_tags: bool,
@@ -44,7 +44,8 @@ struct Pending {
     _place: OwnedSemaphorePermit,
 }
 
-/// Counts the reads and writes that have left a message incomplete. While it rises, a late response is only slow.
+/// Counts the reads and writes that have left a message incomplete. While the count rises, a late response is only
+/// slow, and does not time out.
 #[derive(Clone, Default)]
 pub(super) struct Progress(Arc<AtomicU64>);
 
@@ -70,19 +71,19 @@ impl Progress {
     }
 }
 
-/// What the two directions of a link share.
+/// The state that the reading and writing halves of a connection share.
 struct Flight {
     address: String,
     progress: Progress,
     pending: Mutex<VecDeque<Pending>>,
 }
 
-/// One connection; it ends when it is dropped, or with the first fault.
+/// One connection to another node. It closes when it is dropped, or at the first error.
 pub(crate) struct Link {
     requests: mpsc::UnboundedSender<Outbound>,
-    /// Bounds the queue and what is in flight together.
+    /// Limits the sum of the queued requests and those in flight.
     places: Arc<Semaphore>,
-    /// Shared while a call queues its request, and held by an [`Exclusive`].
+    /// A call holds the read lock while it queues its request. An [`Exclusive`] holds the write lock.
     sending: RwLock<()>,
     ended: watch::Receiver<Option<PeerError>>,
     close: Arc<Notify>,
@@ -97,14 +98,14 @@ pub(super) struct Exclusive<'a> {
 }
 
 impl Exclusive<'_> {
-    /// Like [`Link::call`].
+    /// Like [`Link::call`], for the holder of the exclusive use.
     pub(super) async fn call(&self, key: i16, version: i16, body: Bytes) -> Result<Bytes, PeerError> {
         self.link.send(key, version, body).await?.await.map_err(|_| self.link.why())
     }
 }
 
 impl Link {
-    /// Takes over a connected socket.
+    /// Spawns the task that owns a connected socket, and returns the handle to it.
     pub(super) fn start(stream: Stream, address: String, config: &PeerConfig, progress: Progress) -> Link {
         let (requests, queue) = mpsc::unbounded_channel();
         let (end, ended) = watch::channel(None);
@@ -124,14 +125,15 @@ impl Link {
                 why = write_requests(&flight, to, queue, &client_id) => why,
                 why = read_answers(&flight, from, Splitter::new(limit), timeout, &first_answer) => why,
             };
-            // First the reason, then the senders of those who wait: they look for it when theirs is dropped.
+            // The reason is published before the pending requests are dropped, because their callers read it as soon as
+            // they wake up.
             end.send_replace(Some(why));
             drop(flight);
         });
         link
     }
 
-    /// Sends a request and waits for the bytes of its answer, without their header. There is no deadline in here.
+    /// Sends a request, and returns the body of its response. The caller must apply its own deadline.
     pub(crate) async fn call(&self, key: i16, version: i16, body: Bytes) -> Result<Bytes, PeerError> {
         let sending = self.sending.read().await;
         let response = self.send(key, version, body).await?;
@@ -157,22 +159,22 @@ impl Link {
         decode::<R>(response, version).map_err(|reason| PeerError::Malformed { address: self.address.clone(), reason })
     }
 
-    /// Ends it.
+    /// Closes the connection. Pending calls fail.
     pub(crate) fn close(&self) {
         self.close.notify_one();
     }
 
-    /// Whether it can still be used.
+    /// Whether the connection can still be used.
     pub(crate) fn is_open(&self) -> bool {
         self.ended.borrow().is_none()
     }
 
-    /// Whether the other side has ever answered.
+    /// Whether any response has arrived on this connection.
     pub(crate) fn was_answered(&self) -> bool {
         *self.answered.borrow()
     }
 
-    /// Why it ended.
+    /// The error with which the connection closed.
     pub(crate) fn why(&self) -> PeerError {
         let why = self.ended.borrow().clone();
         why.unwrap_or_else(|| PeerError::Closed {
@@ -181,7 +183,7 @@ impl Link {
         })
     }
 
-    /// Waits until it ends.
+    /// Waits until the connection closes, and returns the reason.
     pub(crate) fn closed(&self) -> impl Future<Output = PeerError> + Send + use<> {
         let (mut ended, address) = (self.ended.clone(), self.address.clone());
         async move {
@@ -199,7 +201,8 @@ impl Flight {
         PeerError::Closed { address: self.address.clone(), reason: reason.to_string() }
     }
 
-    /// The socket failed, or what is above it: with TLS, it may be only now that the other side refuses this one.
+    /// Converts a socket or TLS error. With TLS, the peer's rejection of this node's certificate may arrive only after
+    /// the handshake.
     fn failed(&self, error: &io::Error) -> PeerError {
         match Failure::of(error) {
             Failure::Ended(reason) => self.closed(reason),
@@ -211,7 +214,7 @@ impl Flight {
         PeerError::Malformed { address: self.address.clone(), reason: reason.to_string() }
     }
 
-    /// Hands an answer to the request that was written first of those that wait.
+    /// Delivers a response to the oldest pending request, after checking its correlation id.
     fn take_answer(&self, mut frame: Bytes) -> Result<(), PeerError> {
         let pending = self.pending.lock().pop_front();
         let Some(pending) = pending else {
@@ -234,7 +237,7 @@ impl Flight {
     }
 }
 
-/// The body of a request.
+/// Encodes the body of a request.
 pub(super) fn encode<R: Request>(request: &R, version: i16) -> Result<Bytes, PeerError> {
     let mut body = BytesMut::new();
     let encoded = request.encode(&mut body, version);
@@ -256,7 +259,8 @@ async fn write_requests(
 ) -> PeerError {
     let mut correlation_id = 0i32;
     while let Some(request) = queue.recv().await {
-        // Nobody waits for it any more, and it was not sent yet: it shall not take effect later.
+        // The caller has stopped waiting, so the request is dropped. If it were sent, it could take effect after its
+        // timeout.
         if request.answer.is_closed() {
             continue;
         }
@@ -288,7 +292,8 @@ async fn write_requests(
     flight.closed("it is no longer needed")
 }
 
-/// Length and header of a request. A key that Kafka does not know, one of our own, has a header without tags.
+/// Encodes the length and the header of a request. Jackdaw's own APIs, whose keys Kafka does not know, use a header
+/// without tagged fields.
 fn head(request: &Outbound, correlation_id: i32, client_id: &str) -> Bytes {
     let is_flexible = messages::is_flexible(request.key, request.version) == Some(true);
     let len = 10 + client_id.len() + usize::from(is_flexible);

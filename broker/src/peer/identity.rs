@@ -1,5 +1,5 @@
-//! Checks which node has accepted a connection. A name can resolve to an old address that another node has now, and that
-//! connection would stay open after the name is right again.
+//! Checks which node has accepted a connection. A host name can resolve to an old address that another node has now,
+//! and that connection would stay open after the DNS record is corrected.
 
 use bytes::{Buf, Bytes};
 use jackdaw_oauth::sasl::{NewConnection, Transport};
@@ -14,14 +14,15 @@ use crate::net::stream::Stream;
 const VERSION: i16 = 5;
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
 
-/// One node of one cluster.
+/// The cluster id and node id that a peer is expected to have.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeIdentity {
     pub(crate) cluster_id: String,
     pub(crate) node_id: i32,
 }
 
-/// A node that lacks this version of the request passes.
+/// Fails if the peer reports that it is not the expected node. A peer that does not support this version of ApiVersions
+/// passes.
 pub(super) async fn check(
     stream: &mut Stream,
     NodeIdentity { cluster_id, node_id }: &NodeIdentity,

@@ -6,11 +6,11 @@ use std::time::Duration;
 use bytes::BytesMut;
 use jackdaw_broker_core::limits;
 
-/// It is released if the connection receives nothing for this time.
+/// The kept buffer is released if the connection receives nothing for this time.
 pub(super) const IDLE: Duration = Duration::from_millis(250);
-/// Or if so many responses in a row did not need it.
+/// The kept buffer is also released after this many consecutive responses that did not need it.
 const UNUSED_MAX: u8 = 8;
-/// Smaller buffers return to the pool.
+/// The buffer of a frame of at least this size is kept. Smaller buffers return to the shared pool.
 const LARGE_BYTES: usize = limits::POOLED_BUFFER_BYTES / 2;
 
 #[derive(Default)]
@@ -24,8 +24,8 @@ impl LargeBuffer {
         self.kept.is_some()
     }
 
-    /// Moves `input` into the kept memory, if it is the start of a large frame that fits, and nothing refers to the last frame any more.
-    /// Returns the buffer that it has replaced.
+    /// Moves `input` into the kept buffer, if `input` is the start of a large frame that fits, and the previous frame
+    /// is no longer referenced. Returns the replaced buffer.
     pub(super) fn reuse(&mut self, input: &mut BytesMut, frame_bytes: usize) -> Option<BytesMut> {
         let mut kept = self.kept.take_if(|_| frame_bytes >= LARGE_BYTES)?;
         kept.try_reclaim(frame_bytes).then(|| {
@@ -34,7 +34,8 @@ impl LargeBuffer {
         })
     }
 
-    /// Takes the empty rest of the buffer of a frame of this size, or returns it if the pool is to have it.
+    /// Keeps `rest`, the empty remainder of a frame's buffer, if the frame was large. Otherwise returns it, for the
+    /// shared pool.
     pub(super) fn keep(&mut self, rest: BytesMut, frame_bytes: usize) -> Option<BytesMut> {
         if frame_bytes >= LARGE_BYTES {
             *self = LargeBuffer { kept: Some(rest), unused: 0 };

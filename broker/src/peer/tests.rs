@@ -27,7 +27,7 @@ async fn listen() -> (TcpListener, Peer) {
     (listener, Peer::new("127.0.0.1", port, config()))
 }
 
-/// Reads one request: its correlation id and everything behind it.
+/// Reads one request, and returns its correlation id and its whole frame.
 async fn request(stream: &mut TcpStream) -> (i32, Vec<u8>) {
     let mut frame = vec![0; stream.read_u32().await.unwrap() as usize];
     stream.read_exact(&mut frame).await.unwrap();
@@ -43,7 +43,7 @@ async fn answer(stream: &mut TcpStream, correlation_id: i32, body: &[u8]) {
 }
 
 #[tokio::test]
-async fn a_typed_call_sends_header_and_body_and_decodes_the_answer() {
+async fn typed_call_sends_header_and_body_and_decodes_the_response() {
     let (listener, peer) = listen().await;
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
@@ -60,9 +60,9 @@ async fn a_typed_call_sends_header_and_body_and_decodes_the_answer() {
 }
 
 #[tokio::test]
-async fn a_connection_whose_other_end_hears_nothing_is_ended_by_the_kernel_within_seconds() {
+async fn connection_has_a_tcp_user_timeout_and_keepalive() {
     let (_listener, peer) = listen().await;
-    let (Stream::Plain(stream), _) = peer.door.dial().await.unwrap() else { panic!("nothing asks for TLS") };
+    let (Stream::Plain(stream), _) = peer.door.dial().await.unwrap() else { panic!("TLS is not configured") };
     let socket = SockRef::from(&stream);
     assert_eq!(socket.tcp_user_timeout().unwrap(), Some(limits::PEER_UNHEARD));
     assert!(socket.keepalive().unwrap());
@@ -74,7 +74,7 @@ async fn a_connection_whose_other_end_hears_nothing_is_ended_by_the_kernel_withi
 async fn a_host_is_reached_at_its_second_address_where_the_first_is_silent() {
     let silent = tokio::net::TcpSocket::new_v4().unwrap();
     silent.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    // It has place for one, and takes nobody in.
+    // This listener never accepts, and one connection fills its backlog, so further attempts time out.
     let silent = silent.listen(0).unwrap();
     let _first = TcpStream::connect(silent.local_addr().unwrap()).await.unwrap();
     let (listener, _) = listen().await;
@@ -86,12 +86,12 @@ async fn a_host_is_reached_at_its_second_address_where_the_first_is_silent() {
 }
 
 #[tokio::test]
-async fn calls_are_pipelined_and_each_gets_its_own_answer() {
+async fn calls_are_pipelined_and_each_gets_its_own_response() {
     let (listener, peer) = listen().await;
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let mut asked = Vec::new();
-        // None is answered before all have come: they do not wait for one another.
+        // The server responds only after all requests have arrived, so the test hangs unless they are pipelined.
         for _ in 0..10 {
             let (id, frame) = request(&mut stream).await;
             asked.push((id, frame[frame.len() - 1]));
@@ -108,7 +108,7 @@ async fn calls_are_pipelined_and_each_gets_its_own_answer() {
 }
 
 #[tokio::test]
-async fn nobody_listening_is_told_apart_and_found_again_once_somebody_does() {
+async fn refused_connection_is_reported_and_a_later_call_reconnects() {
     let (listener, peer) = listen().await;
     let address = listener.local_addr().unwrap();
     drop(listener);
@@ -125,7 +125,7 @@ async fn nobody_listening_is_told_apart_and_found_again_once_somebody_does() {
 }
 
 #[tokio::test]
-async fn a_connection_that_ends_is_noticed_at_once_by_callers_and_by_who_watches_it() {
+async fn closed_connection_fails_pending_calls_and_notifies_watchers_at_once() {
     let (listener, peer) = listen().await;
     peer.connect(LONG).await.unwrap();
     assert!(peer.is_connected());
@@ -140,7 +140,7 @@ async fn a_connection_that_ends_is_noticed_at_once_by_callers_and_by_who_watches
     assert!(matches!(answer, Err(PeerError::Closed { .. })), "{answer:?}");
     assert!(matches!(closed.await, PeerError::Closed { .. }));
     assert!(!peer.is_connected());
-    // And the next call comes on a new connection.
+    // The next call opens a new connection.
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let (id, _) = request(&mut stream).await;
@@ -157,7 +157,7 @@ async fn answer_and_wait(stream: &mut TcpStream, id: i32) {
 }
 
 #[tokio::test]
-async fn a_call_gives_up_at_its_deadline_and_those_behind_it_still_get_their_answers() {
+async fn call_times_out_at_its_deadline_and_later_calls_still_get_their_responses() {
     let (listener, peer) = listen().await;
     let late = peer.call_raw(3, 0, Bytes::new(), Duration::from_millis(50)).await;
     assert!(matches!(late, Err(PeerError::TimedOut { .. })), "{late:?}");
@@ -173,7 +173,7 @@ async fn a_call_gives_up_at_its_deadline_and_those_behind_it_still_get_their_ans
 }
 
 #[tokio::test]
-async fn a_connection_that_takes_longer_than_a_call_has_is_there_for_the_next_one() {
+async fn connection_attempt_outlives_its_call_and_serves_the_next_one() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let (name, password) = ("node".to_owned(), "geheim".into());
@@ -184,10 +184,10 @@ async fn a_connection_that_takes_longer_than_a_call_has_is_there_for_the_next_on
         let (mut stream, _) = listener.accept().await.unwrap();
         let (handshake, _) = request(&mut stream).await;
         when_given_up.await.unwrap();
-        // No error, and no list of mechanisms.
+        // A SaslHandshake response without an error, and with an empty list of mechanisms.
         answer(&mut stream, handshake, &[0; 6]).await;
         let (token, _) = request(&mut stream).await;
-        // No error, no words, no message, and no end of the session.
+        // A SaslAuthenticate response without an error, an error message, SASL bytes or a session lifetime.
         answer(&mut stream, token, &[0, 0, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]).await;
         let (id, _) = request(&mut stream).await;
         answer(&mut stream, id, b"far").await;
@@ -200,7 +200,7 @@ async fn a_connection_that_takes_longer_than_a_call_has_is_there_for_the_next_on
 }
 
 #[tokio::test]
-async fn a_connection_that_stays_silent_is_given_up_and_another_one_made() {
+async fn silent_connection_is_closed_and_replaced() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let peer = Peer::new("127.0.0.1", port, PeerConfig { request_timeout: Duration::from_millis(50), ..config() });
@@ -217,7 +217,7 @@ async fn a_connection_that_stays_silent_is_given_up_and_another_one_made() {
 }
 
 #[tokio::test]
-async fn an_answer_to_another_request_ends_the_connection() {
+async fn response_with_a_wrong_correlation_id_closes_the_connection() {
     let (listener, peer) = listen().await;
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
@@ -231,14 +231,14 @@ async fn an_answer_to_another_request_ends_the_connection() {
 }
 
 #[tokio::test]
-async fn an_answer_longer_than_allowed_or_one_that_cannot_be_decoded_is_refused() {
+async fn oversized_or_malformed_response_is_rejected() {
     let (listener, _) = listen().await;
     let port = listener.local_addr().unwrap().port();
     let peer = Peer::new("127.0.0.1", port, PeerConfig { max_answer_bytes: 64, ..config() });
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let (id, _) = request(&mut stream).await;
-        // An array of two thousand million elements in six bytes.
+        // A response of six bytes that claims an array of two billion elements.
         answer(&mut stream, id, &[0, 0, 0x7f, 0xff, 0xff, 0xff]).await;
         request(&mut stream).await;
         stream.write_all(&65u32.to_be_bytes()).await.unwrap();
@@ -253,7 +253,7 @@ async fn an_answer_longer_than_allowed_or_one_that_cannot_be_decoded_is_refused(
 }
 
 #[tokio::test]
-async fn what_nobody_waits_for_any_more_is_not_sent() {
+async fn request_that_times_out_in_the_queue_is_not_sent() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let peer = Peer::new("127.0.0.1", port, PeerConfig { max_in_flight: 1, ..config() });
@@ -266,7 +266,7 @@ async fn what_nobody_waits_for_any_more_is_not_sent() {
         let (third, frame) = request(&mut stream).await;
         answer(&mut stream, third, &frame[frame.len() - 1..]).await;
     });
-    // The second finds the only place taken and gives up; the third is what comes next.
+    // The first request fills the limit, so the second times out unsent. The server receives the third one next.
     let first = peer.call_raw(3, 0, Bytes::from_static(b"1"), LONG);
     let second = async {
         let answer = peer.call_raw(3, 0, Bytes::from_static(b"2"), Duration::from_millis(20)).await;

@@ -1,11 +1,16 @@
-//! Who is heard, on the active controller. Pure: monotonic time in; whom to fence and whom to dial, out.
+//! Decides which brokers the active controller probes and fences. Pure: the caller passes the monotonic time, and runs
+//! the probes.
 //!
-//! A broker that stops is noticed by its connection, which closes: then its listener is dialled, and if nothing listens
-//! there, its process has ended. One that answers nothing any more is noticed by its session, and before that by those who
-//! follow it: whom somebody misses is asked, and given up if it does not answer. Time is the monotonic clock's; a pause of this
-//! process itself, or of its disk, is held against nobody.
+//! A broker is fenced when its session expires without a heartbeat. Two kinds of probe detect a failure sooner:
 //!
-//! The deadline of a probe grows with the broker's [backoff](crate::health::backoff), up to the session timeout.
+//! - A *connect probe* opens a TCP connection to a broker whose heartbeat connection has closed. If the connection is
+//!   refused, the broker's process has exited, and the broker is fenced at once.
+//! - A *request probe* sends a request to a *suspected* broker, such as one that a follower has reported as silent. If
+//!   the broker responds neither to that follower nor to the probes, it is fenced after
+//!   `broker.unresponsive.timeout.ms`. That timeout grows with the broker's [backoff](crate::health::backoff), up to
+//!   the session timeout.
+//!
+//! A pause of the controller's own process or disk does not count against any broker.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,65 +20,65 @@ use crate::health::SILENCE;
 use crate::health::backoff::Backoffs;
 use crate::limits::FOLLOWERS_ASK_WITHIN;
 
-/// How long after a dial that was taken, or found no way, the broker is dialled again while it is not heard.
+/// The pause between two connect probes of a broker that has not reconnected yet.
 pub const REDIAL: Duration = Duration::from_millis(100);
-/// How long a new controller waits for a broker's connection before it dials the broker: those that are there come by
-/// themselves within moments, and one that went together with the last controller is not led by for long.
+/// How long a new controller waits for a broker's heartbeat before the first connect probe. Running brokers connect
+/// within about this time, and a broker that exited together with the previous controller should be fenced quickly.
 pub const INTRODUCTION: Duration = Duration::from_millis(20);
 
-/// A broker whose heartbeat was answered may take itself for the leader of what it led for so long, and is not given up
-/// before, whoever misses it.
+/// The duration of the lease that a heartbeat response grants. During it, the broker may assume that it still leads its
+/// partitions, so request probes that time out do not fence it.
 pub const SURE_FOR: Duration = Duration::from_secs(1);
-/// Brokers that miss another one say so with each heartbeat; older reports count no more.
+/// A report of a silent broker expires after this time. Followers repeat their reports with each heartbeat.
 const MISSED_FOR: Duration = Duration::from_secs(3);
-/// How long it takes until followers miss a broker, and its first probe has failed.
+/// The time from a broker's last response until a follower has reported it, and the first request probe has failed.
 const FIRST_PROBE_FAILED: Duration = FOLLOWERS_ASK_WITHIN.saturating_add(SILENCE);
-/// Stands among those who miss a broker for the voters that elected another controller in its place.
+/// The reporter id under which the voters' election of a new controller counts as a report against the previous one.
 const VOTERS: i32 = -1;
 
-/// What a dial found.
+/// The result of a connect probe or a request probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dialed {
-    /// Nothing listens there.
+    /// The connection was refused, so the broker's process has exited.
     Refused,
-    /// The connection was taken. The kernel may take it too for a process that is just ending, or stands still.
+    /// The broker accepted the connect probe, or reacted to the request probe. The kernel also accepts connections for
+    /// a process that is paused or exiting, so a connect probe does not prove that the broker works.
     Taken,
-    /// No way, or no answer in time: it may be alive.
+    /// The probe timed out, or the broker is unreachable. It may still be running.
     Unknown,
 }
 
-/// What is to be done.
+/// The actions that the caller must take now.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Due {
-    /// Brokers that are not heard any more, with their epochs.
+    /// The ids and epochs of the brokers to fence.
     pub fence: Vec<(i32, i64)>,
-    /// Brokers to dial, with their epochs.
+    /// The ids and epochs of the brokers that need a connect probe, because they have no heartbeat connection.
     pub dial: Vec<(i32, i64)>,
-    /// Brokers to ask whether they are there, with their epochs: somebody misses them.
+    /// The ids and epochs of the brokers that need a request probe, because they are suspected.
     pub ask: Vec<(i32, i64)>,
 }
 
 struct Session {
     epoch: i64,
-    /// When it was heard last.
+    /// The time of the last heartbeat, or of the session's start. It is advanced after a pause of the controller.
     heard: Duration,
-    /// The connection that it was heard on. None: it has none, or needs none.
+    /// The connection of the last heartbeat; `None` if it has closed, no heartbeat has arrived yet, or the broker is in
+    /// this process.
     connection: Option<u64>,
-    /// When to dial it, while it has no connection.
+    /// When the next connect probe is due. It is set only while a remote broker has no heartbeat connection.
     dial_at: Option<Duration>,
-    /// A dial is under way.
     dialing: bool,
-    /// Who follows it and has no answer, and when that was said.
+    /// The followers that report this broker as silent, each with the time of its last report.
     missed_by: BTreeMap<i32, Duration>,
     /// When a controller that has just started began to wait for its first heartbeat.
     expected_since: Option<Duration>,
-    /// It is being asked whether it is there.
     asking: bool,
-    /// It did not answer that.
+    /// The last request probe got no response, and the controller has not been paused since.
     is_silent: bool,
-    /// When it has failed its probes for too long; none if it has responded to the last one.
+    /// When the unresponsive timeout expires. The first failed request probe sets it, and a response clears it.
     unresponsive_at: Option<Duration>,
-    /// Until then it may take itself for the leader of what it led.
+    /// When the broker's lease expires. Until then, it may assume that it still leads its partitions.
     sure_until: Duration,
 }
 
@@ -94,21 +99,24 @@ impl Session {
         }
     }
 
-    /// Whether it is not the broker in this process.
+    /// Whether the broker runs in another process than this controller.
     fn is_elsewhere(&self) -> bool {
         self.connection.is_some() || self.dial_at.is_some()
     }
 
+    /// Whether a recent report names the broker as silent, or a controller that has just started still awaits its first
+    /// heartbeat.
     fn is_missed(&self, now: Duration) -> bool {
         self.missed_by.values().chain(&self.expected_since).any(|said| now.saturating_sub(*said) < MISSED_FOR)
     }
 
-    /// Whether those who follow it and this controller wait in vain for it.
+    /// Whether the broker must be fenced now, because it responds neither to its followers nor to request probes.
     fn is_lost(&self, now: Duration) -> bool {
         self.lost_at(now).is_some_and(|at| at <= now)
     }
 
-    /// When it is lost, if it stays silent.
+    /// When a suspected broker that keeps failing its request probes is fenced: once both the unresponsive timeout and
+    /// its lease have expired.
     fn lost_at(&self, now: Duration) -> Option<Duration> {
         self.unresponsive_at.filter(|_| self.is_silent && self.is_missed(now)).map(|at| at.max(self.sure_until))
     }
@@ -117,7 +125,7 @@ impl Session {
 /// The sessions of all brokers that are not fenced.
 pub struct Liveness {
     session: Duration,
-    /// `broker.unresponsive.timeout.ms`
+    /// The value of `broker.unresponsive.timeout.ms`.
     unresponsive_timeout: Duration,
     sessions: BTreeMap<i32, Session>,
     backoffs: Backoffs,
@@ -125,24 +133,26 @@ pub struct Liveness {
 }
 
 impl Liveness {
-    /// Knows nobody. A broker that is not heard for `session` (`broker.session.timeout.ms`) is given up.
+    /// Creates a tracker without sessions. `session` is `broker.session.timeout.ms`: a broker without a heartbeat for
+    /// that time is fenced.
     pub fn new(session: Duration) -> Liveness {
         let (sessions, backoffs) = Default::default();
         Liveness { session, unresponsive_timeout: FIRST_PROBE_FAILED, sessions, backoffs, looked: Duration::ZERO }
     }
 
-    /// Sets how long a broker may respond neither to its followers nor to probes.
+    /// Sets how long a broker may respond neither to its followers nor to request probes before it is fenced.
     pub fn set_unresponsive_timeout(&mut self, timeout: Duration) {
         self.unresponsive_timeout = timeout;
     }
 
-    /// They outlast a term.
+    /// The backoffs of the brokers. Unlike the sessions, they are kept when this node stops being the active
+    /// controller.
     pub fn backoffs(&mut self) -> &mut Backoffs {
         &mut self.backoffs
     }
 
-    /// This controller becomes the active one: these brokers are not fenced, and begin with full sessions. Where one has no
-    /// connection to us soon, it is dialled.
+    /// Starts a full session for each of these unfenced brokers, when this node becomes the active controller. A broker
+    /// that does not connect soon gets a connect probe.
     pub fn begin(&mut self, now: Duration, brokers: impl IntoIterator<Item = (i32, i64)>) {
         self.looked = now;
         let before = std::mem::take(&mut self.sessions);
@@ -154,8 +164,8 @@ impl Liveness {
         }
     }
 
-    /// These brokers are not fenced. One that is not looked after yet begins with a full session: the change that let
-    /// it in may have been carried out after its heartbeat was answered with an error.
+    /// Starts a full session for each of these unfenced brokers that has none. The record that unfences a broker can be
+    /// committed after its heartbeat has failed, and that heartbeat then started no session.
     pub fn look_after(&mut self, now: Duration, brokers: impl IntoIterator<Item = (i32, i64)>) {
         let dial_at = Some(now + self.session);
         for (broker, epoch) in brokers {
@@ -163,7 +173,8 @@ impl Liveness {
         }
     }
 
-    /// This broker was the active controller before, and the voters have not heard it for so long.
+    /// Suspects the broker of the previous active controller. The voters have had no heartbeat from it for `unheard`,
+    /// so that much of its lease has already passed.
     pub fn deposed(&mut self, now: Duration, broker: i32, unheard: Duration) {
         if let Some(session) = self.sessions.get_mut(&broker) {
             session.missed_by.insert(VOTERS, now);
@@ -171,21 +182,22 @@ impl Liveness {
         }
     }
 
-    /// This controller has just started, perhaps after a power failure of all nodes. No follower reports a dead leader then, so
-    /// each broker is probed until its first heartbeat.
+    /// Suspects each remote broker until its first heartbeat, when this node has just started. After a power failure of
+    /// all nodes, no follower reports a dead leader, so only request probes can detect it.
     pub fn probe_until_heard(&mut self, now: Duration) {
         self.sessions.values_mut().filter(|it| it.dial_at.is_some()).for_each(|it| it.expected_since = Some(now));
     }
 
-    /// This controller is the active one no more.
+    /// Discards all sessions, when this node stops being the active controller.
     pub fn end(&mut self) {
         self.sessions.clear();
     }
 
-    /// A broker was heard, on this connection; none for the broker in this process. Whether it may rely on the answer: not if
-    /// others miss it. It may be one that is heard and hears nothing.
+    /// Records a heartbeat that arrived on `connection`, which is `None` for the broker in this process. Returns
+    /// whether the response grants a lease. A suspected broker gets none, because it may be able to send but not to
+    /// receive.
     pub fn heard(&mut self, now: Duration, broker: i32, epoch: i64, connection: Option<u64>) -> bool {
-        // One of an earlier life may have been held up since it was taken. The later one would not be looked after.
+        // A delayed heartbeat of an earlier broker epoch must not replace the session of the current one.
         if self.sessions.get(&broker).is_some_and(|known| known.epoch > epoch) {
             return false;
         }
@@ -203,11 +215,14 @@ impl Liveness {
         is_sure
     }
 
-    /// Broker `by` has just said which brokers do not answer it; whether one of them is to be asked for that.
+    /// Replaces the report of broker `by` about which of its leaders are silent. Returns whether a request probe is
+    /// due.
     pub fn missed(&mut self, now: Duration, by: i32, missed: &[i32]) -> bool {
-        // A probe takes the same link as a follower in this process, so it could not confirm that follower's report.
+        // A request probe uses the same network path as a follower in this process, so it cannot confirm that
+        // follower's report. Such a report counts only once the broker's heartbeats are overdue too.
         let is_local = self.sessions.get(&by).is_some_and(|it| !it.is_elsewhere());
-        // A long session must not delay the detection that a short `broker.unresponsive.timeout.ms` is set for.
+        // The limit keeps a long session from delaying the detection that a short `broker.unresponsive.timeout.ms` is
+        // set for.
         let heartbeat_due = (self.session / 3).min(MISSED_FOR.max(self.unresponsive_timeout * 2));
         for (broker, session) in &mut self.sessions {
             let sends_heartbeats = session.connection.is_some() && now < session.heard + heartbeat_due;
@@ -220,7 +235,8 @@ impl Liveness {
         self.sessions.values().any(|session| !session.asking && session.is_missed(now))
     }
 
-    /// What came of asking whether a broker is there, `Taken` for an answer; whom to fence for it.
+    /// Records the result of a request probe. The returned actions fence the broker if it has exited or is
+    /// unresponsive.
     pub fn asked(&mut self, now: Duration, broker: i32, epoch: i64, found: Dialed) -> Due {
         let mut due = Due::default();
         let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch == epoch) else { return due };
@@ -250,14 +266,16 @@ impl Liveness {
         due
     }
 
-    /// A probe has ended so late that this process may have missed the response. It is repeated.
+    /// Discards a failed request probe that ended so late that this process may have missed the response. The next tick
+    /// repeats the probe.
     pub fn probe_was_late(&mut self, broker: i32, epoch: i64) {
         if let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch == epoch) {
             (session.asking, session.is_silent) = (false, false);
         }
     }
 
-    /// A connection closed. If a broker was heard on it, it is to be dialled at once: then true.
+    /// Records that a connection has closed. Returns true if it carried a broker's heartbeats, and then a connect probe
+    /// is due at once.
     pub fn closed(&mut self, now: Duration, connection: u64) -> bool {
         let of = |session: &&mut Session| session.connection == Some(connection);
         let Some(session) = self.sessions.values_mut().find(of) else { return false };
@@ -266,13 +284,13 @@ impl Liveness {
         true
     }
 
-    /// What a dial found; whom to fence for it.
+    /// Records the result of a connect probe. The returned actions fence the broker if the connection was refused.
     pub fn dialed(&mut self, now: Duration, broker: i32, epoch: i64, found: Dialed) -> Due {
         let mut due = Due::default();
         let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch == epoch) else { return due };
         session.dialing = false;
         if session.dial_at.is_none() {
-            // It was heard meanwhile.
+            // A heartbeat has arrived since the probe began, so the result is stale.
             return due;
         }
         match found {
@@ -285,12 +303,13 @@ impl Liveness {
         due
     }
 
-    /// What is due at this moment.
+    /// Returns the brokers to fence and to probe now. The returned probes count as in flight until their results are
+    /// recorded.
     pub fn tick(&mut self, now: Duration) -> Due {
         let pause = now.saturating_sub(self.looked);
         self.looked = now;
         if pause > self.patience() {
-            // We were stopped, or starved: the messages that the brokers sent meanwhile are still unread.
+            // This process was paused or starved, so the heartbeats that the brokers sent meanwhile are still unread.
             for session in self.sessions.values_mut() {
                 session.heard = (session.heard + pause).min(now);
                 session.is_silent = false;
@@ -320,8 +339,8 @@ impl Liveness {
         due
     }
 
-    /// Messages of brokers wait here behind a command that came at `since`. While that takes long, silence is held
-    /// against nobody.
+    /// Extends all sessions while a metadata command that was queued at `since` is slow, because heartbeats may be
+    /// waiting for that command.
     pub fn held_up(&mut self, now: Duration, since: Duration) {
         let patience = self.patience();
         if now.saturating_sub(since) > patience {
@@ -331,12 +350,12 @@ impl Liveness {
         }
     }
 
-    /// The longest time between two looks that is no pause of ours.
+    /// The longest interval between two ticks that does not count as a pause of this process.
     fn patience(&self) -> Duration {
         self.session / 4
     }
 
-    /// How long [`Liveness::tick`] may wait from now, if nothing happens before.
+    /// The time until the next [`Liveness::tick`] is due, unless an event arrives before.
     pub fn wait(&self, now: Duration) -> Duration {
         let session = |session: &Session| {
             let ends = (session.heard + self.session).min(session.lost_at(now).unwrap_or(Duration::MAX));
@@ -346,12 +365,12 @@ impl Liveness {
         self.sessions.values().map(session).min().unwrap_or(self.session).min(self.patience() / 2)
     }
 
-    /// The broker is fenced or gone for another reason.
+    /// Discards the session of a broker that was fenced or unregistered for another reason.
     pub fn forget(&mut self, broker: i32) {
         self.sessions.remove(&broker);
     }
 
-    /// Whether the broker is here.
+    /// Whether the broker's registered process is still running, according to its session.
     pub fn presence(&self, now: Duration, broker: i32) -> Presence {
         match self.sessions.get(&broker) {
             None => Presence::Gone,

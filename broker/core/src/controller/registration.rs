@@ -1,5 +1,5 @@
-//! Who may be a broker of this cluster, what its heartbeats lead to, and how it leaves. Pure: the metadata and the
-//! request in; records, or a refusal that says what to do, out.
+//! Decides on the registration, the heartbeats and the removal of brokers. Pure: each function takes the metadata and a
+//! request, and returns the records to commit, or an error.
 
 pub mod successors;
 pub mod suspects;
@@ -17,113 +17,113 @@ use crate::metadata::image::{Configs, Image};
 use crate::metadata::record::{ElectionDefaults, Endpoint, Record, Registration};
 use crate::metadata::record_versions;
 
-/// What a broker asks for when it starts.
+/// The registration request that a broker sends at startup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Application {
-    /// `node.id`
+    /// The broker's `node.id`.
     pub broker: i32,
-    /// The cluster that its log directories are of.
+    /// The cluster id in the broker's log directories.
     pub cluster_id: String,
-    /// New for each start of the process.
+    /// A random id that is new for each startup of the process.
     pub incarnation: Uuid,
-    /// `broker.rack`
+    /// The broker's `broker.rack`.
     pub rack: Option<String>,
-    /// Where it can be reached.
+    /// The broker's advertised listeners.
     pub listeners: Vec<Endpoint>,
-    /// The ids of the log directories that are there and work.
+    /// The ids of the broker's online log directories.
     pub dirs: Vec<Uuid>,
-    /// The broker epoch that its last clean stop left behind, -1 if the last stop was not clean.
+    /// The broker epoch that the last clean shutdown stored, or -1 after an unclean shutdown.
     pub previous_epoch: i64,
-    /// What Kafka's request has no field for.
+    /// The values that Kafka's request has no fields for.
     pub extras: Extras,
 }
 
-/// What Jackdaw's brokers say of themselves beyond Kafka's request.
+/// The values that a Jackdaw broker reports in addition to Kafka's registration request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Extras {
-    /// `message.max.bytes`, as its file has it: a value set at run time is in the metadata.
+    /// The static value of `message.max.bytes`. The controller finds a dynamic value in the metadata.
     pub message_max_bytes: u64,
-    /// `replica.fetch.max.bytes` where it is set.
+    /// The static value of `replica.fetch.max.bytes`, if it is set.
     #[serde(default)]
     pub replica_fetch_max_bytes: Option<u64>,
-    /// `log.write.caching`, as its file has it.
+    /// The static value of `log.write.caching`.
     #[serde(default)]
     pub write_caching: bool,
-    /// `min.insync.replicas`, as its file has it.
+    /// The static value of `min.insync.replicas`.
     #[serde(default)]
     pub min_insync_replicas: Option<i32>,
-    /// The generation of records that it can read.
+    /// The latest generation of metadata records that the broker can read.
     #[serde(default)]
     pub reads: u16,
-    /// What its file says of settings that must go with some made at run time.
+    /// The static values of the settings that dynamic changes are validated against.
     #[serde(default)]
     pub settings: BTreeMap<String, String>,
-    /// Directories to remember, by id, with their paths: those that are there, and those that are not while something may
-    /// be in them.
+    /// The paths of the log directories to record in the metadata, by directory id: those that exist, and missing ones
+    /// that may still hold replicas.
     #[serde(default)]
     pub known_dirs: BTreeMap<String, String>,
 }
 
-/// What the controller knows of a broker besides the metadata.
+/// Whether a broker's registered process is still running, according to its session on the controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// It holds a connection to us, or was heard within its session.
+    /// The broker's session is valid, and its heartbeat connection is open.
     Here,
-    /// Its connection closed, and what it comes to is not known yet.
+    /// The broker's session is valid, but it has no heartbeat connection. It may have exited.
     Doubtful,
-    /// It was not heard for its session, or its process is known to have ended.
+    /// The broker's session has expired, or its process is known to have exited.
     Gone,
 }
 
-/// Why a broker is not registered.
+/// Why a broker's registration is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RegistrationError {
-    /// Somebody else is this node.
+    /// Another running process is registered with this node id.
     #[error(
         "node id {broker} is in use by a live broker at {at}: give this one another node.id, or stop that one first"
     )]
     Duplicate {
-        /// The node id.
+        /// The requested node id.
         broker: i32,
-        /// Where the other one listens.
+        /// The `host:port` of the registered process.
         at: String,
     },
-    /// The log directories are another cluster's.
+    /// The broker's log directories belong to another cluster.
     #[error(
         "broker {broker} belongs to cluster {theirs}, but this is cluster {ours}. Point it at its own cluster's \
          controllers, or start it with empty log directories. If those controllers have lost their disks, keep the \
          directories: they may hold the only copies of the records"
     )]
     OtherCluster {
-        /// The node id.
+        /// The broker's node id.
         broker: i32,
-        /// Its cluster.
+        /// The broker's cluster id.
         theirs: String,
-        /// This one.
+        /// The controller's cluster id.
         ours: String,
     },
-    /// It does not say what a broker must.
+    /// The request lacks a required value, or has one that this cluster cannot accept.
     #[error("the registration of broker {broker} is rejected: {reason}")]
     Invalid {
-        /// The node id.
+        /// The broker's node id.
         broker: i32,
-        /// What is wrong.
+        /// A description of the invalid value.
         reason: String,
     },
-    /// Two log directories of the cluster have one id.
+    /// Another broker has a log directory with the same id.
     #[error(
         "log directory id {dir} of broker {broker} is also used by broker {other}: one disk is a copy of the other. \
          Remove directory.id from meta.properties of the copy, so that it gets a new id"
     )]
     DirectoryTaken {
-        /// The node id.
+        /// The node id of the registering broker.
         broker: i32,
-        /// The directory.
+        /// The duplicate directory id.
         dir: Uuid,
-        /// Who has it.
+        /// The node id of the broker that has already registered this directory id.
         other: i32,
     },
-    /// The size rule.
+    /// With this broker, some follower could not fetch the largest batch that a leader accepts.
     #[error(transparent)]
     Size(#[from] SizeConflict),
 }
@@ -135,19 +135,19 @@ impl RegistrationError {
     }
 }
 
-/// A registration that is granted.
+/// An accepted registration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Granted {
-    /// The broker epoch.
+    /// The broker epoch of this registration.
     pub epoch: i64,
-    /// None if it is registered just so already: an answer was lost.
+    /// The records to commit. There are none if the request repeats the current registration, as after a lost response.
     pub records: Vec<Record>,
 }
 
-/// Decides on a registration.
+/// Validates a registration, and returns the broker epoch with the records to commit.
 ///
 /// # Errors
-/// Nothing changes then.
+/// The request is invalid, or conflicts with the cluster or another broker.
 pub fn register(
     image: &Image,
     cluster_id: &str,
@@ -191,13 +191,14 @@ pub fn register(
     Ok(Granted { epoch, records })
 }
 
-/// What a new cluster sets for all its brokers when the first one registers, as Kafka does (KIP-966): leaders acknowledge by one
-/// `min.insync.replicas`, whatever is in their files. It is that of the first broker's file, else the default.
+/// The record that sets a cluster-wide `min.insync.replicas` when the first broker of a new cluster registers, as Kafka
+/// does (KIP-966). All leaders then use one value, regardless of their static settings. It is the first broker's static
+/// value, or else the default.
 pub fn first_settings(image: &Image, wish: &Application, defaults: ElectionDefaults) -> Option<Record> {
     const MIN_ISR: &str = "min.insync.replicas";
     // Other commands, such as that of the first SCRAM users, may precede the first registration.
     let is_first = (image.version == 0 || is_new_cluster(image)) && image.brokers.is_empty();
-    // In a cluster that has data, the files apply until an operator sets it.
+    // In a cluster that already has topics, the static values apply until an operator sets a cluster-wide one.
     (is_first && image.topics().next().is_none() && !image.cluster_configs.contains_key(MIN_ISR)).then(|| {
         let min_isr = wish.extras.min_insync_replicas.unwrap_or(defaults.min_insync_replicas);
         let mut configs = Configs::clone(&image.cluster_configs);
@@ -206,8 +207,8 @@ pub fn first_settings(image: &Image, wish: &Application, defaults: ElectionDefau
     })
 }
 
-/// The directories to remember, if they are others than those remembered. One alone cannot be missed: without it there is
-/// no broker.
+/// The record of the broker's log directories, if they differ from the recorded ones. A broker that has always had a
+/// single directory needs no record, because it cannot run without that directory.
 fn dirs_record(image: &Image, wish: &Application) -> Option<Record> {
     let known = image.log_dirs.get(&wish.broker).filter(|known| !known.is_empty());
     let dirs = &wish.extras.known_dirs;
@@ -261,7 +262,7 @@ fn check_form(image: &Image, cluster_id: &str, wish: &Application) -> Result<(),
     Ok(())
 }
 
-/// Two brokers have to reach each other. One that was alone did not need to say where it is.
+/// Checks that all brokers advertise a host, once the cluster has more than one. A single broker does not need to.
 fn check_reachable(image: &Image, wish: &Application) -> Result<(), RegistrationError> {
     let broker = wish.broker;
     let mut others = image.brokers.iter().filter(|(id, _)| **id != broker).peekable();
@@ -285,8 +286,8 @@ fn check_reachable(image: &Image, wish: &Application) -> Result<(), Registration
     }
 }
 
-/// Another process was this node. A port can be had by one process only: where the new one listens at the old one's
-/// address, and the old one's connection is closed, that one has ended.
+/// Checks that the process that was registered with this node id has exited. Only one process can listen on a port, so
+/// the old process has exited if its connection is closed, and the new one has the same address.
 fn check_not_taken(
     known: &Registration,
     fenced: bool,
@@ -306,69 +307,69 @@ fn check_not_taken(
     Err(RegistrationError::Duplicate { broker: wish.broker, at })
 }
 
-/// What a broker says every few seconds.
+/// The content of a broker's periodic heartbeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Beat {
-    /// `node.id`
+    /// The broker's `node.id`.
     pub broker: i32,
-    /// The epoch of its registration.
+    /// The broker epoch of the sender's registration.
     pub epoch: i64,
-    /// The version of the metadata that it has applied.
+    /// The version of the metadata that the broker has applied.
     pub applied: i64,
-    /// It wants to lead nothing.
+    /// The broker requests to be fenced, so that it leads no partition.
     pub want_fence: bool,
-    /// It wants to stop.
+    /// The broker requests a controlled shutdown.
     pub want_shut_down: bool,
-    /// Whether all its log directories are cordoned, if it says.
+    /// Whether all of the broker's log directories are cordoned; `None` if the heartbeat does not report it.
     pub cordoned: Option<bool>,
-    /// Brokers that it follows, and that do not answer it.
+    /// The leaders that do not respond to this broker's fetches.
     pub missed: Vec<i32>,
-    /// Partitions that it cannot serve, since their log directory has failed.
+    /// The partitions that the broker cannot serve, for example because their log directory has failed.
     pub offline: Vec<(Uuid, i32)>,
-    /// Partitions that it is in sync with and cannot append to, since their log directory is full.
+    /// The partitions for which the broker is in the ISR but cannot append, because their log directory is full.
     pub full: Vec<(Uuid, i32)>,
 }
 
-/// What a broker is told.
+/// The controller's decision on a heartbeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HeartbeatReply {
-    /// It has applied the metadata up to its registration.
+    /// The broker has applied the metadata up to its own registration.
     pub caught_up: bool,
-    /// It leads nothing, and clients are not shown it.
+    /// The broker is fenced: it leads no partition, and Metadata responses omit it.
     pub fenced: bool,
-    /// Nothing needs it any more.
+    /// The broker may complete its controlled shutdown.
     pub should_shut_down: bool,
-    /// It may rely on this for [`SURE_FOR`](super::liveness::SURE_FOR).
+    /// The response grants the broker a [lease](super::liveness::SURE_FOR) on the partitions that it leads.
     pub is_sure: bool,
-    /// What changes.
+    /// The records to commit before the response is sent.
     pub records: Vec<Record>,
 }
 
-/// Why a heartbeat, or another request of a broker, is not taken.
+/// Why a heartbeat, or another request with a broker epoch, is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BrokerEpochError {
-    /// The cluster knows no such broker.
+    /// No broker is registered with this node id.
     #[error("broker {broker} is not registered")]
     NotRegistered {
-        /// The node id.
+        /// The node id in the request.
         broker: i32,
     },
-    /// It is of an earlier life of the broker.
+    /// The request has another broker epoch than the current registration.
     #[error("broker {broker} has epoch {current}, but the request has epoch {given}")]
     Stale {
-        /// The node id.
+        /// The node id in the request.
         broker: i32,
-        /// As the request says.
+        /// The broker epoch in the request.
         given: i64,
-        /// As it is.
+        /// The broker epoch of the current registration.
         current: i64,
     },
 }
 
-/// Whether a request is of the registered life of a broker.
+/// Checks that a request has the broker epoch of the broker's current registration.
 ///
 /// # Errors
-/// It is not.
+/// The broker is not registered, or has another epoch.
 pub fn check_epoch(image: &Image, broker: i32, epoch: i64) -> Result<(), BrokerEpochError> {
     match image.brokers.get(&broker) {
         None => Err(BrokerEpochError::NotRegistered { broker }),
@@ -420,7 +421,8 @@ pub fn beat_with_hung(
     let mut reply =
         HeartbeatReply { caught_up: beat.applied >= epoch, fenced: known.fenced, ..HeartbeatReply::default() };
     if beat.want_shut_down {
-        // Leaderships that could go elsewhere do so when the record is applied: then nothing needs the broker any more.
+        // Applying the record moves every leadership that can move, so the broker may shut down as soon as it gets the
+        // response.
         reply.should_shut_down = true;
         if beat.want_fence && !known.fenced {
             reply.fenced = true;
@@ -449,10 +451,11 @@ pub fn beat_with_hung(
     Ok(reply)
 }
 
-/// The records by which a broker leaves for good: the partitions that it led go to others first.
+/// The records that remove a broker from the cluster. The broker is fenced first, which moves its leaderships to other
+/// replicas.
 ///
 /// # Errors
-/// It is not registered.
+/// The broker is not registered.
 pub fn unregister(image: &Image, broker: i32, defaults: ElectionDefaults) -> Result<Vec<Record>, BrokerEpochError> {
     let known = image.brokers.get(&broker).ok_or(BrokerEpochError::NotRegistered { broker })?;
     let (epoch, defaults) = (known.registration.epoch, least(image, defaults));
@@ -464,7 +467,8 @@ pub fn unregister(image: &Image, broker: i32, defaults: ElectionDefaults) -> Res
     Ok(fenced.into_iter().chain([Record::BrokerUnregistered { broker }]).chain(uncordoned).collect())
 }
 
-/// The record that fences a broker which is not heard any more, if that is news.
+/// The record that fences an unresponsive broker; `None` if it is already fenced, or is no longer registered with this
+/// epoch.
 pub fn fence(image: &Image, broker: i32, epoch: i64, defaults: ElectionDefaults) -> Option<Record> {
     let (known, defaults) = (image.broker_of_epoch(broker, epoch)?, least(image, defaults));
     (!known.fenced).then_some(Record::BrokerFenced { broker, epoch, defaults })

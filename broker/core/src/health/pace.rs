@@ -12,7 +12,8 @@ const MIN_STEP: usize = 512 << 10;
 #[derive(Debug)]
 pub struct CatchUpPace {
     step: usize,
-    /// The part of the last response that had only kept up with the producers. It is not limited, so a catch-up always ends.
+    /// The bytes of the last response that did not reduce the lag, because producers appended as much meanwhile. The next
+    /// fetch gets them in addition to `step`, so that a catch-up always ends.
     produced: usize,
 }
 

@@ -225,7 +225,7 @@ fn follow_partition(
     }
     let others: Vec<i32> = partition.isr.iter().copied().filter(|replica| *replica != broker).collect();
     if event == Event::ShuttingDown && !others.iter().any(|replica| may_lead(*replica)) {
-        // Nobody could go on: it leads until it is gone.
+        // No other member of the ISR can take over, so the broker keeps the partition until it is fenced.
         return None;
     }
     // The last one that knows anything is not struck off: it has all that is left. With nothing left it would only make the

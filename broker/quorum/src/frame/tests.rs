@@ -19,13 +19,14 @@ fn a_tail_torn_at_any_byte_leaves_the_frames_before_it() {
 }
 
 #[test]
-fn a_flipped_bit_of_the_last_write_cuts_it_and_one_before_is_refused() {
+fn flipped_bit_is_a_torn_tail_in_the_last_write_and_corruption_in_an_earlier_one() {
     let bytes = file(&[(1, "a"), (2, "bb"), (3, "ccc"), (3, "d")]);
     for at in 0..bytes.len() {
         let mut bytes = bytes.clone();
         bytes[at] ^= 0x10;
         match at {
-            // The second sync began when the first was done, the third when the second was.
+            // A later sync proves that the writes of syncs 1 and 2 had completed, so only the write of sync 3 can be
+            // torn.
             0..21 => assert_eq!(scan(&bytes).unwrap_err().at, 0, "bit at {at}"),
             21..43 => assert_eq!(scan(&bytes).unwrap_err(), Damage { at: 21, proof: 43 }, "bit at {at}"),
             43..66 => assert_eq!(scan(&bytes).unwrap().sound, 43, "bit at {at}"),
@@ -35,7 +36,7 @@ fn a_flipped_bit_of_the_last_write_cuts_it_and_one_before_is_refused() {
 }
 
 #[test]
-fn lengths_that_lie_are_no_frames() {
+fn bytes_without_a_valid_length_or_magic_are_not_a_frame() {
     let mut bytes = file(&[(1, "a")]);
     bytes[4..8].copy_from_slice(&u32::MAX.to_le_bytes());
     assert_eq!(scan(&bytes).unwrap().sound, 0);

@@ -23,7 +23,7 @@ fn shown(bytes: &[u8]) -> Vec<String> {
 }
 
 #[test]
-fn places_follow_one_another_whatever_is_broken() {
+fn spans_cover_the_journal_whichever_byte_is_corrupt() {
     let sound = file(&TRUNCATES);
     assert_eq!(shown(&sound), ["1", "2", "3", "4"]);
     for at in 0..sound.len() {
@@ -36,7 +36,7 @@ fn places_follow_one_another_whatever_is_broken() {
 }
 
 #[test]
-fn what_was_synced_is_damaged_and_the_end_is_torn() {
+fn invalid_synced_frame_is_corrupt_and_an_incomplete_last_frame_is_torn() {
     let sound = file(&TRUNCATES);
     let length = sound.len() / 4;
     let mut broken = sound.clone();
@@ -48,7 +48,7 @@ fn what_was_synced_is_damaged_and_the_end_is_torn() {
 }
 
 #[test]
-fn files_that_are_none_are_refused() {
+fn invalid_snapshot_and_identity_files_are_rejected() {
     assert!(snapshot(b"").is_err() && snapshot(&file(&TRUNCATES)).is_err());
     assert!(identity(b"{}").is_err());
 }

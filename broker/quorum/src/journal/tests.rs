@@ -21,7 +21,7 @@ fn only_the_owner_can_access_a_new_directory() {
 }
 
 #[test]
-fn a_rewrite_that_did_not_come_to_its_end_is_as_if_it_had_not_begun() {
+fn interrupted_rewrite_leaves_the_old_journal() {
     let directory = tempfile::tempdir().unwrap();
     let disk = open(directory.path());
     let (journal, _) = Journal::open(&disk, "journal").unwrap();

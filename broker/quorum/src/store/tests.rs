@@ -1,4 +1,4 @@
-#![allow(clippy::disallowed_methods, reason = "tests look at the files")]
+#![allow(clippy::disallowed_methods, reason = "tests read the files")]
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -29,17 +29,17 @@ impl Machine for Nothing {
 }
 
 #[tokio::test]
-async fn entries_go_only_when_the_snapshot_that_holds_them_is_on_the_disk() {
+async fn entries_are_purged_only_after_their_snapshot_is_on_the_disk() {
     let directory = tempfile::tempdir().unwrap();
     let mut store = Store::open(directory.path()).unwrap();
     let mut machine = StateMachine::open(directory.path(), Nothing).unwrap();
     store.keep_what_is_in_no_snapshot(machine.kept());
     store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
-    // As openraft does it: the installation is on its way when the purge is asked for.
+    // Like openraft, the test requests the purge before the snapshot is installed.
     let mut purging = store.clone();
     let mut purged = tokio::spawn(async move { purging.purge(log_id(1, 7, 100)).await });
     assert!(tokio::time::timeout(Duration::from_millis(50), &mut purged).await.is_err());
-    // Killed now, it starts with what it had.
+    // After a crash at this point, the node would still have all of its entries.
     let files = std::fs::read(directory.path().join(JOURNAL)).unwrap();
     let killed = tempfile::tempdir().unwrap();
     std::fs::write(killed.path().join(JOURNAL), files).unwrap();
@@ -76,7 +76,7 @@ async fn a_log_that_lacks_committed_entries_fails_startup() {
     assert!(error.to_string().contains("entries up to 9 were committed"), "{error}");
 }
 
-/// Takes nothing while it is full.
+/// A disk whose writes fail while the flag is set, as if it were full.
 struct Small(AtomicBool);
 
 impl Disk for Small {
@@ -102,7 +102,7 @@ impl Disk for Small {
 }
 
 #[tokio::test]
-async fn others_are_told_when_a_snapshot_of_theirs_finds_no_room() {
+async fn full_disk_is_reported_while_it_blocks_the_installation_of_a_snapshot() {
     let (disk, room) = (Arc::new(Small(AtomicBool::new(true))), Arc::new(Room::default()));
     let shared: Arc<dyn Disk> = disk.clone();
     let mut machine = StateMachine::on(shared, Nothing, Arc::clone(&room)).unwrap();
@@ -117,13 +117,13 @@ async fn others_are_told_when_a_snapshot_of_theirs_finds_no_room() {
 }
 
 #[tokio::test]
-async fn nobody_is_told_what_a_deposed_leader_had_alone_while_the_snapshot_of_the_next_one_takes_its_place() {
+async fn observers_get_no_uncommitted_entries_while_a_new_leaders_snapshot_replaces_the_log() {
     let directory = tempfile::tempdir().unwrap();
     let mut store = Store::open(directory.path()).unwrap();
     store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
     let told = |term, index| store.commands(At { term: 1, index: 2 }, At { term, index }, u64::MAX);
     assert_eq!(told(1, 4), Some((Vec::new(), At { term: 1, index: 4 })));
-    // Up to there is applied, and nothing of the log is purged yet.
+    // A snapshot from term 2 has been applied, but the entries of term 1 are not purged yet.
     assert_eq!(told(2, 100), None);
     assert_eq!(told(2, 4), None);
 }

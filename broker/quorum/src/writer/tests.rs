@@ -7,13 +7,13 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use super::*;
 
-/// One file, which takes so many bytes; or none, when it is broken.
+/// A mock disk with one file and a limited capacity. All writes fail while `broken` is set.
 #[derive(Default)]
 struct Small {
     file: Arc<Mutex<Vec<u8>>>,
     capacity: Arc<AtomicU64>,
     broken: Arc<AtomicBool>,
-    /// The length that the open file can reach whatever the capacity.
+    /// The length that the open file can reach, regardless of the capacity.
     reserved: u64,
 }
 
@@ -112,7 +112,7 @@ impl Tried {
 }
 
 #[test]
-fn what_waits_is_written_together_and_synced_once() {
+fn queued_appends_are_written_together_and_synced_once() {
     let tried = Tried::with(1 << 20);
     let (jobs, receiver) = unbounded_channel();
     for number in 0..100_u8 {
@@ -137,7 +137,7 @@ fn nothing_is_written_after_the_first_failure() {
     tried.disk.broken.store(true, Ordering::SeqCst);
     assert!(tried.append(b"a"));
     assert!(tried.outcomes.recv().unwrap().is_err());
-    // Even if it could be written now.
+    // The writer stays failed although the disk works again.
     tried.disk.broken.store(false, Ordering::SeqCst);
     assert!(tried.append(b"b"));
     let error = tried.outcomes.recv().unwrap().unwrap_err().to_string();
@@ -148,14 +148,14 @@ fn nothing_is_written_after_the_first_failure() {
 }
 
 #[test]
-fn what_finds_no_room_waits_for_it_and_leaves_no_half_of_itself() {
+fn append_to_a_full_disk_waits_for_space_and_leaves_no_partial_frame() {
     let mut tried = Tried::with(50);
     let missing = tried.state.room.missing();
     assert!(tried.append(b"a"));
     tried.outcomes.recv().unwrap().unwrap();
     for _ in 0..3 {
         assert!(!tried.append(b"does not fit into what is left"));
-        assert!(tried.outcomes.try_recv().is_err(), "nobody is told anything yet");
+        assert!(tried.outcomes.try_recv().is_err(), "no callback has run yet");
         assert!(missing.borrow().is_some());
     }
     tried.disk.capacity.store(1 << 20, Ordering::SeqCst);
@@ -167,7 +167,7 @@ fn what_finds_no_room_waits_for_it_and_leaves_no_half_of_itself() {
 }
 
 #[test]
-fn a_rewrite_that_finds_no_room_leaves_the_journal_as_it_was() {
+fn rewrite_on_a_full_disk_leaves_the_journal_unchanged() {
     let mut tried = Tried::with(50);
     assert!(tried.append(b"a"));
     assert!(tried.rewrite(&[7; 100]));
@@ -178,7 +178,7 @@ fn a_rewrite_that_finds_no_room_leaves_the_journal_as_it_was() {
 }
 
 #[test]
-fn who_stops_while_there_is_no_room_does_not_wait_for_it() {
+fn shutdown_does_not_wait_for_disk_space() {
     let mut tried = Tried::with(10);
     assert!(!tried.append(b"a"));
     tried.state.room.close();
@@ -186,11 +186,11 @@ fn who_stops_while_there_is_no_room_does_not_wait_for_it() {
     assert!(tried.outcomes.recv().unwrap().is_err());
     tried.disk.capacity.store(1 << 20, Ordering::SeqCst);
     assert!(tried.append(b"b"));
-    assert!(tried.outcomes.recv().unwrap().is_err(), "nothing follows on what is missing");
+    assert!(tried.outcomes.recv().unwrap().is_err(), "no append follows a failed one");
 }
 
 #[test]
-fn damage_anywhere_in_a_rewritten_journal_is_no_torn_tail() {
+fn corruption_in_a_rewritten_journal_is_not_mistaken_for_a_torn_tail() {
     let mut tried = Tried::with(1 << 20);
     assert!(tried.append(b"a"));
     let done = tried.done();
@@ -204,7 +204,7 @@ fn damage_anywhere_in_a_rewritten_journal_is_no_torn_tail() {
         bytes[at] ^= 1;
         assert!(frame::scan(&bytes).is_err(), "byte {at}");
     }
-    // And what comes behind it is read.
+    // A frame that is appended after the rewrite is readable too.
     assert!(tried.append(b"b"));
     assert_eq!(tried.stored().len(), 6);
 }

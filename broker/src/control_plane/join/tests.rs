@@ -7,7 +7,7 @@ use super::transport::SILENCE;
 use super::*;
 
 #[test]
-fn the_quorum_elects_and_makes_snapshots_as_is_set() {
+fn election_and_snapshot_settings_reach_the_quorum() {
     let options = |settings: &[(&str, &str)]| quorum_options(&config(settings), "/q".as_ref(), "c");
     let set = options(&[
         ("controller.quorum.election.timeout.ms", "500"),
@@ -21,7 +21,7 @@ fn the_quorum_elects_and_makes_snapshots_as_is_set() {
 }
 
 #[test]
-fn a_node_that_is_told_its_cluster_is_as_new_as_its_directories() {
+fn node_with_a_configured_cluster_id_is_new_if_its_directories_are() {
     let mut told = config(&[]);
     told.cluster_id = Some("A".to_owned());
     let of = |known: Option<&str>| {
@@ -31,7 +31,7 @@ fn a_node_that_is_told_its_cluster_is_as_new_as_its_directories() {
     assert_eq!([of(None), of(Some("A"))], [(Some("A".to_owned()), true), (Some("A".to_owned()), false)]);
 }
 
-/// Reads one question, and gives the beginning of its answer: the length and the number of the question.
+/// Reads one request, and returns the header of its response: the length and the correlation id.
 async fn question<S: AsyncReadExt + Unpin>(stream: &mut S, answer: &[u8]) -> Vec<u8> {
     let mut frame = vec![0; stream.read_u32().await.unwrap() as usize];
     stream.read_exact(&mut frame).await.unwrap();
@@ -39,7 +39,7 @@ async fn question<S: AsyncReadExt + Unpin>(stream: &mut S, answer: &[u8]) -> Vec
 }
 
 #[tokio::test]
-async fn news_that_take_long_to_come_arrive_as_long_as_something_of_them_comes() {
+async fn slow_response_reaches_an_observer_as_long_as_its_bytes_keep_arriving() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let voter = async {
@@ -47,7 +47,7 @@ async fn news_that_take_long_to_come_arrive_as_long_as_something_of_them_comes()
         let head = question(&mut stream, b"news").await;
         let pieces: [&[u8]; 3] = [&head, b"ne", b"ws"];
         for piece in pieces {
-            // All of it takes longer than silence may.
+            // Each pause is shorter than the silence timeout, but their sum is longer.
             tokio::time::sleep(SILENCE / 2).await;
             stream.write_all(piece).await.unwrap();
         }
@@ -59,7 +59,7 @@ async fn news_that_take_long_to_come_arrive_as_long_as_something_of_them_comes()
 }
 
 #[tokio::test]
-async fn a_leader_that_ends_is_missed_at_once_and_one_that_never_answered_is_not() {
+async fn exit_of_a_leader_is_detected_at_once_unless_it_never_responded() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let peer = Peer::new("127.0.0.1", port, PeerConfig::new("test"));
@@ -77,7 +77,7 @@ async fn a_leader_that_ends_is_missed_at_once_and_one_that_never_answered_is_not
         () = tell_when_gone(&peer, || told.notify_one()) => {}
     }
     let other = Peer::new("127.0.0.1", port, PeerConfig::new("test"));
-    let watching = tell_when_gone(&other, || panic!("nobody was there"));
+    let watching = tell_when_gone(&other, || panic!("the peer never responded"));
     assert!(tokio::time::timeout(PAUSE, watching).await.is_err());
 }
 

@@ -14,12 +14,13 @@ use parking_lot::Mutex;
 use crate::net::Tls;
 use crate::peer::{NodeIdentity, Peer, PeerConfig, PeerError};
 
-/// A leader that has lost its links must not delay an election with messages that are retransmitted much later.
+/// A connection is closed when its bytes stay unacknowledged for this long. Otherwise, after a network partition, TCP
+/// could deliver a former leader's heartbeats much later, and delay an election.
 const UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(1);
-/// An observer gives up on a voter that sends no byte for this long.
+/// An observer moves to the next voter if the current one sends no byte for this long.
 pub(super) const SILENCE: Duration = Duration::from_millis(1500);
 const PULL_TIMEOUT: Duration = Duration::from_secs(60);
-/// A longer request has a connection of its own, so that heartbeats pass it on a slow link.
+/// Requests of more bytes use a separate connection, so that they do not delay heartbeats on a slow link.
 const LONG_REQUEST_BYTES: usize = 64 << 10;
 
 #[derive(PartialEq, Eq, Hash)]
@@ -55,7 +56,7 @@ impl QuorumTransport {
         self.send(None, address, request, PULL_TIMEOUT).await.map_err(|error| error.to_string())
     }
 
-    /// `None` if the address is invalid.
+    /// The client for short requests to the node at `address`; `None` if the address is invalid.
     pub(super) fn peer(&self, node: Option<u64>, address: &str) -> Option<Arc<Peer>> {
         self.peer_on(Route { node, address: address.to_owned(), is_for_long_requests: false })
     }

@@ -8,9 +8,9 @@ use jackdaw_broker_core::metadata::machine::command;
 use super::*;
 use crate::testing::TestBroker;
 
-/// A slow disk of the controller's own may hold a command up, and heartbeats wait for their turn behind it.
+/// A slow disk on the controller can delay a command, and heartbeats then wait for that command.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_controller_that_is_busy_with_one_command_gives_no_broker_up_meanwhile() {
+async fn slow_command_on_the_controller_fences_no_broker() {
     let test = TestBroker::start(&[]).await;
     let here = test.broker();
     let (begins, begun) = mpsc::channel();
@@ -26,7 +26,7 @@ async fn a_controller_that_is_busy_with_one_command_gives_no_broker_up_meanwhile
     begun.recv().unwrap();
     let now = here.clock.monotonic();
     here.members.liveness.lock().heard(now, 7, 70, Some(700));
-    // As often as the controller looks, for a minute.
+    // The controller checks the sessions once a second, for a minute.
     let fenced: Vec<_> = (1..=60).flat_map(|at| look(here, now + Duration::from_secs(at)).0.fence).collect();
     drop(end);
     command.join().unwrap().unwrap();
@@ -34,7 +34,7 @@ async fn a_controller_that_is_busy_with_one_command_gives_no_broker_up_meanwhile
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broker_is_given_up_after_the_silence_that_is_set() {
+async fn session_expires_after_the_configured_timeout() {
     let test = TestBroker::start(&[("broker.session.timeout.ms", "5000")]).await;
     let now = test.broker().clock.monotonic();
     let mut liveness = test.broker().members.liveness.lock();
@@ -44,7 +44,7 @@ async fn a_broker_is_given_up_after_the_silence_that_is_set() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_controller_looks_after_brokers_that_are_not_published_yet() {
+async fn new_controller_tracks_brokers_that_are_not_published_yet() {
     let test = TestBroker::start(&[]).await;
     let here = test.broker();
     let quorum = here.topics.quorum();
@@ -98,7 +98,7 @@ async fn a_heartbeat_that_fencing_overtakes_grants_no_lease() {
     let epoch = far_epoch(6);
     here.topics.change(|_| (registered(6, registration(6, epoch)).to_vec(), ())).unwrap();
     let said = Beat { broker: 6, epoch, applied: epoch, ..Beat::default() };
-    // The heartbeat stops at this lock, while it holds `offline`.
+    // The heartbeat blocks on the lock of `full`, while it holds the lock of `offline`.
     let (full, broker) = (here.members.full.lock(), here.clone());
     let heartbeat = std::thread::spawn(move || beat(&broker, &said, Some(60)).unwrap().unwrap());
     while !here.members.offline.is_locked() {
@@ -133,9 +133,9 @@ async fn fencing_and_producer_ids_do_not_wait_for_publication() {
     assert!(unfenced.iter().all(|(id, _)| *id != 6));
 }
 
-/// The heartbeat that lets a broker in may be answered with an error, and be carried out later.
+/// The record that unfences a broker can be committed after its heartbeat has failed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broker_that_was_let_in_without_being_heard_is_looked_after() {
+async fn broker_that_was_unfenced_without_a_successful_heartbeat_gets_a_session() {
     let test = TestBroker::start(&[]).await;
     let here = test.broker();
     let records = registered(6, registration(6, far_epoch(6))).to_vec();
@@ -146,15 +146,15 @@ async fn a_broker_that_was_let_in_without_being_heard_is_looked_after() {
 }
 
 #[test]
-fn a_learner_that_waits_for_the_metadata_in_vain_is_made_one_again() {
+fn learner_that_receives_no_metadata_is_added_again() {
     for (votes, due) in [(None, [true, true, false]), (Some(false), [false, true, true]), (Some(true), [false; 3])] {
         let is_due = [(true, false), (true, true), (false, false)].map(|(is, waits)| is_due(votes, is, waits));
-        assert_eq!(is_due, due, "{votes:?}: there, there and waiting, gone");
+        assert_eq!(is_due, due, "{votes:?}: with an address, also without metadata, without an address");
     }
 }
 
 #[tokio::test]
-async fn a_process_that_takes_a_connection_and_ends_is_found_gone_at_once() {
+async fn connect_probe_detects_a_process_that_accepts_a_connection_and_exits() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let ending = tokio::spawn(async move {
@@ -167,11 +167,11 @@ async fn a_process_that_takes_a_connection_and_ends_is_found_gone_at_once() {
 }
 
 #[tokio::test]
-async fn a_process_that_keeps_a_connection_or_drops_all_of_them_is_there() {
+async fn connect_probe_reaches_a_process_that_keeps_a_connection_or_closes_all() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let config = PeerConfig::new("test");
-    // Nobody accepts: the system has taken it.
+    // The process does not call `accept`, but the kernel completes the connection.
     assert_eq!(knock("127.0.0.1", port, &config).await, Dialed::Taken);
     let full = tokio::spawn(async move {
         loop {
@@ -183,13 +183,13 @@ async fn a_process_that_keeps_a_connection_or_drops_all_of_them_is_there() {
 }
 
 #[tokio::test]
-async fn a_process_that_takes_a_question_and_says_nothing_is_told_from_one_that_answers() {
+async fn request_probe_distinguishes_paused_running_and_exited_processes() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let config = PeerConfig::new("test");
-    // Frozen: the system takes the connection.
+    // As for a paused process, the kernel completes the connection, but no response follows.
     assert_eq!(question("127.0.0.1", port, &config).await, Dialed::Unknown);
-    // It lives, and has too many connections.
+    // Like a running broker at its connection limit, the listener closes each new connection.
     let full = tokio::spawn(async move {
         loop {
             drop(listener.accept().await.unwrap());

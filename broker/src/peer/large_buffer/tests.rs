@@ -1,6 +1,6 @@
 use super::*;
 
-/// A buffer whose large frame is still in use, and that frame.
+/// Returns a kept buffer, and the large frame that still references its memory.
 fn after_a_large_frame() -> (LargeBuffer, BytesMut) {
     let (mut large, mut input) = (LargeBuffer::default(), BytesMut::zeroed(LARGE_BYTES));
     let frame = input.split();

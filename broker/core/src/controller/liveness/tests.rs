@@ -8,7 +8,7 @@ fn at(ms: u64) -> Duration {
     Duration::from_millis(100_000 + ms)
 }
 
-/// Broker 1 was heard at time 0 on connection 10, broker 2 on connection 20.
+/// Two brokers that sent a heartbeat at time 0: broker 1 on connection 10, and broker 2 on connection 20.
 fn two() -> Liveness {
     let mut liveness = Liveness::new(SESSION);
     liveness.begin(at(0), []);
@@ -17,7 +17,7 @@ fn two() -> Liveness {
     liveness
 }
 
-/// Looks as often as the driver does, and gives the first that was due, with its time.
+/// Ticks as often as the controller does, and returns the first actions that are due, with their time.
 fn first_due(liveness: &mut Liveness, from: u64, to: u64) -> Option<(u64, Due)> {
     let mut now = from;
     while now <= to {
@@ -44,7 +44,7 @@ fn asked(broker: i32, epoch: i64) -> Due {
 }
 
 #[test]
-fn a_broker_that_says_nothing_is_given_up_when_its_session_ends_and_not_before() {
+fn broker_without_heartbeats_is_fenced_exactly_when_its_session_expires() {
     let mut liveness = two();
     liveness.heard(at(5000), 2, 200, Some(20));
     assert_eq!(first_due(&mut liveness, 0, 20_000), Some((9000, fenced(1, 100))));
@@ -54,7 +54,7 @@ fn a_broker_that_says_nothing_is_given_up_when_its_session_ends_and_not_before()
 }
 
 #[test]
-fn a_heartbeat_of_an_earlier_life_that_comes_late_does_not_hide_the_end_of_the_next_one() {
+fn late_heartbeat_of_an_earlier_broker_epoch_does_not_extend_the_current_session() {
     let mut liveness = two();
     liveness.heard(at(10), 1, 101, Some(11));
     assert!(!liveness.heard(at(20), 1, 100, Some(10)));
@@ -63,20 +63,20 @@ fn a_heartbeat_of_an_earlier_life_that_comes_late_does_not_hide_the_end_of_the_n
 }
 
 #[test]
-fn a_closed_connection_is_followed_by_a_dial_at_once_and_a_refusal_by_fencing() {
+fn closed_connection_triggers_a_connect_probe_whose_refusal_fences_the_broker() {
     let mut liveness = two();
-    assert!(!liveness.closed(at(10), 99), "of a client");
+    assert!(!liveness.closed(at(10), 99), "a client's connection");
     assert!(liveness.closed(at(10), 10));
     assert_eq!(liveness.presence(at(10), 1), Presence::Doubtful);
     assert_eq!(liveness.wait(at(10)), Duration::ZERO);
     assert_eq!(liveness.tick(at(10)), dialled(1, 100));
-    assert_eq!(liveness.tick(at(11)), Due::default(), "one dial at a time");
+    assert_eq!(liveness.tick(at(11)), Due::default(), "one connect probe at a time");
     assert_eq!(liveness.dialed(at(12), 1, 100, Dialed::Refused), fenced(1, 100));
     assert_eq!(liveness.presence(at(12), 1), Presence::Gone);
 }
 
 #[test]
-fn a_process_whose_listener_closes_after_its_connection_is_still_found_dead_within_a_moment() {
+fn next_connect_probe_detects_a_listener_that_closes_after_the_connection() {
     let mut liveness = two();
     liveness.closed(at(10), 10);
     assert_eq!(liveness.tick(at(10)), dialled(1, 100));
@@ -86,13 +86,17 @@ fn a_process_whose_listener_closes_after_its_connection_is_still_found_dead_with
 }
 
 #[test]
-fn a_broker_that_only_lost_its_connection_stays_and_one_that_cannot_be_reached_has_its_session() {
+fn broker_that_reconnects_stays_and_an_unreachable_one_keeps_its_full_session() {
     let mut liveness = two();
     liveness.heard(at(8000), 2, 200, Some(20));
     liveness.closed(at(10), 10);
     liveness.tick(at(10));
     liveness.heard(at(20), 1, 100, Some(11));
-    assert_eq!(liveness.dialed(at(30), 1, 100, Dialed::Refused), Due::default(), "it was heard after the dial began");
+    assert_eq!(
+        liveness.dialed(at(30), 1, 100, Dialed::Refused),
+        Due::default(),
+        "a heartbeat arrived after the probe began"
+    );
     assert_eq!(liveness.presence(at(30), 1), Presence::Here);
     liveness.closed(at(40), 11);
     let mut now = 40;
@@ -108,7 +112,7 @@ fn a_broker_that_only_lost_its_connection_stays_and_one_that_cannot_be_reached_h
 }
 
 #[test]
-fn a_new_controller_gives_everybody_a_full_session_and_dials_who_does_not_come() {
+fn new_controller_starts_full_sessions_and_probes_brokers_that_do_not_connect() {
     let mut liveness = two();
     liveness.end();
     assert_eq!(liveness.presence(at(0), 1), Presence::Gone);
@@ -122,7 +126,7 @@ fn a_new_controller_gives_everybody_a_full_session_and_dials_who_does_not_come()
 }
 
 #[test]
-fn a_controller_that_was_stopped_itself_fences_nobody_for_it() {
+fn pause_of_the_controller_fences_no_broker() {
     let mut liveness = two();
     assert_eq!(liveness.tick(at(30_000)), Due::default());
     assert_eq!(liveness.presence(at(30_000), 1), Presence::Here);
@@ -133,20 +137,20 @@ fn a_controller_that_was_stopped_itself_fences_nobody_for_it() {
 }
 
 #[test]
-fn a_controller_whose_command_takes_long_gives_nobody_up_for_what_waits_behind_it() {
+fn slow_command_fences_no_broker_whose_heartbeats_wait_for_it() {
     let mut liveness = two();
     for ms in (0..30_000).step_by(1000) {
         liveness.held_up(at(ms), at(500));
         assert_eq!(liveness.tick(at(ms)), Due::default(), "at {ms}");
     }
-    // It is over, and they are silent.
+    // The command has completed, and the brokers still send no heartbeats.
     let (when, due) = first_due(&mut liveness, 30_000, 60_000).unwrap();
     assert_eq!(due.fence, [(1, 100), (2, 200)]);
     assert!((34_000..=38_000).contains(&when), "{when}: what was left of their sessions");
 }
 
 #[test]
-fn what_a_dial_found_of_an_earlier_life_counts_for_nothing() {
+fn connect_probe_of_an_earlier_broker_epoch_is_ignored() {
     let mut liveness = two();
     liveness.closed(at(10), 10);
     liveness.tick(at(10));
@@ -158,7 +162,7 @@ fn what_a_dial_found_of_an_earlier_life_counts_for_nothing() {
 }
 
 #[test]
-fn the_connection_of_before_may_close_after_the_next_one_was_used() {
+fn closing_a_replaced_connection_triggers_no_probe() {
     let mut liveness = two();
     liveness.heard(at(5), 1, 100, Some(11));
     assert!(!liveness.closed(at(6), 10));
@@ -166,23 +170,19 @@ fn the_connection_of_before_may_close_after_the_next_one_was_used() {
 }
 
 #[test]
-fn a_broker_that_somebody_misses_and_that_does_not_answer_is_given_up_before_its_session_ends() {
+fn suspected_broker_that_fails_its_request_probe_is_fenced_before_its_session_expires() {
     let mut liveness = two();
     assert!(liveness.missed(at(300), 2, &[1]));
     assert_eq!(liveness.tick(at(300)), asked(1, 100));
-    assert_eq!(liveness.tick(at(301)), Due::default(), "one question at a time");
-    assert_eq!(
-        liveness.asked(at(700), 1, 100, Dialed::Unknown),
-        Due::default(),
-        "it was heard lately, and may rely on that"
-    );
+    assert_eq!(liveness.tick(at(301)), Due::default(), "one request probe at a time");
+    assert_eq!(liveness.asked(at(700), 1, 100, Dialed::Unknown), Due::default(), "its lease has not expired yet");
     assert_eq!(liveness.tick(at(701)), asked(1, 100));
     assert_eq!(first_due(&mut liveness, 702, 9000), Some((1000, fenced(1, 100))));
     assert_eq!(liveness.presence(at(1000), 1), Presence::Gone);
 }
 
 #[test]
-fn a_broker_that_is_only_busy_answers_and_stays() {
+fn busy_broker_that_responds_to_request_probes_is_not_fenced() {
     let mut liveness = two();
     for second in 1..9 {
         assert!(liveness.missed(at(second * 1000), 2, &[1]));
@@ -193,20 +193,20 @@ fn a_broker_that_is_only_busy_answers_and_stays() {
 }
 
 #[test]
-fn a_broker_that_others_miss_no_more_stays_though_it_did_not_answer() {
+fn failed_request_probe_does_not_fence_a_broker_that_is_no_longer_suspected() {
     let mut liveness = two();
     liveness.missed(at(800), 2, &[1]);
     liveness.tick(at(800));
     assert_eq!(liveness.asked(at(900), 1, 100, Dialed::Unknown), Due::default());
     assert!(!liveness.missed(at(950), 2, &[]));
     assert_eq!(first_due(&mut liveness, 950, 8900), None);
-    // Old reports count no more.
+    // The report has expired by the time the probe fails.
     liveness.missed(at(1000), 2, &[1]);
     assert_eq!(liveness.asked(at(4000), 1, 100, Dialed::Unknown), Due::default());
 }
 
 #[test]
-fn a_broker_that_is_heard_and_hears_nothing_is_given_up_too_and_may_not_rely_on_its_heartbeats() {
+fn broker_that_sends_but_cannot_receive_gets_no_lease_and_is_fenced() {
     let mut liveness = two();
     assert!(liveness.heard(at(100), 1, 100, Some(10)));
     liveness.missed(at(900), 2, &[1]);
@@ -216,7 +216,7 @@ fn a_broker_that_is_heard_and_hears_nothing_is_given_up_too_and_may_not_rely_on_
 }
 
 #[test]
-fn the_controller_of_before_is_asked_at_once_whether_it_is_there() {
+fn previous_controller_gets_a_request_probe_at_once() {
     let mut liveness = Liveness::new(SESSION);
     liveness.begin(at(0), [(1, 100), (2, 200)]);
     liveness.deposed(at(0), 1, Duration::from_secs(1));
@@ -224,12 +224,12 @@ fn the_controller_of_before_is_asked_at_once_whether_it_is_there() {
     assert_eq!(
         liveness.asked(at(400), 1, 100, Dialed::Unknown),
         fenced(1, 100),
-        "its voters missed it for long enough"
+        "its lease expired before the election"
     );
 }
 
 #[test]
-fn the_broker_of_this_process_is_asked_nothing() {
+fn broker_in_the_controllers_process_is_never_probed() {
     let mut liveness = two();
     liveness.heard(at(0), 3, 300, None);
     assert!(!liveness.missed(at(500), 2, &[3]));
@@ -257,7 +257,8 @@ fn a_controller_that_cannot_connect_to_others_fences_no_broker_that_sends_heartb
     assert_eq!(liveness.tick(at(3000)), asked(1, 100));
 }
 
-/// Broker 1 responds to nothing from `from` on. Returns how long after its first failed probe it is fenced.
+/// Lets broker 1 fall silent at the time `from`. Returns the milliseconds from its first failed request probe until it
+/// is fenced.
 fn time_until_fenced(liveness: &mut Liveness, from: u64, epoch: i64) -> u64 {
     liveness.tick(at(from));
     liveness.heard(at(from), 1, epoch, Some(10));
@@ -290,7 +291,7 @@ fn deadline_of_a_wrongly_suspected_broker_doubles_up_to_its_session_until_it_res
 }
 
 #[test]
-fn probe_that_failed_before_a_delay_of_the_controller_is_repeated() {
+fn request_probe_that_failed_before_a_pause_of_the_controller_is_repeated() {
     let delays: [fn(&mut Liveness) -> u64; 2] = [
         |liveness| {
             liveness.probe_was_late(1, 100);

@@ -1,7 +1,8 @@
 //! The changes of the ELR that a broker of version 0.1.0 requests after a crash, during a rolling upgrade. Pure.
 //!
-//! It transfers its eligibility to a *successor*: a replica that has its whole log, and more. If it cannot compare its log, it
-//! *suspends* its eligibility, and resumes it later. Meanwhile the last known ELR notes it like a broker without its disk.
+//! The broker transfers its eligibility to a *successor*: a replica that has its whole log, and more. If the broker
+//! cannot compare its log, it *suspends* its eligibility, and resumes it later. Meanwhile the last known ELR lists it
+//! like a broker that lacks a disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +26,7 @@ fn transfer(image: &Image, broker: i32, successor: &Successor, defaults: Electio
     let (id, index) = successor.partition;
     let topic = image.topic_by_id(id)?;
     let mut partition = topic.partitions.get(usize::try_from(index).ok()?)?.clone();
-    // After a restart, the successor may have another log.
+    // The successor must not have restarted since the comparison, because its log may have changed.
     image.broker_of_epoch(successor.broker, successor.broker_epoch)?;
     if successor.broker == broker
         || !partition.replicas.contains(&successor.broker)
@@ -39,12 +40,13 @@ fn transfer(image: &Image, broker: i32, successor: &Successor, defaults: Electio
     let (lost, min_isr) = ([broker], rules(topic, &image.cluster_configs, defaults).min_insync_replicas);
     let goal = Goal { lost: &lost, ..Goal::elect(Election::Online, min_isr) };
     let mut state = settle(&partition, &goal, &|replica| image.is_active(replica))?.state();
-    // While a replica is eligible, this lists only brokers that lack a disk or are suspended.
+    // While a replica is eligible, the last known ELR lists only brokers that lack a disk or are suspended.
     state.last_known_elr.retain(|replica| *replica != broker);
     Some(Record::PartitionChanged { id, partition: index, state })
 }
 
-/// The records that remove `broker` from the ELR of these partitions. It stays where it has no replica to wait for.
+/// The records that remove `broker` from the ELR of these partitions. The broker stays eligible for a partition that
+/// has no other replica to wait for.
 pub fn suspensions(image: &Image, broker: i32, partitions: &[PartitionId], defaults: ElectionDefaults) -> Vec<Record> {
     let defaults = least(image, defaults);
     let suspension = |&(id, partition): &PartitionId| {
@@ -60,8 +62,9 @@ pub fn suspensions(image: &Image, broker: i32, partitions: &[PartitionId], defau
     distinct.into_iter().filter_map(suspension).collect()
 }
 
-/// The records that add suspended replicas, or their successors, to the ELR. Each comes with the partition epoch in which
-/// its broker saw that nothing was committed since the suspension, and is ignored in any other.
+/// The records that add suspended replicas, or their successors, to the ELR. Each report has the partition epoch at
+/// which its broker saw that nothing was committed since the suspension. The report is ignored if the partition epoch
+/// has changed.
 pub fn resumptions(image: &Image, reported: &[Resumption], defaults: ElectionDefaults) -> Vec<Record> {
     let defaults = least(image, defaults);
     let resumption = |&Resumption { successor, partition_epoch }| {
@@ -79,7 +82,8 @@ pub fn resumptions(image: &Image, reported: &[Resumption], defaults: ElectionDef
             return None;
         }
         if !has_other_eligible(&partition, successor.broker) {
-            // From the brokers that have their disks, back to those that lack one or are suspended.
+            // A replica becomes eligible again, which inverts the last known ELR: it listed the brokers that have their
+            // disks, and now lists those that lack one or are suspended.
             let lacks_disk = |replica: &i32| !partition.last_known_elr().contains(replica);
             let listed = partition.replicas.iter().copied().filter(lacks_disk).collect();
             partition.rare.get_or_insert_default().last_known_elr = listed;

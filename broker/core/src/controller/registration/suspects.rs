@@ -3,9 +3,10 @@
 //! A broker reports the replicas whose logs it found missing or incomplete. After an unclean shutdown, the replicas of topics
 //! with `write.caching=true` are suspect too, and so are all replicas on an older copy of the broker's disks.
 //!
-//! A disk that a broker returns without may only need to be mounted, so no comparison of logs elects without it. The last known
-//! ELR records this. While a replica is eligible, it lists the brokers that returned without a disk, and no suspect replica.
-//! Once none is eligible, it lists all the others, and the best log is elected automatically only if that is every replica.
+//! If a broker returns without a disk, that disk may only be unmounted, so no election compares logs without it. The
+//! last known ELR records such brokers. While a replica is eligible, it lists the brokers that returned without a disk,
+//! and no suspect replica. Once no replica is eligible, it lists all other brokers, and the best log is elected
+//! automatically only if that list has every replica.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,7 @@ use super::Application;
 
 /// The most replicas that one registration reports, and that one command changes. A broker with more repeats its registration.
 pub const REPORTED_AT_ONCE: usize = 10_000;
-/// The generation from which brokers report their logs for a comparison.
+/// The first generation of metadata records in which brokers report their logs for a comparison.
 const COMPARES_SINCE: u16 = 5;
 
 /// Whether the broker's replica could be elected without a comparison of logs, and another replica exists.
@@ -36,7 +37,8 @@ pub fn may_have_more(partition: &PartitionImage, replica: i32) -> bool {
     partition.last_known_elr().contains(&replica) == has_eligible
 }
 
-/// The replicas that a crashed one on `broker` waits for, while they are down.
+/// The other replicas that may have committed records. After a crash, the replica on `broker` waits for them while they
+/// are down.
 pub fn awaited_by(partition: &PartitionImage, broker: i32) -> impl Iterator<Item = i32> {
     let is_awaited = |replica: i32| is_counted_on(partition, replica) || may_have_more(partition, replica);
     partition.replicas.iter().copied().filter(move |replica| *replica != broker && is_awaited(*replica))
@@ -54,8 +56,9 @@ pub fn removals(
     let broker = application.broker;
     let Some(known) = image.brokers.get(&broker).map(|known| &known.registration) else { return Vec::new() };
     let defaults = least(image, defaults).with_min_isr(application.extras.min_insync_replicas);
-    // With none of its former disks, the registration itself removes every replica. The operator may still have those disks,
-    // so no election follows by itself.
+    // If the broker has none of its former disks, the registration record itself removes all its replicas from the ISR
+    // and the ELR. The operator may still have those disks, so they are recorded as missing, which prevents an
+    // automatic election.
     let is_former = |dir: &Uuid| known.dirs.contains(&dir.to_string());
     let kept_disks = application.dirs.iter().filter(|dir| is_former(dir)).count();
     let lacks_disk = kept_disks < known.dirs.len();
@@ -65,7 +68,8 @@ pub fn removals(
     let mut suspects: BTreeSet<(Uuid, i32)> = reported.iter().take(REPORTED_AT_ONCE).copied().collect();
     let is_restart = known.incarnation != application.incarnation;
     if is_restart && (0..known.epoch).contains(&application.previous_epoch) {
-        // The mark of a clean shutdown is from an earlier broker epoch, as in a snapshot of the volume.
+        // The clean shutdown marker is from an earlier broker epoch, so the disk is an old copy, such as a restored
+        // volume snapshot.
         for topic in image.topics() {
             let counted = (0..).zip(&topic.partitions).filter(|(_, partition)| is_counted_on(partition, broker));
             suspects.extend(counted.map(|(index, _)| (topic.id, index)));
@@ -76,13 +80,14 @@ pub fn removals(
             true => Some(application.extras.reads),
             false => image.brokers.get(replica).map(|other| other.registration.reads),
         };
-        // The registration removes the replicas that are not the last eligible one. That one stays while a replica runs an
-        // earlier release, because no comparison of logs could follow.
+        // The registration record removes every replica except the last eligible one. That one is suspect only if no
+        // replica runs an earlier release, because otherwise no comparison of logs could follow.
         let is_suspect = |partition: &PartitionImage| {
             partition.isr.iter().chain(partition.elr()).eq([&broker])
                 && partition.replicas.iter().filter_map(reads).all(|reads| reads >= COMPARES_SINCE)
         };
-        // It would add a member of the ELR to the last known ELR, like one without its disk.
+        // The registration record would move a member of the ELR to the last known ELR, as if it lacked a disk, so it
+        // is removed here first.
         let would_be_listed =
             |partition: &PartitionImage| partition.elr().contains(&broker) && has_other_eligible(partition, broker);
         for topic in image.topics().filter(|topic| is_cached(image, topic, broker, by_its_file)) {
@@ -97,7 +102,8 @@ pub fn removals(
     };
     let mut records: Vec<Record> = suspects.iter().copied().filter_map(removal).take(REPORTED_AT_ONCE).collect();
     if lacks_disk {
-        // Without another eligible replica, the broker creates no log in place of a missing one, and that one is awaited.
+        // Partitions without another eligible replica need no record: the broker does not recreate their missing logs,
+        // so they wait for the disk.
         records.extend(missing_disk_records(image, broker, defaults, |id, partition| {
             has_other_eligible(partition, broker) && !(suspects.contains(&id) && is_counted_on(partition, broker))
         }));
@@ -110,7 +116,8 @@ pub(super) fn has_other_eligible(partition: &PartitionImage, broker: i32) -> boo
     partition.isr.iter().chain(partition.elr()).any(|replica| *replica != broker)
 }
 
-/// Notes the broker's missing disk in the last known ELR of the selected partitions, where its registration does not.
+/// The records that note the broker's missing disk in the last known ELR of the selected partitions, unless its
+/// registration record does that.
 fn missing_disk_records(
     image: &Image,
     broker: i32,
@@ -135,23 +142,26 @@ fn missing_disk_records(
     records
 }
 
-/// The last known ELR after the broker has returned without a disk; none if it needs no record.
+/// The last known ELR after the broker has returned without a disk; `None` if no record is needed.
 fn with_missing_disk(partition: &PartitionImage, broker: i32, min_isr: i32) -> Option<Vec<i32>> {
     let listed = partition.last_known_elr();
     if has_other_eligible(partition, broker) {
         let others = partition.isr.iter().filter(|replica| **replica != broker).count();
         let is_noted = listed.contains(&broker) || partition.elr().contains(&broker);
-        // With a minimum of 1, the eligible replica has committed without this one, whether or not it is running.
+        // With a `min.insync.replicas` of 1, a broker outside the ISR may lack committed records anyway, so its disk is
+        // not awaited.
         let is_needed =
             (min_isr > 1 || partition.isr.contains(&broker)) && !is_enough(others, min_isr, partition.replicas.len());
         (!is_noted && is_needed).then(|| [listed, &[broker]].concat())
     } else {
-        // After a recovery, the broker reports the log as recreated instead.
+        // While the partition recovers from an unclean election, the broker reports its log as recreated instead.
         let others = listed.iter().copied().filter(|replica| *replica != broker);
         (listed.contains(&broker) && !partition.is_recovering()).then(|| others.collect())
     }
 }
 
+/// The partition's state after `broker` has left its ISR and ELR; `None` if the broker is in neither, or has the only
+/// replica.
 pub(super) fn without(
     image: &Image,
     topic: &TopicImage,
@@ -166,7 +176,8 @@ pub(super) fn without(
     let goal = Goal { lost: &lost, ..Goal::elect(Election::Online, unconfirmed_min_isr(image, partition, min_isr)) };
     let mut state = settle(partition, &goal, &|replica| may_lead_at_once(image, partition, replica))?.state();
     if state.isr.is_empty() && state.elr.is_empty() {
-        // Any replica may have the best log. With all of them listed, the controller elects it once all have reported.
+        // Any replica may have the best log. If the last known ELR lists all of them, the controller elects that log
+        // once all have reported.
         state.last_known_elr = state.replicas.clone();
         let is_without_disk = |id: &i32| partition.last_known_elr().contains(id) || (lacks_disk && *id == broker);
         state.last_known_elr.retain(|replica| !is_without_disk(replica));

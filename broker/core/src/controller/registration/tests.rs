@@ -53,7 +53,7 @@ fn say(catalog: &mut Catalog, said: &Beat) -> HeartbeatReply {
     reply
 }
 
-/// Brokers 2 and 3 were away, and are back: the first alone is in sync.
+/// Fences and unfences brokers 2 and 3, which leaves only broker 1 in the ISR.
 fn fall_behind(catalog: &mut Catalog, epochs: &[i64]) {
     for broker in [2, 3] {
         let epoch = epochs[usize::try_from(broker).unwrap() - 1];
@@ -63,7 +63,8 @@ fn fall_behind(catalog: &mut Catalog, epochs: &[i64]) {
     }
 }
 
-/// Brokers 1 to 3 are up; one topic with partitions of leaders 1 and 2, and one that 1 holds alone.
+/// A cluster of brokers 1 to 3, and their epochs. Its topic has two partitions on all brokers, led by 1 and 2, and a
+/// third on broker 1 only.
 fn three() -> (Catalog, [i64; 3]) {
     let mut catalog = Catalog::default();
     let epochs = [1, 2, 3].map(|broker| {
@@ -91,11 +92,11 @@ fn a_broker_is_fenced_until_it_has_applied_the_metadata_up_to_its_registration()
     let later = say(&mut catalog, &Beat { applied: epoch, ..beat_of(1, epoch) });
     assert_eq!((later.caught_up, later.fenced), (true, false));
     assert!(catalog.image().is_active(1));
-    assert!(say(&mut catalog, &beat_of(1, epoch)).records.is_empty(), "then nothing changes any more");
+    assert!(say(&mut catalog, &beat_of(1, epoch)).records.is_empty(), "later heartbeats change nothing");
 }
 
 #[test]
-fn a_lost_answer_costs_nothing_and_a_new_life_has_a_higher_epoch() {
+fn repeated_registration_keeps_the_broker_epoch_and_a_restart_raises_it() {
     let mut catalog = Catalog::default();
     let epoch = join(&mut catalog, &wish(1));
     let same = register(catalog.image(), "c", Presence::Here, &wish(1), DEFAULTS).unwrap();
@@ -105,7 +106,7 @@ fn a_lost_answer_costs_nothing_and_a_new_life_has_a_higher_epoch() {
 }
 
 #[test]
-fn a_node_id_is_refused_while_another_process_has_it() {
+fn node_id_is_rejected_while_another_process_has_it() {
     let (catalog, _) = three();
     let other = Application { listeners: wish(5).listeners, ..again(1, -1) };
     let try_with = |presence, wish: &Application| register(catalog.image(), "c", presence, wish, DEFAULTS);
@@ -113,13 +114,13 @@ fn a_node_id_is_refused_while_another_process_has_it() {
     assert!(error.may_heal() && error.to_string().contains("node id 1 is in use by a live broker at h:9001"));
     assert!(try_with(Presence::Doubtful, &other).is_err());
     assert!(try_with(Presence::Gone, &other).is_ok());
-    // It listens where the other one did, whose connection is closed: that one has ended.
+    // The new process has the address of the old one, whose connection is closed, so the old one has exited.
     assert!(try_with(Presence::Doubtful, &again(1, -1)).is_ok());
     assert!(try_with(Presence::Here, &again(1, -1)).is_err());
 }
 
 #[test]
-fn another_cluster_a_copied_disk_and_a_nameless_process_are_refused() {
+fn other_cluster_id_copied_disk_and_invalid_fields_are_rejected() {
     let (catalog, _) = three();
     let refused = |wish: Application| {
         let error = register(catalog.image(), "c", Presence::Gone, &wish, DEFAULTS).unwrap_err();
@@ -140,7 +141,7 @@ fn another_cluster_a_copied_disk_and_a_nameless_process_are_refused() {
 }
 
 #[test]
-fn the_size_rule_stands_at_this_door() {
+fn broker_that_cannot_fetch_the_largest_batch_is_rejected() {
     let (catalog, _) = three();
     let mut small = wish(4);
     small.extras.replica_fetch_max_bytes = Some(1000);
@@ -152,7 +153,7 @@ fn the_size_rule_stands_at_this_door() {
 }
 
 #[test]
-fn two_brokers_must_know_where_the_other_one_is() {
+fn brokers_must_advertise_a_host_once_there_are_two() {
     let nowhere = |mut wish: Application| {
         wish.listeners[0].host.clear();
         wish
@@ -163,7 +164,7 @@ fn two_brokers_must_know_where_the_other_one_is() {
     let (catalog, _) = three();
     let error = refused(&catalog, &nowhere(wish(4)));
     assert!(error.contains("start it with advertised.listeners=L://HOST:9004"), "{error}");
-    // One alone need not say where it is, until another one comes.
+    // A single broker needs no advertised host until a second broker registers.
     let mut alone = Catalog::default();
     let granted = register(alone.image(), "c", Presence::Gone, &nowhere(wish(1)), DEFAULTS).unwrap();
     granted.records.iter().for_each(|record| alone.apply(record).unwrap());
@@ -172,7 +173,7 @@ fn two_brokers_must_know_where_the_other_one_is() {
 }
 
 #[test]
-fn a_clean_stop_is_proven_by_the_epoch_that_it_left() {
+fn shutdown_was_clean_only_if_the_previous_epoch_matches() {
     let (catalog, epochs) = three();
     for (previous, expected) in [(-1, true), (epochs[0] + 1, true), (epochs[0], false)] {
         let granted = register(catalog.image(), "c", Presence::Gone, &again(1, previous), DEFAULTS).unwrap();
@@ -182,7 +183,7 @@ fn a_clean_stop_is_proven_by_the_epoch_that_it_left() {
 }
 
 #[test]
-fn directories_are_remembered_once_there_are_several() {
+fn log_directories_are_recorded_once_there_are_several() {
     let mut catalog = Catalog::default();
     let dirs = |ids: &[&str]| ids.iter().map(|id| ((*id).to_owned(), format!("/{id}"))).collect::<BTreeMap<_, _>>();
     let mut wish = wish(1);
@@ -199,7 +200,7 @@ fn directories_are_remembered_once_there_are_several() {
 }
 
 #[test]
-fn requests_of_an_earlier_life_or_of_nobody_are_told_apart() {
+fn stale_broker_epoch_and_unknown_broker_get_different_errors() {
     let (catalog, epochs) = three();
     let stale = BrokerEpochError::Stale { broker: 1, given: epochs[0] - 1, current: epochs[0] };
     assert_eq!(beat(catalog.image(), &beat_of(1, epochs[0] - 1), DEFAULTS), Err(stale));
@@ -207,14 +208,14 @@ fn requests_of_an_earlier_life_or_of_nobody_are_told_apart() {
 }
 
 #[test]
-fn a_broker_that_wants_to_stop_hands_its_partitions_over_first() {
+fn controlled_shutdown_moves_leadership_first() {
     let (mut catalog, epochs) = three();
     let stop = Beat { want_shut_down: true, ..beat_of(1, epochs[0]) };
     let reply = say(&mut catalog, &stop);
     assert!(reply.should_shut_down && !reply.fenced);
     assert_eq!((partition(&catalog, 0).leader, &*partition(&catalog, 0).isr), (2, [2, 3].as_slice()));
     assert_eq!(&*partition(&catalog, 1).isr, [2, 3]);
-    assert_eq!(partition(&catalog, 2).leader, 1, "nobody else has it: it is served until the end");
+    assert_eq!(partition(&catalog, 2).leader, 1, "the only replica leads until it is fenced");
     let reply = say(&mut catalog, &stop);
     assert!(reply.should_shut_down && reply.records.is_empty());
     let last = say(&mut catalog, &Beat { want_fence: true, ..stop });
@@ -223,20 +224,20 @@ fn a_broker_that_wants_to_stop_hands_its_partitions_over_first() {
 }
 
 #[test]
-fn a_broker_that_was_not_heard_comes_back_when_it_is() {
+fn fenced_broker_is_unfenced_by_its_next_heartbeat() {
     let (mut catalog, epochs) = three();
     let record = fence(catalog.image(), 1, epochs[0], DEFAULTS).unwrap();
     apply(&mut catalog, &[record]);
     assert_eq!((partition(&catalog, 0).leader, partition(&catalog, 2).leader), (2, -1));
-    assert_eq!(fence(catalog.image(), 1, epochs[0], DEFAULTS), None, "once is enough");
-    assert_eq!(fence(catalog.image(), 1, epochs[0] - 1, DEFAULTS), None, "an earlier life");
+    assert_eq!(fence(catalog.image(), 1, epochs[0], DEFAULTS), None, "already fenced");
+    assert_eq!(fence(catalog.image(), 1, epochs[0] - 1, DEFAULTS), None, "an earlier broker epoch");
     assert!(!say(&mut catalog, &beat_of(1, epochs[0])).fenced);
     assert_eq!((partition(&catalog, 0).leader, partition(&catalog, 2).leader), (2, 1));
     assert!(say(&mut catalog, &Beat { want_fence: true, ..beat_of(1, epochs[0]) }).fenced);
 }
 
 #[test]
-fn partitions_on_a_failed_disk_go_to_those_who_have_them_and_stay_where_nobody_has() {
+fn failed_disk_moves_leadership_unless_it_has_the_only_replica() {
     let (mut catalog, epochs) = three();
     let unknown = Uuid::from_u128(1);
     let offline = vec![(TOPIC, 0), (TOPIC, 1), (TOPIC, 2), (TOPIC, 9), (TOPIC, -1), (unknown, 0)];
@@ -250,29 +251,30 @@ fn partitions_on_a_failed_disk_go_to_those_who_have_them_and_stay_where_nobody_h
 }
 
 #[test]
-fn partitions_on_a_full_disk_go_on_without_it_where_enough_others_are_in_sync() {
+fn replica_on_a_full_disk_leaves_the_isr_if_enough_others_remain() {
     let (mut catalog, epochs) = three();
     let report = Beat { full: vec![(TOPIC, 0), (TOPIC, 1), (TOPIC, 2), (TOPIC, 9)], ..beat_of(1, epochs[0]) };
     assert_eq!(say(&mut catalog, &report).records.len(), 2);
     assert_eq!((partition(&catalog, 0).leader, &*partition(&catalog, 0).isr), (2, [2, 3].as_slice()));
     assert_eq!((partition(&catalog, 1).leader, &*partition(&catalog, 1).isr), (2, [2, 3].as_slice()));
-    assert_eq!(partition(&catalog, 2).leader, 1, "nobody else has it");
+    assert_eq!(partition(&catalog, 2).leader, 1, "the only replica");
     assert!(say(&mut catalog, &report).records.is_empty());
     say(&mut catalog, &Beat { full: vec![(TOPIC, 1)], ..beat_of(3, epochs[2]) });
     assert_eq!((partition(&catalog, 1).leader, &*partition(&catalog, 1).isr), (2, [2].as_slice()));
-    // With one more full disk there would be too few: a replica that waits for room has everything when there is some.
+    // Broker 1 is full too, so the ISR would be too small without broker 2. Broker 2 stays, and loses no records while
+    // it waits for space.
     let configs = [("min.insync.replicas".to_owned(), "2".to_owned())].into();
     apply(&mut catalog, &[Record::TopicConfigsChanged { id: TOPIC, configs }]);
     let (report, mut full) = (Beat { full: vec![(TOPIC, 0)], ..beat_of(2, epochs[1]) }, Full::default());
     full.said(Duration::ZERO, 1, &report.full);
     assert!(beat_among(catalog.image(), &Offline::default(), &full, &report, DEFAULTS).unwrap().records.is_empty());
-    // Broker 1 has room again, and may only be unable to reach this leader.
+    // Broker 1 has space again, and may only be unable to reach this leader, so broker 2 leaves the ISR.
     say(&mut catalog, &report);
     assert_eq!((partition(&catalog, 0).leader, &*partition(&catalog, 0).isr), (3, [3].as_slice()));
 }
 
 #[test]
-fn a_partition_rests_for_a_while_where_the_disks_of_all_its_replicas_are_full() {
+fn leadership_stops_moving_for_a_while_if_all_replicas_are_on_full_disks() {
     let (mut catalog, epochs) = three();
     let mut full = Full::default();
     for (second, broker, leader) in [(1, 1, 2), (2, 2, 3), (3, 3, 3), (40, 3, 1)] {
@@ -282,7 +284,7 @@ fn a_partition_rests_for_a_while_where_the_disks_of_all_its_replicas_are_full() 
         let reply = beat_among(catalog.image(), &Offline::default(), &full, &report, DEFAULTS).unwrap();
         apply(&mut catalog, &reply.records);
         assert_eq!(partition(&catalog, 0).leader, leader, "after {second} s");
-        // The broker that has handed it over lacks nothing, and is in sync again.
+        // The former leader has all records, so it rejoins the ISR.
         let mut state = partition(&catalog, 0).state();
         (state.isr, state.partition_epoch) = (vec![1, 2, 3], state.partition_epoch + 1);
         apply(&mut catalog, &[Record::PartitionChanged { id: TOPIC, partition: 0, state }]);
@@ -290,14 +292,17 @@ fn a_partition_rests_for_a_while_where_the_disks_of_all_its_replicas_are_full() 
 }
 
 #[test]
-fn a_broker_whose_directories_are_all_cordoned_is_known_as_such_by_every_controller_and_after_it_registers_again() {
+fn cordon_survives_a_controller_failover_and_a_new_registration() {
     let (mut catalog, epochs) = three();
     let cordoned = |catalog: &Catalog| catalog.image().brokers[&1].cordoned;
     let told = Beat { cordoned: Some(true), ..beat_of(1, epochs[0]) };
     assert_eq!(say(&mut catalog, &told).records.len(), 1);
     assert!(cordoned(&catalog));
     assert!(say(&mut catalog, &told).records.is_empty());
-    assert!(say(&mut catalog, &beat_of(1, epochs[0])).records.is_empty(), "one that does not say changes nothing");
+    assert!(
+        say(&mut catalog, &beat_of(1, epochs[0])).records.is_empty(),
+        "a heartbeat without the field changes nothing"
+    );
     // The next controller may start from a snapshot.
     let image = crate::metadata::snapshot::decode(&crate::metadata::snapshot::encode(catalog.image())).unwrap();
     assert!(image.brokers[&1].cordoned && !image.brokers[&2].cordoned);
@@ -318,7 +323,7 @@ fn a_broker_that_is_unregistered_leads_nothing_and_is_unknown_afterwards() {
 }
 
 #[test]
-fn what_a_broker_acknowledged_from_memory_is_in_doubt_after_an_unclean_stop() {
+fn replica_with_write_caching_is_not_eligible_after_an_unclean_shutdown() {
     for (cached, topic, in_doubt) in
         [(false, None, false), (true, None, true), (true, Some("false"), false), (false, Some("TRUE"), true)]
     {
@@ -332,12 +337,12 @@ fn what_a_broker_acknowledged_from_memory_is_in_doubt_after_an_unclean_stop() {
         join(&mut catalog, &restarted);
         assert_eq!(&*partition(&catalog, 0).isr, [2, 3]);
         assert_eq!(partition(&catalog, 0).elr().is_empty(), in_doubt, "{cached} {topic:?}");
-        assert_eq!(partition(&catalog, 2).elr(), [1], "the last one that knows anything");
+        assert_eq!(partition(&catalog, 2).elr(), [1], "the only replica stays eligible");
     }
 }
 
 #[test]
-fn a_failed_disk_hands_over_to_a_replica_that_is_eligible_where_nobody_else_is_in_sync() {
+fn failed_disk_of_the_last_isr_member_moves_leadership_to_the_elr() {
     let (mut catalog, epochs) = three();
     let configs = BTreeMap::from([("min.insync.replicas".to_owned(), "3".to_owned())]);
     apply(&mut catalog, &[Record::TopicConfigsChanged { id: TOPIC, configs }]);
@@ -348,7 +353,7 @@ fn a_failed_disk_hands_over_to_a_replica_that_is_eligible_where_nobody_else_is_i
 }
 
 #[test]
-fn a_failed_disk_of_the_last_replica_in_sync_hands_over_only_where_records_may_be_lost() {
+fn failed_disk_of_the_last_eligible_replica_moves_leadership_only_with_unclean_elections() {
     let (mut catalog, epochs) = three();
     fall_behind(&mut catalog, &epochs);
     let report = Beat { offline: vec![(TOPIC, 0), (TOPIC, 2)], ..beat_of(1, epochs[0]) };
@@ -358,11 +363,11 @@ fn a_failed_disk_of_the_last_replica_in_sync_hands_over_only_where_records_may_b
     apply(&mut catalog, &[Record::TopicConfigsChanged { id: TOPIC, configs }]);
     say(&mut catalog, &report);
     assert_eq!((partition(&catalog, 0).leader, &*partition(&catalog, 0).isr), (2, [2].as_slice()));
-    assert_eq!(partition(&catalog, 2).leader, 1, "nobody else has it");
+    assert_eq!(partition(&catalog, 2).leader, 1, "the only replica");
 }
 
 #[test]
-fn a_partition_whose_disks_fail_one_after_the_other_comes_to_who_can_serve_it_and_stays_where_nobody_can() {
+fn unclean_election_skips_offline_replicas_and_keeps_the_leader_if_all_are_offline() {
     let (mut catalog, epochs) = three();
     fall_behind(&mut catalog, &epochs);
     let configs = BTreeMap::from([("unclean.leader.election.enable".to_owned(), "true".to_owned())]);
@@ -380,7 +385,7 @@ fn a_partition_whose_disks_fail_one_after_the_other_comes_to_who_can_serve_it_an
 }
 
 #[test]
-fn partitions_that_no_disk_can_serve_come_to_rest_though_one_heartbeat_cannot_name_them_all() {
+fn leadership_stops_moving_when_more_partitions_are_offline_than_one_heartbeat_can_report() {
     let mut cluster = Cluster::of(2);
     cluster.topic("t", &vec![&[1, 2][..]; NAMED_AT_ONCE + 1]);
     cluster.configure("t", "unclean.leader.election.enable", "true");
@@ -388,7 +393,7 @@ fn partitions_that_no_disk_can_serve_come_to_rest_though_one_heartbeat_cannot_na
     let heartbeat = |broker: i32| {
         let topic = cluster.image().topic("t").unwrap();
         let mut named: Vec<_> = (0..).zip(&topic.partitions).map(|(index, p)| (p.leader != broker, index)).collect();
-        named.sort_unstable(); // as brokers do: first what others count on them for
+        named.sort_unstable(); // Like a real broker, it reports the partitions that it leads first.
         let named = named.into_iter().take(NAMED_AT_ONCE).map(|(_, index)| (topic.id, index)).collect();
         let report = Beat { offline: named, ..beat_of(broker, i64::from(broker)) };
         let reply = beat_among(cluster.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
@@ -401,7 +406,7 @@ fn partitions_that_no_disk_can_serve_come_to_rest_though_one_heartbeat_cannot_na
 }
 
 #[test]
-fn a_replica_that_was_offline_and_is_in_sync_again_takes_over_before_one_that_lacks_records() {
+fn replica_that_was_offline_and_rejoined_the_isr_is_preferred_to_one_that_lacks_records() {
     let (mut catalog, epochs) = three();
     let configs = BTreeMap::from([("unclean.leader.election.enable".to_owned(), "true".to_owned())]);
     let gone = fence(catalog.image(), 3, epochs[2], DEFAULTS).unwrap();
@@ -417,7 +422,7 @@ fn a_replica_that_was_offline_and_is_in_sync_again_takes_over_before_one_that_la
 }
 
 #[test]
-fn the_first_broker_of_a_new_cluster_brings_the_minimum_that_all_go_by() {
+fn first_broker_of_a_new_cluster_sets_the_cluster_wide_min_isr() {
     const MIN_ISR: &str = "min.insync.replicas";
     let with = |min_insync_replicas| {
         let wish = wish(1);
@@ -433,18 +438,15 @@ fn the_first_broker_of_a_new_cluster_brings_the_minimum_that_all_go_by() {
     catalog
         .apply(&Record::BrokerConfigsChanged { broker: None, configs: [(MIN_ISR.to_owned(), "3".to_owned())].into() })
         .unwrap();
-    assert_eq!(value(&catalog, &with(Some(2))), None, "somebody has chosen already");
+    assert_eq!(value(&catalog, &with(Some(2))), None, "a cluster-wide value is already set");
     let (existing, _) = three();
-    assert_eq!(
-        value(&existing, &with(Some(2))),
-        None,
-        "in a cluster that exists the files hold until somebody sets it"
-    );
+    assert_eq!(value(&existing, &with(Some(2))), None, "an existing cluster keeps its static values");
 }
 
-/// The file of the controller says 2. That of the leader says 1, from the beginning or since its last start.
+/// The controller's static `min.insync.replicas` is 2. The leader's is 1, either from the beginning or since its last
+/// restart.
 #[test]
-fn nobody_is_eligible_beside_a_leader_whose_file_has_a_lower_minimum_than_the_controllers() {
+fn elr_stays_empty_if_the_leader_has_a_lower_min_isr_than_the_controller() {
     let two = ElectionDefaults { min_insync_replicas: 2, ..DEFAULTS };
     let start = |catalog: &mut Catalog, broker, min_isr| {
         let mut wish = again(broker, -1);

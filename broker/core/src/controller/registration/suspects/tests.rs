@@ -24,7 +24,7 @@ fn application(broker: i32) -> Application {
     }
 }
 
-/// The broker registers after a crash, reports partition 0 of the topics, and is unfenced.
+/// Registers the broker after a crash, with partition 0 of each of these topics reported as suspect, and unfences it.
 fn restart(cluster: &mut Cluster, broker: i32, topics: &[&str]) {
     let reported: Vec<_> = topics.iter().map(|name| (cluster.image().topic(name).unwrap().id, 0)).collect();
     let records = removals(cluster.image(), &application(broker), &reported, DEFAULTS);
@@ -56,7 +56,7 @@ fn suspect_leader_that_is_not_fenced_yet_is_replaced_from_the_isr() {
 }
 
 #[test]
-fn logs_decide_when_all_eligible_replicas_are_suspect() {
+fn logs_are_compared_when_all_eligible_replicas_are_suspect() {
     let mut cluster = cluster();
     fence_all(&mut cluster);
     restart(&mut cluster, 2, &["t"]);
@@ -95,7 +95,7 @@ fn repeated_and_unknown_partitions_cause_no_further_record() {
 }
 
 #[test]
-fn replaced_disk_is_left_to_the_registration() {
+fn replaced_disk_needs_no_record_before_the_registration() {
     let mut cluster = cluster();
     let own = Registration { dirs: vec![Uuid::from_u128(500).to_string()], ..registration(1, 1) };
     registered(1, own).iter().for_each(|record| cluster.apply(record));
@@ -124,7 +124,8 @@ fn all_replicas_on_an_older_copy_of_the_disk_are_suspect() {
     assert_eq!(cluster.partition("t", 0).elr(), [2], "[DATA_LOSS]");
 }
 
-/// The broker registers with these disks after a crash, and reports its replica of `t` if that is suspect.
+/// Registers the broker with these disks after a crash, and unfences it. `is_suspect` reports its replica of `t` as
+/// suspect.
 fn restart_with(cluster: &mut Cluster, broker: i32, disks: &[u128], is_suspect: bool) {
     let dirs: Vec<Uuid> = disks.iter().copied().map(Uuid::from_u128).collect();
     let (epoch, defaults) = (i64::from(broker), DEFAULTS);
@@ -165,7 +166,7 @@ fn broker_without_its_disk_prevents_an_automatic_election_in_any_order() {
 }
 
 #[test]
-fn logs_decide_after_several_eligible_replicas_with_write_caching_have_crashed() {
+fn logs_are_compared_after_several_eligible_replicas_with_write_caching_have_crashed() {
     let mut cluster = cluster();
     let configs = [("log.write.caching".to_owned(), "true".to_owned())].into();
     cluster.apply(&Record::BrokerConfigsChanged { broker: None, configs });
@@ -175,7 +176,7 @@ fn logs_decide_after_several_eligible_replicas_with_write_caching_have_crashed()
 }
 
 #[test]
-fn removals_that_exceed_one_command_come_in_several() {
+fn removals_that_exceed_one_command_are_split() {
     let mut cluster = Cluster::of(2);
     cluster.topic("t", &vec![&[1, 2][..]; REPORTED_AT_ONCE + 1]);
     let older = Application { previous_epoch: 1, ..application(2) };

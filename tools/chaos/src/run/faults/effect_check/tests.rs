@@ -21,7 +21,7 @@ fn a_node_that_was_replaced_is_told_from_one_that_nobody_missed() {
 }
 
 #[test]
-fn a_rolling_restart_bit_if_every_leader_has_given_something_up() {
+fn rolling_restart_took_effect_if_every_leader_handed_over_a_partition() {
     let led = |epochs: [i32; 2]| {
         let mut led = topics(1, &[1, 2, 3]);
         for topic in led.values_mut() {
