@@ -64,6 +64,14 @@ impl From<ResponseError> for Failure {
     }
 }
 
+/// Describes an error in another node's response: its message, or else the error's name and code.
+pub(crate) fn reason(code: i16, message: Option<String>) -> String {
+    message.filter(|message| !message.is_empty()).unwrap_or_else(|| match ResponseError::try_from_code(code) {
+        Some(error) => format!("{error} ({code})"),
+        None => format!("error {code}"),
+    })
+}
+
 /// That a client may not do what it asked for, in Kafka's words.
 pub fn denied(resource_type: ResourceType) -> Failure {
     let (error, message) = match resource_type {

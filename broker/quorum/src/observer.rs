@@ -107,7 +107,7 @@ impl<M: Machine> Observer<M> {
             }
             _ => return Err(WireError::Malformed("unexpected response type".to_owned()).into()),
         };
-        let leadership = pulled.leadership();
+        let leadership = Leadership { leader: pulled.leader, term: pulled.term, ready: false };
         let mut state = self.state.lock();
         let before = state.at;
         if before == At::default() {

@@ -19,7 +19,6 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::directory::DirectoryId;
-use crate::leadership::Leadership;
 use crate::machine::At;
 use crate::store::{Command, Peer, TypeConfig};
 
@@ -175,12 +174,6 @@ pub(crate) struct Piece {
     pub(crate) at: At,
     pub(crate) total: u64,
     pub(crate) crc: u32,
-}
-
-impl Pulled {
-    pub(crate) fn leadership(&self) -> Leadership {
-        Leadership { leader: self.leader, term: self.term, ready: false }
-    }
 }
 
 /// Why a node rejects a request or a response of another node.

@@ -14,9 +14,9 @@ use jackdaw_protocol::messages::{
 };
 
 use super::call::call_controller;
-use super::lifecycle::reason;
 use crate::broker::Broker;
 use crate::coordinator;
+use crate::errors::reason;
 use crate::spawn;
 
 /// Topics that are asked for at the same time.

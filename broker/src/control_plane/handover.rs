@@ -20,9 +20,9 @@ use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::PrepareHandoverRequest;
 use jackdaw_protocol::messages::prepare_handover_request::HandoverPartition;
 
-use super::lifecycle::reason;
 use super::members;
 use crate::broker::Broker;
+use crate::errors::reason;
 use crate::partition::Partition;
 use crate::partition::leader::HandoverState;
 use crate::spawn;

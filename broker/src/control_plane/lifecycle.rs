@@ -29,6 +29,7 @@ use super::call::{ChannelError, call_controller};
 use super::{handover, health, write_times};
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
+use crate::errors::reason;
 use crate::partition::{Flusher, Partition};
 
 /// What one attempt to reach a controller may take.
@@ -110,14 +111,6 @@ fn registered(broker: &Broker, epoch: i64) {
     broker.lifecycle.epoch.store(epoch, Ordering::Release);
     broker.blocking(|| broker.flushers().iter().for_each(|flusher| flusher.dir().set_broker_epoch(epoch)));
     tracing::debug!(epoch, "registered with the active controller");
-}
-
-/// The controller's own words, else the error's name and code.
-pub(crate) fn reason(code: i16, words: Option<String>) -> String {
-    words.filter(|words| !words.is_empty()).unwrap_or_else(|| match ResponseError::try_from_code(code) {
-        Some(error) => format!("{error} ({code})"),
-        None => format!("error {code}"),
-    })
 }
 
 /// Whether the same process would be refused again for ever.

@@ -46,3 +46,9 @@ fn an_old_release_gets_only_codes_that_it_knows() {
     }
     assert_eq!([16, 28, 29].map(|code| Release::V0_8_1.code(code)), [7, 12, 29]);
 }
+
+#[test]
+fn error_without_a_message_is_described_by_its_name_and_code() {
+    assert_eq!(reason(74, None), "FencedLeaderEpoch (74)");
+    assert_eq!(reason(74, Some("its own".to_owned())), "its own");
+}

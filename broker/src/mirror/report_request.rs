@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{ReportMirrorPartitionsRequest, StrBytes};
 
 use crate::broker::Broker;
 use crate::control_plane::call::call_controller;
-use crate::control_plane::lifecycle::reason;
+use crate::errors::reason;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -31,8 +31,8 @@ use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult,
 use super::session::{Ask, FetchSession};
 use super::{FETCH_VERSION, silence};
 use crate::broker::Broker;
-use crate::control_plane::lifecycle::reason;
 use crate::diskless::follower::Downloader;
+use crate::errors::reason;
 use crate::partition::throttle::Throttle;
 use crate::partition::{Partition, Wakeups, sync_replicas};
 use crate::peer::{Peer, PeerError};

@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use crate::broker::Broker;
 use crate::control_plane::call::call_controller;
-use crate::control_plane::lifecycle::reason;
+use crate::errors::reason;
 use crate::partition::leader::{Answer, Proposal};
 use crate::partition::{IsrRequest, Partition};
 use crate::topics::Removal;

@@ -12,7 +12,7 @@ use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{AppendError, Log, StorageError, confirmed_batches};
 use parking_lot::Mutex;
 
-use crate::control_plane::lifecycle::reason;
+use crate::errors::reason;
 use crate::partition::follower::{Answer, NextStep, Refusal, divergence_reason, judge};
 use crate::partition::resume::{EPOCHS, Resume, Source};
 use crate::partition::{Partition, View};

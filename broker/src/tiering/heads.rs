@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{AdvanceTieredHeadsRequest, ResponseError, StrBy
 
 use crate::broker::Broker;
 use crate::control_plane::call::call_controller;
-use crate::control_plane::lifecycle::reason;
+use crate::errors::reason;
 
 /// The most partitions in one request.
 pub(crate) const MAX_PARTITIONS: usize = 1000;

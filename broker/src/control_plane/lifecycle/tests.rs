@@ -314,12 +314,6 @@ async fn the_refusal_of_a_registration_reaches_the_broker_in_words() {
     assert_eq!(elsewhere.error_code, ResponseError::InconsistentClusterId.code());
 }
 
-#[test]
-fn an_error_that_comes_without_words_is_told_by_its_name_and_its_code() {
-    assert_eq!(reason(74, None), "FencedLeaderEpoch (74)");
-    assert_eq!(reason(74, Some("its own".to_owned())), "its own");
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeats_of_strangers_and_of_earlier_lives_are_refused() {
     let broker = TestBroker::start(&[]).await;
