@@ -33,7 +33,7 @@ use tokio::time::Instant;
 use crate::net::stream::Stream;
 use crate::net::tls::{Dial, Failure};
 use connection::{Link, Progress};
-pub(crate) use identity::NodeIdentity;
+pub use identity::NodeIdentity;
 
 /// The kernel buffers at most this many unsent bytes of a request, so that completed writes reflect the progress on the
 /// network.
@@ -64,6 +64,8 @@ pub struct PeerConfig {
     pub login: Option<NodeLogin>,
     /// The TLS client settings; `None` if the listener has no TLS.
     pub tls: Option<Arc<Dial>>,
+    /// The node that the peer must be, if it is known. A connection fails if the host name resolves to another node.
+    pub expected: Option<NodeIdentity>,
 }
 
 impl PeerConfig {
@@ -83,6 +85,7 @@ impl PeerConfig {
             max_backoff: Duration::from_secs(1),
             login: None,
             tls: None,
+            expected: None,
         }
     }
 }
@@ -171,12 +174,11 @@ pub struct Peer {
     dialing: Mutex<Dialing>,
 }
 
-/// Opens connections to one listener: it has the address, the settings, and the expected identity.
+/// Opens connections to one listener: it has the address and the settings, and is shared with the attempt in flight.
 struct Door {
     host: String,
     port: u16,
     config: PeerConfig,
-    expected: Option<NodeIdentity>,
     /// The progress counter that all connections to this listener share.
     progress: Progress,
 }
@@ -195,17 +197,7 @@ struct Dialing {
 impl Peer {
     /// Creates the client without connecting. The first call opens the connection.
     pub fn new(host: impl Into<String>, port: u16, config: PeerConfig) -> Peer {
-        Peer::expecting(None, host, port, config)
-    }
-
-    /// Like [`Peer::new`], but rejects a connection if the host name resolves to another node than the `expected` one.
-    pub(crate) fn expecting(
-        expected: Option<NodeIdentity>,
-        host: impl Into<String>,
-        port: u16,
-        config: PeerConfig,
-    ) -> Peer {
-        let door = Arc::new(Door { host: host.into(), port, config, expected, progress: Progress::default() });
+        let door = Arc::new(Door { host: host.into(), port, config, progress: Progress::default() });
         Peer { door, link: parking_lot::Mutex::default(), dialing: Mutex::default() }
     }
 
@@ -370,7 +362,7 @@ impl Door {
         let (mut stream, session) = self.dial().await?;
         // Only a host name can be stale. An IP address changes only with the metadata or the settings, and then a new
         // `Peer` is created.
-        if let Some(expected) = self.expected.as_ref().filter(|_| self.host.parse::<IpAddr>().is_err()) {
+        if let Some(expected) = self.config.expected.as_ref().filter(|_| self.host.parse::<IpAddr>().is_err()) {
             identity::check(&mut stream, expected, self.address(), &self.config).await?;
         }
         let link = Arc::new(Link::start(stream, self.address(), &self.config, self.progress.clone()));

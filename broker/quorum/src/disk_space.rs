@@ -21,7 +21,7 @@ pub(crate) fn is_want_of_room(error: &io::Error) -> bool {
 
 /// Tracks whether a node's writes are waiting for disk space.
 #[derive(Default)]
-pub(crate) struct Room {
+pub struct Room {
     /// The file system's error message, while a write is waiting for space.
     missing: watch::Sender<Option<String>>,
     closed: AtomicBool,

@@ -100,13 +100,13 @@ impl Identities {
     }
 
     /// Creates the identity file in a new directory.
-    pub(crate) fn make(disk: &Arc<dyn Disk>, options: &Options, seeds: bool) -> Result<Identities, StartError> {
+    pub(crate) fn make(disk: &Arc<dyn Disk>, options: &Options) -> Result<Identities, StartError> {
         let founders = match &options.voters {
             Voters::Founding(voters) => Some(voters.clone()),
             Voters::AsStored => None,
         };
         let directory = options.directory_id.unwrap_or_else(|| DirectoryId(Uuid::new_v4()));
-        let (cluster, node) = (options.cluster_id.clone(), options.id);
+        let (cluster, node, seeds) = (options.cluster_id.clone(), options.id, options.seeds);
         let (heard, generation) = (BTreeMap::new(), Generation::default());
         let known = Identity { cluster, node, directory, founders, heard, generation, superseded: false, seeds };
         let path = Path::new(&disk.name()).join(IDENTITY);

@@ -65,6 +65,7 @@ mod writer;
 
 pub use directory::DirectoryId;
 pub use disk::{Append, Disk};
+pub use disk_space::Room;
 pub use identity::stored_cluster_id;
 pub use journal::JournalError;
 pub use leadership::Leadership;

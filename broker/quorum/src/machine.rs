@@ -5,7 +5,6 @@
 //! were committed since.
 
 use std::io::{self, Cursor};
-use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -21,7 +20,6 @@ use tokio::sync::watch;
 use crate::disk::Disk;
 use crate::disk_space::{AGAIN, Room, is_want_of_room};
 use crate::frame;
-use crate::journal::Directory;
 use crate::store::{Command, Peer, Reply, TypeConfig};
 
 /// The position of an entry in the quorum's log.
@@ -117,13 +115,8 @@ struct Head {
 }
 
 impl<M: Machine> StateMachine<M> {
-    /// Creates the state machine, and restores the snapshot in the directory, if one exists.
-    pub fn open(directory: &Path, machine: M) -> io::Result<StateMachine<M>> {
-        StateMachine::on(Arc::new(Directory::open(directory)?), machine, Arc::default())
-    }
-
     /// Creates the state machine, and restores the snapshot on the disk, if one exists.
-    pub(crate) fn on(disk: Arc<dyn Disk>, machine: M, room: Arc<Room>) -> io::Result<StateMachine<M>> {
+    pub fn open(disk: Arc<dyn Disk>, machine: M, room: Arc<Room>) -> io::Result<StateMachine<M>> {
         let membership = StoredMembership::default();
         let mut state = State { machine, applied: None, membership, snapshot: None, snapshots: 0 };
         if let Some(bytes) = disk.load(SNAPSHOT)? {

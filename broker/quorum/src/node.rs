@@ -17,7 +17,6 @@ use crate::disk::Disk;
 use crate::election;
 use crate::formation;
 use crate::identity::{self, Identities};
-use crate::journal::Directory;
 use crate::leadership::{self, Leadership};
 use crate::machine::{At, Machine, StateMachine};
 use crate::network::Network;
@@ -153,85 +152,23 @@ fn check_log(disk: &Arc<dyn Disk>, store: &Store, kept: Option<LogId<u64>>) -> R
 }
 
 impl<M: Machine> Quorum<M> {
-    /// Opens the files in the directory and joins the quorum, on the current tokio runtime. Nothing may block that
-    /// runtime, because the followers replace a leader whose heartbeats are late.
+    /// Opens the files on `disk`, which usually comes from [`Options::open_disk`], and joins the quorum on the current
+    /// tokio runtime. Nothing may block that runtime, because the followers replace a leader whose heartbeats are late.
     ///
     /// # Errors
     /// The files cannot be read, or belong to another node or cluster. Nothing on the disk has been changed then.
-    pub async fn start(options: Options, machine: M, transport: Arc<dyn Transport>) -> Result<Quorum<M>, StartError> {
-        Quorum::start_wrapped(options, machine, transport, false, |disk| disk).await
-    }
-
-    /// Like [`Quorum::start`], for a founder that has state to import into a new quorum. When all other founders have reported
-    /// empty logs, it forms the quorum alone. The application then proposes its state and calls [`Quorum::add_founders`].
-    ///
-    /// # Errors
-    /// As [`Quorum::start`].
-    pub async fn start_as_seed(
-        options: Options,
-        machine: M,
-        transport: Arc<dyn Transport>,
-    ) -> Result<Quorum<M>, StartError> {
-        Quorum::start_wrapped(options, machine, transport, true, |disk| disk).await
-    }
-
-    /// [`Quorum::start`], or with `seeds` [`Quorum::start_as_seed`], on the disk that `wrap` returns for the directory. A
-    /// wrapper can measure the calls to the disk.
-    ///
-    /// # Errors
-    /// As [`Quorum::start`].
-    pub async fn start_wrapped(
-        options: Options,
-        machine: M,
-        transport: Arc<dyn Transport>,
-        seeds: bool,
-        wrap: impl FnOnce(Arc<dyn Disk>) -> Arc<dyn Disk>,
-    ) -> Result<Quorum<M>, StartError> {
-        Quorum::start_with_evidence(options, machine, transport, seeds, None, wrap).await
-    }
-
-    /// [`Quorum::start_wrapped`], for a node whose other files may show that a quorum has existed. `evidence` says so in
-    /// words; with it, founders with empty logs form no quorum.
-    ///
-    /// # Errors
-    /// As [`Quorum::start`].
-    pub async fn start_with_evidence(
-        options: Options,
-        machine: M,
-        transport: Arc<dyn Transport>,
-        seeds: bool,
-        evidence: Option<String>,
-        wrap: impl FnOnce(Arc<dyn Disk>) -> Arc<dyn Disk>,
-    ) -> Result<Quorum<M>, StartError> {
-        let disk = Directory::open(&options.directory);
-        let disk = disk.map_err(|error| StartError::Io { path: options.directory.clone(), error })?;
-        Quorum::launch(wrap(Arc::new(disk)), options, machine, transport, seeds, evidence).await
-    }
-
-    /// Like [`Quorum::start`], on a disk of a simulation.
-    pub async fn start_on(
+    pub async fn start(
         disk: Arc<dyn Disk>,
         options: Options,
         machine: M,
         transport: Arc<dyn Transport>,
-    ) -> Result<Quorum<M>, StartError> {
-        Quorum::launch(disk, options, machine, transport, false, None).await
-    }
-
-    async fn launch(
-        disk: Arc<dyn Disk>,
-        options: Options,
-        machine: M,
-        transport: Arc<dyn Transport>,
-        seeds: bool,
-        evidence: Option<String>,
     ) -> Result<Quorum<M>, StartError> {
         let config = options.config()?;
         identity::check_options(&options)?;
         let identities = Identities::load(&disk, &options)?;
-        let store = Store::on(&disk)?;
+        let store = Store::open(&disk)?;
         let io = |error| StartError::Io { path: PathBuf::from(disk.name()), error };
-        let machine = StateMachine::on(Arc::clone(&disk), machine, Arc::clone(store.room())).map_err(io)?;
+        let machine = StateMachine::open(Arc::clone(&disk), machine, Arc::clone(store.room())).map_err(io)?;
         let kept = machine.kept().borrow().upto;
         check_log(&disk, &store, kept)?;
         store.keep_what_is_in_no_snapshot(machine.kept());
@@ -241,7 +178,7 @@ impl<M: Machine> Quorum<M> {
         let identities = match identities {
             Some(identities) => identities,
             None if !store.is_fresh() => return Err(StartError::NoIdentity { path: PathBuf::from(disk.name()) }),
-            None => Identities::make(&disk, &options, seeds)?,
+            None => Identities::make(&disk, &options)?,
         };
         if store.last().or(kept).is_some() {
             identities.join(identities.generation()).map_err(io)?;
@@ -268,6 +205,7 @@ impl<M: Machine> Quorum<M> {
         let resigning = watch::Sender::new(false);
         let judge = leadership::Judge::new(&options, network.clone(), Arc::clone(&silence), resigning.subscribe());
         let watched = leadership::watch(&raft, judge, pendulum, &tasks);
+        let evidence = parking_lot::Mutex::new(options.evidence.clone());
         let inner = Inner {
             options,
             raft,
@@ -284,7 +222,7 @@ impl<M: Machine> Quorum<M> {
             seeking: AtomicBool::new(false),
             resigning,
             silence,
-            evidence: parking_lot::Mutex::new(evidence),
+            evidence,
             clock,
         };
         let inner = Arc::new(inner);
@@ -407,23 +345,6 @@ impl<M: Machine> Quorum<M> {
     /// resumes as the leader if no other is elected. Waits neither for the disk nor for the election.
     pub fn resign(&self) -> bool {
         leadership::resign(&self.inner)
-    }
-
-    /// Waits until this node has left the quorum, and returns the reason: a failed write, or [`Quorum::shutdown`].
-    pub async fn ended(&self) -> String {
-        let mut metrics = self.inner.raft.metrics();
-        let ended = metrics.wait_for(|now| now.running_state.is_err()).await;
-        let fatal = ended.ok().and_then(|now| now.running_state.clone().err());
-        fatal.map_or_else(|| "it was stopped".to_owned(), |fatal| fatal.to_string())
-    }
-
-    /// The same for an end that nobody asked for.
-    pub async fn failed(&self) -> String {
-        self.ended().await;
-        match self.failure() {
-            Some(why) => why,
-            None => std::future::pending().await,
-        }
     }
 
     /// Why this node has left the quorum, unless it is running or was shut down on purpose. The reason is available

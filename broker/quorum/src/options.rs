@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::{Config, SnapshotPolicy};
 use thiserror::Error;
 
 use crate::directory::DirectoryId;
-use crate::journal::JournalError;
+use crate::disk::Disk;
+use crate::journal::{Directory, JournalError};
 
 /// How a node learns the initial voters.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +37,13 @@ pub struct Options {
     pub cluster_id: String,
     /// The initial voters, from `controller.quorum.voters`.
     pub voters: Voters,
+    /// This founder has state to import into a new quorum. Once all other founders have reported empty logs, it forms
+    /// the quorum alone. The application then proposes its state, and calls
+    /// [`Quorum::add_founders`](crate::Quorum::add_founders). A directory that is not new ignores this option.
+    pub seeds: bool,
+    /// A description of what, in this node's other files, shows that a quorum has existed before. With such evidence,
+    /// founders with empty logs form no new quorum.
+    pub evidence: Option<String>,
     /// The `host:port` at which the other nodes reach this one. It is empty for a standalone broker.
     pub address: String,
     /// The latest generation of commands that this node can read. Every response reports it.
@@ -71,6 +80,8 @@ impl Options {
             directory_id: None,
             cluster_id: cluster_id.to_owned(),
             voters,
+            seeds: false,
+            evidence: None,
             address,
             reads: 0,
             election_timeout: Duration::from_millis(1_000),
@@ -81,6 +92,15 @@ impl Options {
             snapshot_interval: Some(Duration::from_secs(3_600)),
             kept_entries: 2_000,
         }
+    }
+
+    /// Opens [`Options::directory`] in the real file system, for [`Quorum::start`](crate::Quorum::start).
+    ///
+    /// # Errors
+    /// The directory is missing, and cannot be created.
+    pub fn open_disk(&self) -> Result<Arc<dyn Disk>, StartError> {
+        let io = |error| StartError::Io { path: self.directory.clone(), error };
+        Ok(Arc::new(Directory::open(&self.directory).map_err(io)?))
     }
 
     pub(crate) fn config(&self) -> Result<Config, StartError> {

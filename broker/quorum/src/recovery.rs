@@ -95,7 +95,7 @@ impl Recovery {
         let own = inspect::identity(&required(IDENTITY)?).map_err(|why| invalid(format!("{IDENTITY}: {why}")))?;
         let journal = required(JOURNAL)?;
         let read_only: Arc<dyn Disk> = Arc::new(ReadOnly(Arc::clone(&disk)));
-        let store = Store::on(&read_only)?;
+        let store = Store::open(&read_only)?;
         let (mut last, mut membership) = (None, Membership::default());
         if let Some(bytes) = disk.load(SNAPSHOT).map_err(io)? {
             let corrupt = |why| invalid(format!("{SNAPSHOT}: {why}"));
@@ -143,7 +143,7 @@ impl Recovery {
                 format!("{JOURNAL} has changed since it was read: stop the node that is running on it, and retry");
             return Err(io(io::Error::other(why)));
         }
-        let store = Store::on(&self.disk)?;
+        let store = Store::open(&self.disk)?;
         let node = self.survivor.node;
         let term = store.term().max(self.last.leader_id.term) + 1;
         let mut records = vec![Record::Vote(Vote::new_committed(term, node))];

@@ -24,7 +24,7 @@ use crate::directory::DirectoryId;
 use crate::disk::Disk;
 use crate::disk_space::{Room, is_want_of_room};
 use crate::frame::PAYLOAD_MAX;
-use crate::journal::{Directory, Journal, JournalError};
+use crate::journal::{Journal, JournalError};
 use crate::machine::{At, Kept};
 use crate::writer::Done;
 
@@ -151,16 +151,8 @@ pub struct Store {
 type Result<T> = std::result::Result<T, StorageError<u64>>;
 
 impl Store {
-    /// Opens or creates the log in the directory.
-    pub fn open(directory: &Path) -> std::result::Result<Store, JournalError> {
-        let disk =
-            Directory::open(directory).map_err(|error| JournalError::Io { path: directory.to_owned(), error })?;
-        let disk: Arc<dyn Disk> = Arc::new(disk);
-        Store::on(&disk)
-    }
-
     /// Opens or creates the log on the disk.
-    pub(crate) fn on(disk: &Arc<dyn Disk>) -> std::result::Result<Store, JournalError> {
+    pub fn open(disk: &Arc<dyn Disk>) -> std::result::Result<Store, JournalError> {
         let path = Path::new(&disk.name()).join(JOURNAL);
         let (journal, payloads) = Journal::open(disk, JOURNAL)?;
         let mut state = State::default();

@@ -9,7 +9,8 @@ use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::control_plane::{health, members, write_times};
+use crate::control_plane::members::{self, LocalController};
+use crate::control_plane::{health, write_times};
 
 impl Handler for BrokerHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerHeartbeatResponse> {
@@ -25,6 +26,7 @@ impl Handler for BrokerHeartbeatRequest {
             cordoned: self.field(fields::CORDONED),
             missed: self.field(fields::MISSED).unwrap_or_default(),
             offline: self.field(fields::OFFLINE).unwrap_or_default(),
+            hung: self.field(fields::HUNG).unwrap_or_default(),
             full: self.field(fields::FULL).unwrap_or_default(),
         };
         let connection = (ctx.connection.id != 0).then_some(ctx.connection.id);
@@ -32,14 +34,14 @@ impl Handler for BrokerHeartbeatRequest {
         if let Some(address) = self.field(fields::CONTROLLER)
             && ctx.broker.cluster.is_active_controller()
         {
-            match said.epoch {
-                // It starts, and cannot register before it knows the metadata.
-                ..0 => members::hears_nothing(ctx.broker, said.broker, address),
-                _ => members::learns(ctx.broker, said.broker, Some(address)),
-            }
+            let controller = match said.epoch {
+                // A starting broker has no epoch, because it cannot register before it has the metadata.
+                ..0 => LocalController::AwaitsMetadata(address),
+                _ => LocalController::Running(address),
+            };
+            members::update_learner(ctx.broker, said.broker, controller);
         }
-        let hung = self.field(fields::HUNG).unwrap_or_default();
-        let failure = match members::beat_with_hung(ctx.broker, &said, &hung, connection) {
+        let failure = match members::heartbeat(ctx.broker, &said, connection) {
             Ok(Ok(reply)) => {
                 if let Some(end) = self.field(fields::METADATA_END) {
                     members::follows(ctx.broker, said.broker, end);

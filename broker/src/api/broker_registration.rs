@@ -27,7 +27,7 @@ impl Handler for BrokerRegistrationRequest {
         let response = BrokerRegistrationResponse::default();
         let suspects = self.field(fields::SUSPECTS).unwrap_or_default();
         let result = ctx.broker.blocking(|| {
-            let granted = members::register_with_suspects(ctx.broker, &wish, &suspects, connection)?;
+            let granted = members::register(ctx.broker, &wish, &suspects, connection)?;
             if let Ok(epoch) = &granted {
                 apply_crash_check(ctx.broker, &self, *epoch)?;
             }

@@ -206,7 +206,7 @@ impl Channel {
 
     /// A connection to a broker for one caller alone.
     pub(crate) fn unshared(&self, broker: i32, (host, port): (String, u16)) -> Peer {
-        Peer::expecting(Some(self.cluster.identity_of(broker)), host, port, self.peer_config())
+        Peer::new(host, port, PeerConfig { expected: Some(self.cluster.identity_of(broker)), ..self.peer_config() })
     }
 
     fn shared(&self, key: PeerKey, config: impl FnOnce() -> PeerConfig) -> Arc<Peer> {
@@ -218,7 +218,8 @@ impl Channel {
             peers.retain(|_, peer| Arc::strong_count(peer) > 1);
         }
         let (node, host, port, _) = &key;
-        let peer = Arc::new(Peer::expecting(node.map(|id| self.cluster.identity_of(id)), host, *port, config()));
+        let expected = node.map(|id| self.cluster.identity_of(id));
+        let peer = Arc::new(Peer::new(host, *port, PeerConfig { expected, ..config() }));
         peers.insert(key, peer.clone());
         peer
     }

@@ -42,7 +42,7 @@ pub fn tell_not_made(broker: &Broker, topic: &str, why: &dyn std::fmt::Display) 
 pub fn leave_to_controller(broker: &Arc<Broker>, topics: impl IntoIterator<Item = String>) -> bool {
     let is_elsewhere = !broker.channel.is_active();
     if is_elsewhere {
-        ask_for(broker, topics);
+        request_topics(broker, topics, |name| with_defaults(broker, name), |_| None);
     }
     is_elsewhere
 }
@@ -58,22 +58,9 @@ pub fn check_coordinators_topic(broker: &Arc<Broker>, name: &str) -> Result<(), 
     Err(format!("{name} is being created"))
 }
 
-/// Asks the controller for topics of the broker's defaults, each once at a time; those of the coordinators are made
-/// as these need them.
-pub fn ask_for(broker: &Arc<Broker>, topics: impl IntoIterator<Item = String>) {
-    ask_with(broker, topics, |_| None);
-}
-
-/// The same. If `wrap` returns an Envelope, that is sent instead, and the controller charges the client that it names.
-pub(crate) fn ask_with(
-    broker: &Arc<Broker>,
-    topics: impl IntoIterator<Item = String>,
-    wrap: impl FnOnce(&CreateTopicsRequest) -> Option<EnvelopeRequest>,
-) {
-    request_topics(broker, topics, |name| wish(broker, name), wrap);
-}
-
-/// Like [`ask_with`], for topics whose settings `define` returns.
+/// Requests the creation of topics from the active controller, except for those whose creation is already in flight.
+/// `define` returns the settings of each topic. If `wrap` returns an Envelope, that is sent instead, and the controller
+/// charges the client that it names.
 pub(crate) fn request_topics(
     broker: &Arc<Broker>,
     topics: impl IntoIterator<Item = String>,
@@ -158,7 +145,8 @@ pub(crate) fn last_failure(broker: &Broker, topic: &str) -> Option<(Duration, St
     Some((broker.clock.monotonic().saturating_sub(at), reason)).filter(|(age, _)| *age < FAILURE_RETENTION)
 }
 
-fn wish(broker: &Broker, name: &str) -> CreatableTopic {
+/// A topic with this broker's default settings, or an internal topic with the settings that its coordinator needs.
+pub(crate) fn with_defaults(broker: &Broker, name: &str) -> CreatableTopic {
     let config = broker.config();
     // With -1, the controller's default applies.
     let is_set = |name| config.values.given(name).is_some();

@@ -24,7 +24,7 @@ use crate::cluster::preflight::{self, Misfit, Who};
 use crate::net::Tls;
 use crate::peer::{Peer, PeerConfig};
 use crate::spawn;
-use crate::topics::quorum::{Threads, VoterOptions};
+use crate::topics::quorum::Threads;
 use crate::topics::store::{MetadataError, Store, is_metadata};
 use crate::topics::{MetadataQuorum, log_dirs};
 use transport::QuorumTransport;
@@ -217,7 +217,6 @@ pub(crate) fn join(
         return Ok(MetadataQuorum::observer(threads, cluster_id));
     }
     let directory_id = log_dirs::fresh_id(log_dirs, folder);
-    let quorum = Options { directory_id, ..quorum_options(config, folder, cluster_id) };
     let transport = Arc::new(QuorumTransport::new(config, tls, cluster_id));
     // `imported` is not used here, because it is `None` if an interrupted startup has left an empty `quorum/`
     // directory. A quorum that already has an identity file ignores `seeds`.
@@ -225,7 +224,8 @@ pub(crate) fn join(
     let seeds = has_records && is_founder && !is_alone(config);
     let has_partitions = log_dirs.iter().flat_map(|dir| dir.logs()).any(|log| !is_metadata(&log));
     let evidence = has_partitions.then(|| format!("node {} has partitions in its log directories", config.node_id));
-    let voter = MetadataQuorum::voter(threads, VoterOptions { quorum, transport, seeds, evidence })?;
+    let options = Options { directory_id, seeds, evidence, ..quorum_options(config, folder, cluster_id) };
+    let voter = MetadataQuorum::voter(threads, options, transport)?;
     voter.set_importing(has_records);
     Ok(voter)
 }

@@ -46,9 +46,9 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) async fn join(broker: &Arc<Broker>) -> Result<(), Refused> {
     let suspects = broker.topics.suspect_replicas();
     let mut reports = suspects.chunks(REPORTED_AT_ONCE);
-    register(broker, reports.next().unwrap_or_default()).await?;
+    report_suspects(broker, reports.next().unwrap_or_default()).await?;
     for report in reports {
-        register(broker, report).await?;
+        report_suspects(broker, report).await?;
     }
     Ok(())
 }
@@ -61,20 +61,21 @@ pub(crate) async fn join(broker: &Arc<Broker>) -> Result<(), Refused> {
 pub(crate) async fn join_at_startup(broker: &Arc<Broker>) -> Result<(), Refused> {
     join(broker).await?;
     for report in broker.blocking(|| broker.topics.find_rollbacks()).chunks(REPORTED_AT_ONCE) {
-        register(broker, report).await?;
+        report_suspects(broker, report).await?;
     }
     silent_leaders::wait_until_fenced(broker).await;
     Ok(())
 }
 
 /// One registration, which reports these suspect replicas. Repeating it keeps the broker epoch.
-async fn register(broker: &Arc<Broker>, suspects: &[PartitionId]) -> Result<(), Refused> {
-    register_with(broker, &|request| request.with_nondefault(fields::SUSPECTS, suspects.to_vec())).await
+async fn report_suspects(broker: &Arc<Broker>, suspects: &[PartitionId]) -> Result<(), Refused> {
+    register(broker, &|request| request.with_nondefault(fields::SUSPECTS, suspects.to_vec())).await
 }
 
 type AddReport<'a> = &'a (dyn Fn(BrokerRegistrationRequest) -> BrokerRegistrationRequest + Sync);
 
-pub(super) async fn register_with(broker: &Arc<Broker>, add_report: AddReport<'_>) -> Result<(), Refused> {
+/// Registers the broker, and retries until that succeeds or can never succeed. `add_report` adds fields to each request.
+pub(super) async fn register(broker: &Arc<Broker>, add_report: AddReport<'_>) -> Result<(), Refused> {
     let patience = broker.config().get("initial.broker.registration.timeout.ms").and_then(|ms| ms.parse().ok());
     let until = broker.clock.monotonic() + Duration::from_millis(patience.unwrap_or(60_000));
     let mut told = String::new();
@@ -216,7 +217,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             heartbeat(&broker, broker.lifecycle.is_stopping(), &offline).with_nondefault(fields::DEGRADED, leaving);
         // A failed heartbeat starts the sweep again.
         let previous = std::mem::take(&mut sweep);
-        let wait = match beat(&broker, &said).await {
+        let wait = match send_heartbeat(&broker, &said).await {
             Ok(answer) => match ResponseError::try_from_code(answer.error_code) {
                 None => {
                     trouble.over();
@@ -356,7 +357,10 @@ fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[PartitionId]) -> 
         .with_field(fields::DELAYS, broker.lifecycle.delays.lock().own.as_ref().map(Json::of))
 }
 
-async fn beat(broker: &Arc<Broker>, request: &BrokerHeartbeatRequest) -> Result<BrokerHeartbeatResponse, ChannelError> {
+async fn send_heartbeat(
+    broker: &Arc<Broker>,
+    request: &BrokerHeartbeatRequest,
+) -> Result<BrokerHeartbeatResponse, ChannelError> {
     let session = Duration::from_millis(broker.config().broker_session_timeout_ms);
     // One in this process knows as little as this broker, if both were frozen.
     let is_own =
@@ -523,7 +527,7 @@ pub(crate) async fn leave(broker: &Arc<Broker>) {
     }
     broker.lifecycle.stopping.store(true, Ordering::Release);
     loop {
-        match beat(broker, &heartbeat(broker, true, &offline_partitions(broker).0)).await {
+        match send_heartbeat(broker, &heartbeat(broker, true, &offline_partitions(broker).0)).await {
             Ok(answer) if answer.error_code == 0 && answer.should_shut_down => break,
             Ok(answer) if answer.error_code != 0 => {
                 tracing::debug!(error = %reason(answer.error_code, None), "the controller has not accepted the controlled shutdown yet");

@@ -52,22 +52,14 @@ const QUESTIONS: u32 = 3;
 /// to every heartbeat.
 const SILENT: Duration = Duration::from_secs(3);
 
-/// Registers a broker, and returns its broker epoch. `connection` is the connection of the request, or `None` for the
-/// broker in this process. That broker already has the metadata, so it is usually unfenced by the same command.
+/// Registers a broker, and returns its broker epoch. `reported` are its replicas that may have lost records.
+/// `connection` is the connection of the request, or `None` for the broker in this process. That broker already has the
+/// metadata, so it is usually unfenced by the same command.
 ///
 /// # Errors
 /// The outer error means that this node is not the active controller, or cannot write the metadata. The inner error is
 /// the rejection of the request.
-pub fn register(
-    broker: &Broker,
-    wish: &Application,
-    connection: Option<u64>,
-) -> Result<Result<i64, RegistrationError>, ChangeError> {
-    register_with_suspects(broker, wish, &[], connection)
-}
-
-/// [`register`], for a broker that reports replicas which may have lost records.
-pub(crate) fn register_with_suspects(
+pub(crate) fn register(
     broker: &Broker,
     wish: &Application,
     reported: &[(Uuid, i32)],
@@ -161,26 +153,16 @@ pub(crate) fn change_eligibility(
 ///
 /// # Errors
 /// As for [`register`].
-pub fn beat(
+pub(crate) fn heartbeat(
     broker: &Broker,
     said: &Beat,
-    connection: Option<u64>,
-) -> Result<Result<HeartbeatReply, BrokerEpochError>, ChangeError> {
-    beat_with_hung(broker, said, &[], connection)
-}
-
-/// [`beat`], for a broker that names the offline partitions whose disk only hangs.
-pub(crate) fn beat_with_hung(
-    broker: &Broker,
-    said: &Beat,
-    hung: &[(Uuid, i32)],
     connection: Option<u64>,
 ) -> Result<Result<HeartbeatReply, BrokerEpochError>, ChangeError> {
     let (store, members) = (broker.topics.store(), &broker.members);
     let defaults = election_defaults(&broker.config());
     let decide = |offline: &mut Offline, catalog: &Catalog| {
         let mut full = members.full.lock();
-        let reply = registration::beat_with_hung(catalog.image(), offline, &full, said, hung, defaults)?;
+        let reply = registration::heartbeat(catalog.image(), offline, &full, said, defaults)?;
         offline.heard(catalog.image(), said.broker, said.epoch, &said.offline);
         full.said(broker.clock.monotonic(), said.broker, &said.full);
         Ok::<_, BrokerEpochError>(reply)
@@ -240,23 +222,30 @@ pub fn follows(broker: &Arc<Broker>, id: i32, end: i64) {
     let before = observers.get(&id).copied();
     observers.insert(id, Observer::heard(before, end, leaders_end, broker.clock.now_ms()));
     drop(observers);
-    learns(broker, id, None);
+    update_learner(broker, id, LocalController::Absent);
 }
 
-/// Adds or removes a registered broker as a learner of the quorum. `address` is that of the controller in the broker's
-/// process. Such a broker does not pull the metadata, and the leader replicates only to voters and learners, so it
-/// becomes a learner if it is neither, as after its removal from the voters. `None` removes the learner.
-pub fn learns(broker: &Arc<Broker>, id: i32, address: Option<String>) {
-    change_learner(broker, id, address, false);
+/// The state of the controller in a broker's process, which decides whether that broker must be a learner.
+pub(crate) enum LocalController {
+    /// The broker has no controller, or has been fenced or removed.
+    Absent,
+    /// The controller listens at this address, and its broker is registered.
+    Running(String),
+    /// The controller listens at this address, and its broker is starting and still waits for the metadata.
+    AwaitsMetadata(String),
 }
 
-/// Like [`learns`], for a broker that is starting and still waits for the metadata. If it is already a learner but does
-/// not respond, it is added again, because its address or its disk may have changed.
-pub fn hears_nothing(broker: &Arc<Broker>, id: i32, address: String) {
-    change_learner(broker, id, Some(address), true);
-}
-
-fn change_learner(broker: &Arc<Broker>, id: i32, address: Option<String>, hears_nothing: bool) {
+/// Adds or removes a registered broker as a learner of the quorum.
+///
+/// A broker with a controller in its process does not pull the metadata, and the leader replicates only to voters and
+/// learners. So such a broker becomes a learner if it is neither, as after its removal from the voters. A learner that
+/// waits for the metadata and does not respond is added again, because its address or its disk may have changed.
+pub(crate) fn update_learner(broker: &Arc<Broker>, id: i32, controller: LocalController) {
+    let (address, hears_nothing) = match controller {
+        LocalController::Absent => (None, false),
+        LocalController::Running(address) => (Some(address), false),
+        LocalController::AwaitsMetadata(address) => (Some(address), true),
+    };
     let Some(quorum) = broker.topics.quorum().as_voter().cloned() else { return };
     let Ok(node) = u64::try_from(id) else { return };
     let known = quorum.status().members.remove(&node);
@@ -303,7 +292,7 @@ pub fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpoc
     if done.is_ok() {
         broker.members.liveness.lock().forget(id);
         broker.members.observers.lock().remove(&id);
-        learns(broker, id, None);
+        update_learner(broker, id, LocalController::Absent);
     }
     Ok(done)
 }
@@ -441,7 +430,7 @@ async fn fence(broker: Arc<Broker>, gone: Vec<(i32, i64)>) {
                 log_fenced(&gone, failed);
                 // A fenced broker stops being a learner. If it returns, perhaps with another disk or address, its
                 // heartbeat adds it again.
-                gone.iter().for_each(|(id, _)| learns(&broker, *id, None));
+                gone.iter().for_each(|(id, _)| update_learner(&broker, *id, LocalController::Absent));
                 return;
             }
             Ok(Ok(None)) | Err(_) => return,

@@ -16,7 +16,7 @@ const MAX_RESPONSE_BYTES: usize = 64 << 10;
 
 /// The cluster id and node id that a peer is expected to have.
 #[derive(Clone, Debug)]
-pub(crate) struct NodeIdentity {
+pub struct NodeIdentity {
     pub(crate) cluster_id: String,
     pub(crate) node_id: i32,
 }

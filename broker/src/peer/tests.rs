@@ -286,7 +286,7 @@ async fn name_that_leads_to_another_node_gets_no_connection() {
     let (own_cluster, port) = (test.broker().cluster_id(), u16::try_from(test.port()).unwrap());
     for (cluster_id, node_id, is_right) in [(own_cluster, 1, true), (own_cluster, 2, false), ("other", 1, false)] {
         let expected = NodeIdentity { cluster_id: cluster_id.to_owned(), node_id };
-        let peer = Peer::expecting(Some(expected), "localhost", port, config());
+        let peer = Peer::new("localhost", port, PeerConfig { expected: Some(expected), ..config() });
         let result = peer.call(&ApiVersionsRequest::default(), 0, LONG).await;
         assert_eq!(peer.is_connected(), is_right, "{result:?}");
         assert_eq!(result.is_err_and(|error| error.to_string().contains("leads to another node")), !is_right);

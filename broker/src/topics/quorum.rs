@@ -37,16 +37,6 @@ enum Node {
     Observer(Observer<MetadataMachine>),
 }
 
-/// How a voter takes part.
-pub(crate) struct VoterOptions {
-    pub(crate) quorum: Options,
-    pub(crate) transport: Arc<dyn Transport>,
-    /// The node has imported metadata, with which it forms the quorum.
-    pub(crate) seeds: bool,
-    /// What on this node shows that a quorum has existed, in words.
-    pub(crate) evidence: Option<String>,
-}
-
 /// This node's part in the quorum.
 pub struct MetadataQuorum {
     /// See [`MetadataQuorum::set_importing`].
@@ -92,30 +82,31 @@ impl MetadataQuorum {
     pub(crate) fn alone(node_id: i32, directory: &Path, cluster_id: &str) -> Result<MetadataQuorum, MetadataError> {
         let id = u64::try_from(node_id).unwrap_or_default();
         let voters = Voters::Founding([(id, String::new())].into());
-        let quorum = Options::new(id, directory, cluster_id, voters);
+        let options = Options::new(id, directory, cluster_id, voters);
         let threads = Threads::start().map_err(MetadataError::Thread)?;
-        MetadataQuorum::voter(
-            threads,
-            VoterOptions { quorum, transport: Arc::new(NoTransport), seeds: false, evidence: None },
-        )
+        MetadataQuorum::voter(threads, options, Arc::new(NoTransport))
     }
 
     /// A voter, or one that waits to be made one.
-    pub(crate) fn voter(threads: Threads, mut options: VoterOptions) -> Result<MetadataQuorum, MetadataError> {
-        options.quorum.reads = READS;
+    pub(crate) fn voter(
+        threads: Threads,
+        mut options: Options,
+        transport: Arc<dyn Transport>,
+    ) -> Result<MetadataQuorum, MetadataError> {
+        options.reads = READS;
         let news: Arc<News> = Arc::default();
-        let (id, handle) = (options.quorum.id, threads.handle());
+        let (id, handle) = (options.id, threads.handle());
         let machine = MetadataMachine::new(news.clone());
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
         let syncs = Arc::<Histogram>::default();
         let stats = Arc::<QuorumStats>::default();
-        options.transport = Arc::new(Counted { transport: options.transport, stats: stats.clone() });
+        let transport = Arc::new(Counted { transport, stats: stats.clone() });
         let recorded = syncs.clone();
         let timed = move |inner: Arc<dyn Disk>| -> Arc<dyn Disk> { Arc::new(Timed { inner, syncs: recorded }) };
         handle.spawn(spawn::boxed(async move {
-            let is_alone = matches!(&options.quorum.voters, Voters::Founding(voters) if voters.len() == 1);
-            let VoterOptions { quorum, transport, seeds, evidence } = options;
-            let started = Quorum::start_with_evidence(quorum, machine, transport, seeds, evidence, timed).await;
+            let is_alone = matches!(&options.voters, Voters::Founding(voters) if voters.len() == 1);
+            let started = async move { Quorum::start(timed(options.open_disk()?), options, machine, transport).await };
+            let started = started.await;
             // The members of a log are reported a moment after startup.
             let is_pending = |quorum: &Quorum<_>| {
                 (is_alone || !quorum.is_empty()) && quorum.members().is_empty() && quorum.failure().is_none()

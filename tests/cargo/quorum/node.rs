@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use jackdaw_quorum::{
     At, COMMAND_MAX, Call, CallError, Command, DirectoryId, Machine, NoTransport, ObserveError, Observer, Options,
-    ProposeError, Quorum, Recovery, Reply, Target, Transport, Voters,
+    ProposeError, Quorum, Recovery, Reply, StartError, Target, Transport, Voters,
 };
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -23,8 +23,16 @@ fn options(directory: &Path) -> Options {
     Options::new(1, directory.join("quorum"), "a cluster", voters)
 }
 
+async fn launch<M: Machine>(
+    options: Options,
+    machine: M,
+    transport: Arc<dyn Transport>,
+) -> Result<Quorum<M>, StartError> {
+    Quorum::start(options.open_disk()?, options, machine, transport).await
+}
+
 async fn start(options: Options) -> Quorum<Words> {
-    let quorum = Quorum::start(options, Words::default(), Arc::new(NoTransport)).await.unwrap();
+    let quorum = launch(options, Words::default(), Arc::new(NoTransport)).await.unwrap();
     let mut leadership = quorum.leadership();
     tokio::time::timeout(WAIT, leadership.wait_for(|now| now.ready)).await.unwrap().unwrap();
     quorum
@@ -271,7 +279,7 @@ async fn a_snapshot_that_is_built_during_the_shutdown_is_not_written_afterwards(
     let (directory, gate) = (in_memory(), Arc::new(tokio::sync::Mutex::new(())));
     let (locked, (begun, mut snapshots)) = (gate.lock().await, tokio::sync::mpsc::unbounded_channel());
     let options = Options { snapshot_interval: Some(Duration::from_millis(50)), ..options(directory.path()) };
-    let quorum = Quorum::start(options, Gated { begun, gate: gate.clone() }, Arc::new(NoTransport)).await.unwrap();
+    let quorum = launch(options, Gated { begun, gate: gate.clone() }, Arc::new(NoTransport)).await.unwrap();
     tokio::time::timeout(WAIT, snapshots.recv()).await.unwrap();
     quorum.shutdown().await;
     drop((quorum, locked));
@@ -299,10 +307,10 @@ async fn bytes_that_are_no_request_are_answered_and_do_no_harm() {
     let directory = in_memory();
     let voters = |ids: &[u64]| Voters::Founding(ids.iter().map(|id| (*id, format!("node{id}:1"))).collect());
     let node = Options::new(1, directory.path().join("node"), "a cluster", voters(&[1, 2]));
-    let node = Quorum::start(node, Words::default(), Arc::new(NoTransport)).await.unwrap();
+    let node = launch(node, Words::default(), Arc::new(NoTransport)).await.unwrap();
     let tap = Arc::new(Tap(Mutex::default(), node.clone()));
     let other = Options::new(2, directory.path().join("other"), "a cluster", voters(&[1, 2]));
-    let other = Quorum::start(other, Words::default(), Arc::clone(&tap) as Arc<dyn Transport>).await.unwrap();
+    let other = launch(other, Words::default(), Arc::clone(&tap) as Arc<dyn Transport>).await.unwrap();
     let asked = async {
         while tap.0.lock().is_empty() {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -350,7 +358,7 @@ fn one_of_three(directory: &Path) -> Options {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_with_an_empty_log_rejects_observers() {
     let directory = in_memory();
-    let empty = Quorum::start(one_of_three(directory.path()), Words::default(), Arc::new(NoTransport)).await.unwrap();
+    let empty = launch(one_of_three(directory.path()), Words::default(), Arc::new(NoTransport)).await.unwrap();
     let observer = Observer::new("a cluster", Words::default());
     assert!(matches!(pull(&empty, &observer, 100).await, Err(ObserveError::Refused(_))));
     empty.shutdown().await;
@@ -418,7 +426,7 @@ impl Machine for Earlier {
 async fn what_a_node_could_not_read_is_there_for_the_release_that_can() {
     let directory = in_memory();
     let few = Options { snapshot_entries: 10, kept_entries: 0, ..options(directory.path()) };
-    let quorum = Quorum::start(few.clone(), Earlier(Words::default(), true), Arc::new(NoTransport)).await.unwrap();
+    let quorum = launch(few.clone(), Earlier(Words::default(), true), Arc::new(NoTransport)).await.unwrap();
     let ready = quorum.leadership().wait_for(|now| now.ready).await.map(|now| *now);
     ready.unwrap();
     let words: Vec<String> =

@@ -1,8 +1,9 @@
 //! The log store against openraft's own suite, and against crashes.
 
 use std::path::Path;
+use std::sync::Arc;
 
-use jackdaw_quorum::{Command, Reply, StateMachine, Store, TypeConfig};
+use jackdaw_quorum::{Command, Disk, Options, Reply, StateMachine, Store, TypeConfig, Voters};
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::{StoreBuilder, Suite, blank_ent, log_id};
 use openraft::{RaftLogReader, RaftSnapshotBuilder, StorageError, Vote};
@@ -10,13 +11,17 @@ use openraft::{RaftLogReader, RaftSnapshotBuilder, StorageError, Vote};
 use crate::support::Words;
 use tempfile::TempDir;
 
+fn disk_in(directory: &Path) -> Arc<dyn Disk> {
+    Options::new(1, directory, "a cluster", Voters::AsStored).open_disk().unwrap()
+}
+
 struct Builder;
 
 impl StoreBuilder<TypeConfig, Store, StateMachine<Words>, TempDir> for Builder {
     async fn build(&self) -> Result<(TempDir, Store, StateMachine<Words>), StorageError<u64>> {
         let directory = in_memory();
-        let store = Store::open(directory.path()).unwrap();
-        let machine = StateMachine::open(directory.path(), Words::default()).unwrap();
+        let store = Store::open(&disk_in(directory.path())).unwrap();
+        let machine = StateMachine::open(disk_in(directory.path()), Words::default(), Arc::default()).unwrap();
         Ok((directory, store, machine))
     }
 }
@@ -45,7 +50,7 @@ fn journal(directory: &Path) -> std::path::PathBuf {
 #[tokio::test]
 async fn a_crash_at_every_byte_leaves_what_was_acknowledged_before_it() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(directory.path())).unwrap();
     // After each acknowledged step: the length of the file, and the state.
     let mut steps = vec![(0, state(&mut store).await)];
     let length = || std::fs::metadata(journal(directory.path())).unwrap().len() as usize;
@@ -71,12 +76,12 @@ async fn a_crash_at_every_byte_leaves_what_was_acknowledged_before_it() {
         let crashed = in_memory();
         std::fs::write(journal(crashed.path()), &bytes[..cut]).unwrap();
         let expected = &steps.iter().rev().find(|(length, _)| *length <= cut).unwrap().1;
-        let mut store = Store::open(crashed.path()).unwrap();
+        let mut store = Store::open(&disk_in(crashed.path())).unwrap();
         assert_eq!(&state(&mut store).await, expected, "cut at {cut}");
         // And it goes on from there.
         store.save_vote(&Vote::new(9, 9)).await.unwrap();
         drop(store);
-        let mut store = Store::open(crashed.path()).unwrap();
+        let mut store = Store::open(&disk_in(crashed.path())).unwrap();
         assert_eq!(store.read_vote().await.unwrap(), Some(Vote::new(9, 9)), "cut at {cut}");
     }
 }
@@ -84,7 +89,7 @@ async fn a_crash_at_every_byte_leaves_what_was_acknowledged_before_it() {
 #[tokio::test]
 async fn damage_before_what_was_synced_later_is_refused_and_nothing_is_changed() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(directory.path())).unwrap();
     for term in 1..4 {
         store.save_vote(&Vote::new(term, 7)).await.unwrap();
     }
@@ -92,7 +97,7 @@ async fn damage_before_what_was_synced_later_is_refused_and_nothing_is_changed()
     let mut bytes = std::fs::read(journal(directory.path())).unwrap();
     bytes[25] ^= 1;
     std::fs::write(journal(directory.path()), &bytes).unwrap();
-    let error = Store::open(directory.path()).err().unwrap().to_string();
+    let error = Store::open(&disk_in(directory.path())).err().unwrap().to_string();
     assert!(error.contains("corrupt at byte 0"), "{error}");
     assert_eq!(std::fs::read(journal(directory.path())).unwrap(), bytes);
 }
@@ -100,7 +105,7 @@ async fn damage_before_what_was_synced_later_is_refused_and_nothing_is_changed()
 #[tokio::test]
 async fn a_purge_shrinks_the_journal_and_keeps_the_rest() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(directory.path())).unwrap();
     store.save_vote(&Vote::new(1, 7)).await.unwrap();
     let entries = (0..20_000).map(|index| blank_ent::<TypeConfig>(1, 7, index));
     store.blocking_append(entries).await.unwrap();
@@ -111,7 +116,7 @@ async fn a_purge_shrinks_the_journal_and_keeps_the_rest() {
     store.blocking_append([blank_ent::<TypeConfig>(1, 7, 20_000)]).await.unwrap();
     let known = state(&mut store).await;
     drop(store);
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(directory.path())).unwrap();
     assert_eq!(state(&mut store).await, known);
     assert_eq!(known, (Some(Vote::new(1, 7)), (19_990..=20_000).collect(), Some(19_989)));
 }
@@ -119,7 +124,7 @@ async fn a_purge_shrinks_the_journal_and_keeps_the_rest() {
 #[tokio::test]
 async fn a_snapshot_survives_a_restart_and_a_damaged_one_is_refused() {
     let directory = tempfile::tempdir().unwrap();
-    let open = || StateMachine::open(directory.path(), Words::default());
+    let open = || StateMachine::open(disk_in(directory.path()), Words::default(), Arc::default());
     let mut machine = open().unwrap();
     let mut entry = blank_ent::<TypeConfig>(1, 7, 3);
     entry.payload = openraft::EntryPayload::Normal(Command("word".to_owned()));
@@ -147,10 +152,10 @@ async fn a_snapshot_survives_a_restart_and_a_damaged_one_is_refused() {
 #[tokio::test]
 async fn what_was_committed_is_known_after_an_orderly_end() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(directory.path())).unwrap();
     store.blocking_append([blank_ent::<TypeConfig>(1, 7, 0)]).await.unwrap();
     store.save_committed(Some(log_id(1, 7, 0))).await.unwrap();
     drop(store);
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(directory.path())).unwrap();
     assert_eq!(store.read_committed().await.unwrap(), Some(log_id(1, 7, 0)));
 }

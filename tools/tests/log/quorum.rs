@@ -93,7 +93,8 @@ impl Machine for Fixed {
 async fn compacted(folder: &Path) {
     let voters = Voters::Founding([(1, String::new())].into());
     let options = Options { snapshot_entries: 4, kept_entries: 0, ..Options::new(1, folder, "c", voters) };
-    let quorum = Quorum::start(options, Fixed, std::sync::Arc::new(NoTransport)).await.unwrap();
+    let quorum =
+        Quorum::start(options.open_disk().unwrap(), options, Fixed, std::sync::Arc::new(NoTransport)).await.unwrap();
     quorum.leadership().wait_for(|leadership| leadership.ready).await.unwrap();
     while !folder.join("quorum.snapshot").exists() {
         quorum.propose(Command(r#"{"v":0,"base":6,"records":[{"type":"x","v":0}]}"#.to_owned())).await.unwrap();

@@ -128,13 +128,6 @@ pub enum RegistrationError {
     Size(#[from] SizeConflict),
 }
 
-impl RegistrationError {
-    /// Whether the same process may be taken later.
-    pub fn may_heal(&self) -> bool {
-        matches!(self, RegistrationError::Duplicate { .. })
-    }
-}
-
 /// An accepted registration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Granted {
@@ -326,6 +319,8 @@ pub struct Beat {
     pub missed: Vec<i32>,
     /// The partitions that the broker cannot serve, for example because their log directory has failed.
     pub offline: Vec<(Uuid, i32)>,
+    /// The `offline` partitions whose logs are intact, on a disk that only hangs. Their replicas stay eligible to lead.
+    pub hung: Vec<(Uuid, i32)>,
     /// The partitions for which the broker is in the ISR but cannot append, because their log directory is full.
     pub full: Vec<(Uuid, i32)>,
 }
@@ -380,38 +375,16 @@ pub fn check_epoch(image: &Image, broker: i32, epoch: i64) -> Result<(), BrokerE
     }
 }
 
-/// Decides on a heartbeat.
+/// Decides on a broker's heartbeat. `offline` and `full` are the partitions that the brokers have reported in earlier
+/// heartbeats.
 ///
 /// # Errors
-/// It is not of the broker as it is registered.
-pub fn beat(image: &Image, beat: &Beat, defaults: ElectionDefaults) -> Result<HeartbeatReply, BrokerEpochError> {
-    beat_among(image, &Offline::default(), &Full::default(), beat, defaults)
-}
-
-/// The same, where it is known what other brokers cannot serve, and what they had no room for.
-///
-/// # Errors
-/// As [`beat`].
-pub fn beat_among(
+/// The broker is not registered, or has another epoch.
+pub fn heartbeat(
     image: &Image,
     offline: &Offline,
     full: &Full,
     beat: &Beat,
-    defaults: ElectionDefaults,
-) -> Result<HeartbeatReply, BrokerEpochError> {
-    beat_with_hung(image, offline, full, beat, &[], defaults)
-}
-
-/// [`beat_among`], for a heartbeat that names the offline partitions whose logs are intact, on a disk that hangs.
-///
-/// # Errors
-/// As [`beat`].
-pub fn beat_with_hung(
-    image: &Image,
-    offline: &Offline,
-    full: &Full,
-    beat: &Beat,
-    hung: &[(Uuid, i32)],
     defaults: ElectionDefaults,
 ) -> Result<HeartbeatReply, BrokerEpochError> {
     let Beat { broker, epoch, .. } = *beat;
@@ -446,7 +419,7 @@ pub fn beat_with_hung(
     if let Some(cordoned) = beat.cordoned.filter(|cordoned| *cordoned != known.cordoned) {
         reply.records.push(Record::BrokerCordoned { broker, epoch, cordoned });
     }
-    reply.records.extend(offline_records(image, offline, broker, &beat.offline, hung, defaults));
+    reply.records.extend(offline_records(image, offline, broker, &beat.offline, &beat.hung, defaults));
     reply.records.extend(full_records(image, full, broker, &beat.full, defaults));
     Ok(reply)
 }

@@ -9,8 +9,13 @@ use openraft::testing::{blank_ent, log_id};
 
 use super::*;
 use crate::disk::Append;
+use crate::journal::Directory;
 use crate::machine::{Machine, Meta, StateMachine};
 use crate::writer::Writer;
+
+fn disk_in(directory: &tempfile::TempDir) -> Arc<dyn Disk> {
+    Arc::new(Directory::open(directory.path()).unwrap())
+}
 
 struct Nothing;
 
@@ -31,8 +36,8 @@ impl Machine for Nothing {
 #[tokio::test]
 async fn entries_are_purged_only_after_their_snapshot_is_on_the_disk() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
-    let mut machine = StateMachine::open(directory.path(), Nothing).unwrap();
+    let mut store = Store::open(&disk_in(&directory)).unwrap();
+    let mut machine = StateMachine::open(disk_in(&directory), Nothing, Arc::default()).unwrap();
     store.keep_what_is_in_no_snapshot(machine.kept());
     store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
     // Like openraft, the test requests the purge before the snapshot is installed.
@@ -43,7 +48,7 @@ async fn entries_are_purged_only_after_their_snapshot_is_on_the_disk() {
     let files = std::fs::read(directory.path().join(JOURNAL)).unwrap();
     let killed = tempfile::tempdir().unwrap();
     std::fs::write(killed.path().join(JOURNAL), files).unwrap();
-    assert_eq!(Store::open(killed.path()).unwrap().purged(), None);
+    assert_eq!(Store::open(&disk_in(&killed)).unwrap().purged(), None);
     let meta = Meta { last_log_id: Some(log_id(1, 7, 100)), ..Meta::default() };
     machine.install_snapshot(&meta, Box::default()).await.unwrap();
     purged.await.unwrap().unwrap();
@@ -53,7 +58,7 @@ async fn entries_are_purged_only_after_their_snapshot_is_on_the_disk() {
 #[tokio::test]
 async fn committed_entries_are_never_truncated() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(&directory)).unwrap();
     store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
     store.save_committed(Some(log_id(1, 7, 3))).await.unwrap();
     assert!(store.truncate(log_id(1, 7, 3)).await.is_err());
@@ -67,11 +72,11 @@ async fn committed_entries_are_never_truncated() {
 async fn a_log_that_lacks_committed_entries_fails_startup() {
     let directory = tempfile::tempdir().unwrap();
     let options = crate::Options::new(1, directory.path(), "c", crate::Voters::AsStored);
-    let disk: Arc<dyn Disk> = Arc::new(Directory::open(directory.path()).unwrap());
-    crate::identity::Identities::make(&disk, &options, false).unwrap();
+    let disk = disk_in(&directory);
+    crate::identity::Identities::make(&disk, &options).unwrap();
     let entry = Record::Entry(blank_ent::<TypeConfig>(1, 7, 0));
-    Store::on(&disk).unwrap().record_blocking(vec![entry, Record::Committed(Some(log_id(1, 7, 9)))]).unwrap();
-    let started = crate::Quorum::start(options, Nothing, Arc::new(crate::NoTransport));
+    Store::open(&disk).unwrap().record_blocking(vec![entry, Record::Committed(Some(log_id(1, 7, 9)))]).unwrap();
+    let started = crate::Quorum::start(disk, options, Nothing, Arc::new(crate::NoTransport));
     let error = tokio::time::timeout(Duration::from_secs(20), started).await.unwrap().err().unwrap();
     assert!(error.to_string().contains("entries up to 9 were committed"), "{error}");
 }
@@ -105,7 +110,7 @@ impl Disk for Small {
 async fn full_disk_is_reported_while_it_blocks_the_installation_of_a_snapshot() {
     let (disk, room) = (Arc::new(Small(AtomicBool::new(true))), Arc::new(Room::default()));
     let shared: Arc<dyn Disk> = disk.clone();
-    let mut machine = StateMachine::on(shared, Nothing, Arc::clone(&room)).unwrap();
+    let mut machine = StateMachine::open(shared, Nothing, Arc::clone(&room)).unwrap();
     let mut missing = room.missing();
     let meta = Meta { last_log_id: Some(log_id(1, 7, 100)), ..Meta::default() };
     let installed = tokio::spawn(async move { machine.install_snapshot(&meta, Box::default()).await });
@@ -119,7 +124,7 @@ async fn full_disk_is_reported_while_it_blocks_the_installation_of_a_snapshot() 
 #[tokio::test]
 async fn observers_get_no_uncommitted_entries_while_a_new_leaders_snapshot_replaces_the_log() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(&directory)).unwrap();
     store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
     let told = |term, index| store.commands(At { term: 1, index: 2 }, At { term, index }, u64::MAX);
     assert_eq!(told(1, 4), Some((Vec::new(), At { term: 1, index: 4 })));
@@ -131,7 +136,7 @@ async fn observers_get_no_uncommitted_entries_while_a_new_leaders_snapshot_repla
 #[tokio::test]
 async fn the_last_entries_before_a_snapshot_are_kept_by_number_and_by_bytes() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = Store::open(directory.path()).unwrap();
+    let mut store = Store::open(&disk_in(&directory)).unwrap();
     store.blocking_append((0..100).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
     let each = store.bytes() / 100;
     assert_eq!(store.dispensable(89, 10, u64::MAX), Some(79));

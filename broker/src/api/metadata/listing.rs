@@ -174,7 +174,8 @@ fn auto_create(mut topics: Vec<String>, ctx: &Context<'_>) -> HashMap<String, Re
     topics.retain(|name| share.reserve_topic(CreateTopic::with_defaults(name)).is_ok());
     if !broker.channel.is_active() {
         topics.retain(|name| names::check(name).is_ok());
-        auto_create::ask_with(broker, topics, |request| {
+        let define = |name: &str| auto_create::with_defaults(broker, name);
+        auto_create::request_topics(broker, topics, define, |request| {
             (quota.applies() || share.applies()).then(|| forward::as_client(request, ctx)).flatten()
         });
         return HashMap::new();

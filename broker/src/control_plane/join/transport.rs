@@ -69,7 +69,7 @@ impl QuorumTransport {
         let (host, port) = host_and_port(&route.address)?;
         let identity = |node_id| NodeIdentity { cluster_id: self.cluster_id.clone(), node_id };
         let expected = route.node.and_then(|id| i32::try_from(id).ok()).map(identity);
-        let peer = Arc::new(Peer::expecting(expected, host, port, self.config.clone()));
+        let peer = Arc::new(Peer::new(host, port, PeerConfig { expected, ..self.config.clone() }));
         peers.insert(route, peer.clone());
         Some(peer)
     }

@@ -105,10 +105,9 @@ async fn a_broker_whose_process_is_gone_is_fenced_when_its_connection_closes() {
     // Bound once and let go: nothing listens there.
     let free = crate::net::bind::bind("L", "127.0.0.1", 0).await.unwrap().address.port();
     let wish = other(&broker, 7, free);
-    let epoch = here.blocking(|| members::register(here, &wish, Some(70))).unwrap().unwrap();
-    let said =
-        jackdaw_broker_core::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
-    let reply = here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
+    let epoch = here.blocking(|| members::register(here, &wish, &[], Some(70))).unwrap().unwrap();
+    let said = Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    let reply = here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     here.topics.wait_published();
     assert!(!reply.fenced && here.topics.image().is_active(7));
     here.members.connection_closed(here.clock.monotonic(), 70);
@@ -123,10 +122,9 @@ async fn a_broker_that_only_lost_its_connection_stays_and_one_that_is_silent_doe
     let here = broker.broker();
     let listening = u16::try_from(broker.port()).unwrap();
     let wish = other(&broker, 7, listening);
-    let epoch = here.blocking(|| members::register(here, &wish, Some(70))).unwrap().unwrap();
-    let said =
-        jackdaw_broker_core::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
-    here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
+    let epoch = here.blocking(|| members::register(here, &wish, &[], Some(70))).unwrap().unwrap();
+    let said = Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     here.topics.wait_published();
     let began = here.clock.monotonic();
     here.members.connection_closed(began, 70);
@@ -140,10 +138,9 @@ async fn a_cordoned_broker_gets_no_new_partition_whoever_is_the_controller() {
     let broker = TestBroker::start(&[]).await;
     let here = broker.broker();
     let wish = other(&broker, 7, u16::try_from(broker.port()).unwrap());
-    let epoch = here.blocking(|| members::register(here, &wish, Some(70))).unwrap().unwrap();
-    let said =
-        jackdaw_broker_core::controller::registration::Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
-    here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
+    let epoch = here.blocking(|| members::register(here, &wish, &[], Some(70))).unwrap().unwrap();
+    let said = Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     let holders = |topic: &str| {
         broker.create(topic, 6, &[]);
         let image = here.topics.image();
@@ -151,8 +148,8 @@ async fn a_cordoned_broker_gets_no_new_partition_whoever_is_the_controller() {
         partitions.iter().flat_map(|partition| partition.replicas.to_vec()).collect::<std::collections::BTreeSet<_>>()
     };
     assert_eq!(holders("before"), [1, 7].into());
-    let said = jackdaw_broker_core::controller::registration::Beat { cordoned: Some(true), ..said };
-    here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
+    let said = Beat { cordoned: Some(true), ..said };
+    here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     assert_eq!(holders("after"), [1].into());
 }
 
@@ -161,10 +158,10 @@ async fn an_operator_has_another_replica_lead_once_the_leader_says_that_its_log_
     let broker = TestBroker::start(&[]).await;
     let (here, node) = (broker.broker(), broker.broker().node_id());
     let wish = other(&broker, 7, u16::try_from(broker.port()).unwrap());
-    let epoch = here.blocking(|| members::register(here, &wish, Some(70))).unwrap().unwrap();
+    let epoch = here.blocking(|| members::register(here, &wish, &[], Some(70))).unwrap().unwrap();
     let says = |offline| {
         let said = Beat { broker: 7, epoch, applied: epoch, offline, ..Beat::default() };
-        here.blocking(|| members::beat(here, &said, Some(70))).unwrap().unwrap();
+        here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     };
     says(Vec::new());
     let (id, replicas) = (Uuid::from_u128(1001), vec![7, node]);

@@ -80,11 +80,11 @@ async fn a_heartbeat_that_changes_nothing_does_not_wait_for_the_command_lock() {
     let under_lock = || {
         let (responds, response) = mpsc::channel();
         let (broker, said) = (here.clone(), said.clone());
-        let heartbeat = |_: &Catalog| {
-            std::thread::spawn(move || responds.send(beat(&broker, &said, Some(60)).unwrap().unwrap()).is_ok());
+        let in_flight = |_: &Catalog| {
+            std::thread::spawn(move || responds.send(heartbeat(&broker, &said, Some(60)).unwrap().unwrap()).is_ok());
             (Vec::new(), response.recv_timeout(Duration::from_secs(20)))
         };
-        here.topics.change(heartbeat).unwrap().unwrap()
+        here.topics.change(in_flight).unwrap().unwrap()
     };
     assert!(under_lock().is_sure);
     here.members.fencing.lock().insert((6, far_epoch(6)));
@@ -100,13 +100,13 @@ async fn a_heartbeat_that_fencing_overtakes_grants_no_lease() {
     let said = Beat { broker: 6, epoch, applied: epoch, ..Beat::default() };
     // The heartbeat blocks on the lock of `full`, while it holds the lock of `offline`.
     let (full, broker) = (here.members.full.lock(), here.clone());
-    let heartbeat = std::thread::spawn(move || beat(&broker, &said, Some(60)).unwrap().unwrap());
+    let in_flight = std::thread::spawn(move || heartbeat(&broker, &said, Some(60)).unwrap().unwrap());
     while !here.members.offline.is_locked() {
         std::thread::yield_now();
     }
     here.members.fencing.lock().insert((6, epoch));
     drop(full);
-    assert!(!heartbeat.join().unwrap().is_sure);
+    assert!(!in_flight.join().unwrap().is_sure);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use uuid::Uuid;
 
 use crate::broker::Broker;
-use crate::control_plane::lifecycle::register_with;
+use crate::control_plane::lifecycle::register;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -49,9 +49,7 @@ pub(crate) async fn resume(broker: Arc<Broker>, dir: Arc<LogDir>) {
         }
         let is_due = broker.clock.monotonic() - began >= crash_wait(&broker.topics.image(), broker.node_id());
         // The controller ignores an outdated entry without an error, so only the metadata shows the result.
-        if is_due
-            && let Err(refused) = register_with(&broker, &|it| it.with_field(fields::RESUME, entries.clone())).await
-        {
+        if is_due && let Err(refused) = register(&broker, &|it| it.with_field(fields::RESUME, entries.clone())).await {
             return broker.lifecycle.give_up(refused.reason);
         }
     }

@@ -129,14 +129,13 @@ async fn a_leader_whose_disk_fails_ends_and_says_why() {
     let base = leader.read(Ledger::len);
     let refused = leader.propose(command(base, "lost")).await;
     assert!(matches!(refused, Err(ProposeError::Fatal(_))), "{refused:?}");
-    let why = tokio::time::timeout(Duration::from_secs(5), leader.ended()).await.unwrap();
-    assert!(why.contains("an I/O error"), "{why}");
     let closed = async {
         let mut leadership = leader.leadership();
         while leadership.changed().await.is_ok() {}
         leader.failure()
     };
-    assert_eq!(tokio::time::timeout(Duration::from_secs(5), closed).await.unwrap(), Some(why));
+    let why = tokio::time::timeout(Duration::from_secs(5), closed).await.unwrap().unwrap();
+    assert!(why.contains("an I/O error"), "{why}");
     world.pass(Duration::from_secs(1)).await;
     assert!(!leader.leadership().borrow().ready);
     let (new, _) = world.leader().await;

@@ -197,7 +197,7 @@ async fn a_directory_of_another_cluster_or_node_or_other_voters_are_refused_and_
         let alive = Arc::new(AtomicBool::new(true));
         let wire = Wire { from: options.id, alive: Arc::clone(&alive), net: Arc::clone(&world.net) };
         let disk = world.platters[&1].mount(&alive, 1);
-        let started = Quorum::start_on(disk, options, Ledger::new(&world.oracle), Arc::new(wire)).await;
+        let started = Quorum::start(disk, options, Ledger::new(&world.oracle), Arc::new(wire)).await;
         started.err().map(|error| (error.to_string(), error))
     };
     let refused = start(Options { cluster_id: "other".to_owned(), ..good.clone() }).await.unwrap();

@@ -90,7 +90,7 @@ impl World {
         let platter = self.platters.entry(id).or_default().clone();
         let disk = platter.mount(&alive, self.rng.random());
         let wire = Wire { from: id, alive: Arc::clone(&alive), net: Arc::clone(&self.net) };
-        let quorum = Quorum::start_on(disk, options, Ledger::new(&self.oracle), Arc::new(wire)).await?;
+        let quorum = Quorum::start(disk, options, Ledger::new(&self.oracle), Arc::new(wire)).await?;
         self.lives.insert(id, alive);
         self.net.lock().nodes.insert(id, quorum);
         Ok(())

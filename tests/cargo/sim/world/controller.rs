@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use jackdaw_broker::partition::leader::{Answer, Proposal};
+use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
 use jackdaw_broker_core::controller::liveness::{Dialed, Due};
 use jackdaw_broker_core::controller::log_election::{LogElections, LogEnd, ReplicaState, Report, Settings};
 use jackdaw_broker_core::controller::registration::suspects;
-use jackdaw_broker_core::controller::registration::{self, Application, Beat};
+use jackdaw_broker_core::controller::registration::{self, Application, Beat, RegistrationError};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::record_versions::READS;
@@ -97,7 +98,7 @@ impl World {
                 Ok(())
             }
             // It asks again.
-            Err(refused) if refused.may_heal() => Ok(()),
+            Err(RegistrationError::Duplicate { .. }) => Ok(()),
             Err(refused) => Err(refused.to_string()),
         }
     }
@@ -108,7 +109,9 @@ impl World {
     }
 
     fn heartbeat(&mut self, beat: &Beat) -> Result<(), String> {
-        let Ok(verdict) = registration::beat(self.catalog.image(), beat, DEFAULTS) else { return Ok(()) };
+        let decided =
+            registration::heartbeat(self.catalog.image(), &Offline::default(), &Full::default(), beat, DEFAULTS);
+        let Ok(verdict) = decided else { return Ok(()) };
         verdict.records.into_iter().try_for_each(|record| self.commit(record))?;
         let incarnation = self.catalog.image().brokers[&beat.broker].registration.incarnation;
         self.liveness.heard(self.now, beat.broker, beat.epoch, Some(incarnation.as_u128() as u64));

@@ -47,8 +47,13 @@ fn beat_of(broker: i32, epoch: i64) -> Beat {
     Beat { broker, epoch, applied: i64::MAX, ..Beat::default() }
 }
 
+/// Decides on a heartbeat while no other broker has reported an offline or full partition.
+fn decide(image: &Image, request: &Beat, defaults: ElectionDefaults) -> Result<HeartbeatReply, BrokerEpochError> {
+    heartbeat(image, &Offline::default(), &Full::default(), request, defaults)
+}
+
 fn say(catalog: &mut Catalog, said: &Beat) -> HeartbeatReply {
-    let reply = beat(catalog.image(), said, DEFAULTS).unwrap();
+    let reply = decide(catalog.image(), said, DEFAULTS).unwrap();
     apply(catalog, &reply.records);
     reply
 }
@@ -111,7 +116,8 @@ fn node_id_is_rejected_while_another_process_has_it() {
     let other = Application { listeners: wish(5).listeners, ..again(1, -1) };
     let try_with = |presence, wish: &Application| register(catalog.image(), "c", presence, wish, DEFAULTS);
     let error = try_with(Presence::Here, &other).unwrap_err();
-    assert!(error.may_heal() && error.to_string().contains("node id 1 is in use by a live broker at h:9001"));
+    assert!(matches!(error, RegistrationError::Duplicate { .. }));
+    assert!(error.to_string().contains("node id 1 is in use by a live broker at h:9001"));
     assert!(try_with(Presence::Doubtful, &other).is_err());
     assert!(try_with(Presence::Gone, &other).is_ok());
     // The new process has the address of the old one, whose connection is closed, so the old one has exited.
@@ -124,7 +130,7 @@ fn other_cluster_id_copied_disk_and_invalid_fields_are_rejected() {
     let (catalog, _) = three();
     let refused = |wish: Application| {
         let error = register(catalog.image(), "c", Presence::Gone, &wish, DEFAULTS).unwrap_err();
-        assert!(!error.may_heal());
+        assert!(!matches!(error, RegistrationError::Duplicate { .. }));
         error.to_string()
     };
     let foreign = refused(Application { cluster_id: "x".into(), ..wish(4) });
@@ -203,8 +209,8 @@ fn log_directories_are_recorded_once_there_are_several() {
 fn stale_broker_epoch_and_unknown_broker_get_different_errors() {
     let (catalog, epochs) = three();
     let stale = BrokerEpochError::Stale { broker: 1, given: epochs[0] - 1, current: epochs[0] };
-    assert_eq!(beat(catalog.image(), &beat_of(1, epochs[0] - 1), DEFAULTS), Err(stale));
-    assert_eq!(beat(catalog.image(), &beat_of(9, 1), DEFAULTS), Err(BrokerEpochError::NotRegistered { broker: 9 }));
+    assert_eq!(decide(catalog.image(), &beat_of(1, epochs[0] - 1), DEFAULTS), Err(stale));
+    assert_eq!(decide(catalog.image(), &beat_of(9, 1), DEFAULTS), Err(BrokerEpochError::NotRegistered { broker: 9 }));
 }
 
 #[test]
@@ -267,7 +273,7 @@ fn replica_on_a_full_disk_leaves_the_isr_if_enough_others_remain() {
     apply(&mut catalog, &[Record::TopicConfigsChanged { id: TOPIC, configs }]);
     let (report, mut full) = (Beat { full: vec![(TOPIC, 0)], ..beat_of(2, epochs[1]) }, Full::default());
     full.said(Duration::ZERO, 1, &report.full);
-    assert!(beat_among(catalog.image(), &Offline::default(), &full, &report, DEFAULTS).unwrap().records.is_empty());
+    assert!(heartbeat(catalog.image(), &Offline::default(), &full, &report, DEFAULTS).unwrap().records.is_empty());
     // Broker 1 has space again, and may only be unable to reach this leader, so broker 2 leaves the ISR.
     say(&mut catalog, &report);
     assert_eq!((partition(&catalog, 0).leader, &*partition(&catalog, 0).isr), (3, [3].as_slice()));
@@ -281,7 +287,7 @@ fn leadership_stops_moving_for_a_while_if_all_replicas_are_on_full_disks() {
         let epoch = epochs[usize::try_from(broker).unwrap() - 1];
         let report = Beat { full: vec![(TOPIC, 0)], ..beat_of(broker, epoch) };
         full.said(Duration::from_secs(second), broker, &report.full);
-        let reply = beat_among(catalog.image(), &Offline::default(), &full, &report, DEFAULTS).unwrap();
+        let reply = heartbeat(catalog.image(), &Offline::default(), &full, &report, DEFAULTS).unwrap();
         apply(&mut catalog, &reply.records);
         assert_eq!(partition(&catalog, 0).leader, leader, "after {second} s");
         // The former leader has all records, so it rejoins the ISR.
@@ -375,12 +381,12 @@ fn unclean_election_skips_offline_replicas_and_keeps_the_leader_if_all_are_offli
     let mut offline = Offline::default();
     offline.said(2, epochs[1], &[(TOPIC, 0)]);
     let report = Beat { offline: vec![(TOPIC, 0)], ..beat_of(1, epochs[0]) };
-    let reply = beat_among(catalog.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
+    let reply = heartbeat(catalog.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
     apply(&mut catalog, &reply.records);
     assert_eq!((partition(&catalog, 0).leader, &*partition(&catalog, 0).isr), (3, [3].as_slice()));
     offline.said(1, epochs[0], &[(TOPIC, 0)]);
     let report = Beat { offline: vec![(TOPIC, 0)], ..beat_of(3, epochs[2]) };
-    let reply = beat_among(catalog.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
+    let reply = heartbeat(catalog.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
     assert!(reply.records.is_empty());
 }
 
@@ -390,18 +396,18 @@ fn leadership_stops_moving_when_more_partitions_are_offline_than_one_heartbeat_c
     cluster.topic("t", &vec![&[1, 2][..]; NAMED_AT_ONCE + 1]);
     cluster.configure("t", "unclean.leader.election.enable", "true");
     let mut offline = Offline::default();
-    let heartbeat = |broker: i32| {
+    let send = |broker: i32| {
         let topic = cluster.image().topic("t").unwrap();
         let mut named: Vec<_> = (0..).zip(&topic.partitions).map(|(index, p)| (p.leader != broker, index)).collect();
         named.sort_unstable(); // Like a real broker, it reports the partitions that it leads first.
         let named = named.into_iter().take(NAMED_AT_ONCE).map(|(_, index)| (topic.id, index)).collect();
         let report = Beat { offline: named, ..beat_of(broker, i64::from(broker)) };
-        let reply = beat_among(cluster.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
+        let reply = heartbeat(cluster.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
         offline.heard(cluster.image(), broker, report.epoch, &report.offline);
         reply.records.iter().for_each(|record| cluster.apply(record));
         reply.records.len()
     };
-    let moved = [1, 2, 1, 2, 1, 2].map(heartbeat);
+    let moved = [1, 2, 1, 2, 1, 2].map(send);
     assert_eq!(moved, [NAMED_AT_ONCE, 0, 1, 0, 0, 0]);
 }
 
@@ -416,7 +422,7 @@ fn replica_that_was_offline_and_rejoined_the_isr_is_preferred_to_one_that_lacks_
     let mut offline = Offline::default();
     offline.said(2, epochs[1], &[(TOPIC, 0)]);
     let report = Beat { offline: vec![(TOPIC, 0)], ..beat_of(1, epochs[0]) };
-    let reply = beat_among(catalog.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
+    let reply = heartbeat(catalog.image(), &offline, &Full::default(), &report, DEFAULTS).unwrap();
     apply(&mut catalog, &reply.records);
     assert_eq!((partition(&catalog, 0).leader, &*partition(&catalog, 0).isr), (2, [2].as_slice()));
 }
@@ -453,7 +459,7 @@ fn elr_stays_empty_if_the_leader_has_a_lower_min_isr_than_the_controller() {
         wish.extras.min_insync_replicas = Some(min_isr);
         let granted = register(catalog.image(), "c", Presence::Gone, &wish, two).unwrap();
         apply(catalog, &granted.records);
-        let reply = beat(catalog.image(), &beat_of(broker, granted.epoch), two).unwrap();
+        let reply = decide(catalog.image(), &beat_of(broker, granted.epoch), two).unwrap();
         apply(catalog, &reply.records);
         granted.epoch
     };
